@@ -16,7 +16,13 @@ import { type Clock, systemClock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { createRateLimit } from '@quorate/kit/rate-limit';
 import type { MountGuard } from './effective-policy';
-import { listSnapshots, requireAvailableBytes, temporaryFileName, toDirFailure } from './snapshot-dir';
+import {
+  isFileExistsError,
+  listSnapshots,
+  requireAvailableBytes,
+  temporaryFileName,
+  toDirFailure,
+} from './snapshot-dir';
 import type { BackupsStore } from './store';
 import { commitSnapshotFile, writeSnapshotFile } from './write-snapshot';
 
@@ -76,7 +82,8 @@ const listPendingDeletions = async ({ store }: PullDeps, signal: AbortSignal): P
 
 /**
  * Copies one snapshot from a replica or an object store, and adds it to the catalog.
- * @throws AppError `SNAPSHOT_CORRUPT` if the checksum does not match, `DISK_FULL` or `BACKUP_DIR_UNUSABLE`.
+ * @throws AppError `SNAPSHOT_CORRUPT` if the checksum does not match, `CONFLICT` if the snapshot is already being
+ *   transferred to this replica, `DISK_FULL` or `BACKUP_DIR_UNUSABLE`.
  */
 export const pullSnapshot = async (deps: PullDeps, source: CopySource, signal: AbortSignal): Promise<void> => {
   const { dir, replica } = deps;
@@ -85,6 +92,7 @@ export const pullSnapshot = async (deps: PullDeps, source: CopySource, signal: A
   const temporary = join(dir, temporaryFileName(source.name, replica));
   const limit = createRateLimit(deps.bytesPerSecond, deps.clock);
   const throttle = createCpuThrottle(signal);
+  let ownsTemporary = true;
   try {
     const pace = async (bytes: number): Promise<void> => void (await Promise.all([limit(bytes, signal), throttle()]));
     const file = await writeSnapshotFile(temporary, deps.fetch(source.from, source.name, signal), pace);
@@ -95,10 +103,15 @@ export const pullSnapshot = async (deps: PullDeps, source: CopySource, signal: A
       });
     await commitCopy(deps, { source, temporary }, signal);
   } catch (error) {
-    throw toDirFailure(error, dir);
+    ownsTemporary = !isFileExistsError(error);
+    if (ownsTemporary) throw toDirFailure(error, dir);
+    throw new AppError('CONFLICT', {
+      message: `backup ${source.name} is already being transferred to replica ${replica}`,
+      cause: error,
+    });
   } finally {
-    // Only this replica uses the temporary file. After a successful copy, the file no longer exists.
-    await rm(temporary, { force: true }).catch(() => undefined);
+    // After a successful copy, the temporary file no longer exists.
+    if (ownsTemporary) await rm(temporary, { force: true }).catch(() => undefined);
   }
 };
 

@@ -298,3 +298,7 @@ export const toDirFailure = (error: unknown, dir: string): unknown => {
     data: { dir },
   });
 };
+
+/** Returns true for the error of creating a temporary file that a concurrent transfer has already created. */
+export const isFileExistsError = (error: unknown): boolean =>
+  error instanceof Error && 'code' in error && error.code === 'EEXIST';

@@ -16,6 +16,7 @@ import { createTransferTickets } from '@quorate/kit/transfer-tickets';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { listClusterSnapshots } from './backups';
 import { type PullDeps, pullCopies } from './pull-copies';
+import { temporaryFileName } from './snapshot-dir';
 import { createBackupsStore } from './store';
 import { makeCatalogRecord, makeManifest } from './testing/backup-fixtures';
 import { createTransfers, openForPeer } from './transfers';
@@ -152,6 +153,15 @@ describe('pullCopies', () => {
       [],
       [],
     ]);
+  });
+
+  it('keeps the temporary file of a concurrent transfer of the same snapshot', async () => {
+    const { deps, dir, name, local } = await arrange();
+    const temporary = join(dir, temporaryFileName(name, local));
+    await writeFile(temporary, 'first half');
+    const error = await pullCopies(deps, signal).catch((thrown: unknown) => thrown);
+    expect(await readFile(temporary, 'utf8')).toBe('first half');
+    expect(error).toMatchObject({ code: 'CONFLICT' });
   });
 
   it('discards a copy whose snapshot is deleted during the transfer', async () => {

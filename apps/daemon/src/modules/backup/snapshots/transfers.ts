@@ -17,6 +17,7 @@ import type { ByteRange, TransferTickets } from '@quorate/kit/transfer-tickets';
 import { type BackupReplica, offSiteOnlyError } from './choose-replica';
 import type { MountGuard } from './effective-policy';
 import {
+  isFileExistsError,
   readSnapshot,
   requireAvailableBytes,
   type SnapshotOnDisk,
@@ -229,9 +230,6 @@ async function* limitSize(
     yield chunk;
   }
 }
-
-const isFileExistsError = (error: unknown): boolean =>
-  error instanceof Error && 'code' in error && error.code === 'EEXIST';
 
 const incompleteUploadError = (name: string, cause: unknown): AppError =>
   new AppError('SNAPSHOT_CORRUPT', {
