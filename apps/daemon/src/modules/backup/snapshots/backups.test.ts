@@ -119,6 +119,12 @@ describe('choosing a replica for an existing snapshot', () => {
       expect(choose([stateWithBucket('n2', 1), stateWithBucket('n3')], 'n2')).toBe('n2');
     });
 
+    it('considers every object store that has a copy', () => {
+      const snapshot = copies(['s3:a', true, 'verified'], ['s3:b', true, 'verified']);
+      const options = { states: [stateWithBucket('n2')], replicas: reachableReplicas('n1', 'n2'), requested: null };
+      expect(chooseFetchReplica(snapshot, options)).toBe('n2');
+    });
+
     it('throws if no replica has access or the snapshot is not in the object store', () => {
       expect(() => choose([state('n1'), stateWithBucket('n4')])).toThrow('no reachable replica has access to s3:b');
       expect(() => choose([stateWithBucket('n2')], 'n1')).toThrow('n1 has no access to s3:b; replicas with access: n2');

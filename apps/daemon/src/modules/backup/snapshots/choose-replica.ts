@@ -83,20 +83,21 @@ export const chooseFetchReplica = (
     readonly requested: string | null;
   },
 ): string => {
-  const location = copies.find(({ replica }) => isOffSite(replica))?.replica;
-  if (location === undefined)
+  const locations = copies.map(({ replica }) => replica).filter(isOffSite);
+  if (locations.length === 0)
     throw new AppError('NOT_FOUND', {
       message: `backup ${name} is not in the object store; copies exist only on: ${copies.map(({ replica }) => replica).join(', ')}`,
       data: { name },
     });
-  const ranked = rankUploaders(location, states, (replica) =>
-    replicas.some((one) => one.name === replica && one.isReachable),
-  );
+  const isReachable = (replica: string) => replicas.some((one) => one.name === replica && one.isReachable);
+  const ranked = locations
+    .flatMap((location) => rankUploaders(location, states, isReachable))
+    .toSorted((a, b) => Number(a.isFailing) - Number(b.isFailing));
   const chosen = requested === null ? ranked[0] : ranked.find(({ replica }) => replica === requested);
   if (chosen !== undefined) return chosen.replica;
   const names = ranked.map(({ replica }) => replica).join(', ');
   throw new AppError('CONFLICT', {
-    message: `${requested === null ? 'no reachable replica has access' : `replica ${requested} has no access`} to ${location}${names === '' ? '' : `; replicas with access: ${names}`}`,
+    message: `${requested === null ? 'no reachable replica has access' : `replica ${requested} has no access`} to ${locations.join(' or ')}${names === '' ? '' : `; replicas with access: ${names}`}`,
     hint: 'Configure the object store for the whole cluster with "quorate backup policy set --s3-endpoint …" or on the Cluster backups page.',
     data: { name },
   });
