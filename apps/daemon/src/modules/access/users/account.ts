@@ -257,7 +257,14 @@ export const verifyPassword = async (
     { account: userName, from: actor.from, isTrusted: deps.hasSessionFrom(userName, actor.from) },
     signal,
   );
-  if (!(await deps.hasher.verify(normalizePassword(input.password), input.stored.credentials.value.password)))
+  const isCorrect = await deps.hasher
+    .verify(normalizePassword(input.password), input.stored.credentials.value.password)
+    .catch(async (error: unknown) => {
+      // The password was not checked, so the attempt does not count as a wrong guess.
+      await attempt.refund(signal).catch(() => undefined);
+      throw error;
+    });
+  if (!isCorrect)
     throw new AppError('SIGN_IN_REFUSED', {
       message: 'the password is incorrect',
       hint: 'Enter the current password of this account.',
