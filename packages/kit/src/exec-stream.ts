@@ -1,6 +1,6 @@
 /** Runs a command whose output is too large to buffer in memory. */
 import { spawn } from 'node:child_process';
-import type { Readable } from 'node:stream';
+import { PassThrough, type Readable } from 'node:stream';
 
 /**
  * Starts a command and returns its standard output as a stream. The stream fails if the command cannot be started or
@@ -8,15 +8,16 @@ import type { Readable } from 'node:stream';
  */
 export const execStream = (file: string, args: readonly string[]): Readable => {
   const child = spawn(file, args, { stdio: ['ignore', 'pipe', 'ignore'], shell: false });
-  const { stdout } = child;
-  let status: number | null = null;
-  const fail = (reason: string): void => void stdout.destroy(new Error(`${file}: ${reason}`));
+  const output = new PassThrough();
+  const fail = (reason: string): void => void output.destroy(new Error(`${file}: ${reason}`));
   child.once('error', (error) => fail(error.message));
-  // This relies on the exit status arriving before the stream reports the end of the output.
-  child.once('exit', (code) => {
-    status = code;
-    if (code !== 0) fail(`status ${code}`);
+  child.stdout.once('error', (error) => fail(error.message));
+  // The output can end before the exit status is known, so the stream ends only when both have arrived.
+  child.stdout.pipe(output, { end: false });
+  child.once('close', (code) => (code === 0 ? output.end() : fail(`status ${code}`)));
+  output.once('close', () => {
+    child.stdout.destroy();
+    child.kill('SIGKILL');
   });
-  stdout.once('close', () => status === null && child.kill('SIGKILL'));
-  return stdout;
+  return output;
 };
