@@ -52,3 +52,9 @@ it('forwards connections for a known old address to the new address, and rejects
     /^HTTP\/1\.1 405/,
   );
 });
+
+it('rejects a malformed CONNECT target', async () => {
+  const relay = await startPeerRelay(() => null);
+  resources.push(relay);
+  expect(await sendThroughRelay(relay, [connectRequest('10.0.0.2:99999')])).toMatch(/^HTTP\/1\.1 502/);
+});

@@ -18,6 +18,15 @@ export type PeerRelay = {
 
 const CONNECT_TIMEOUT_MS = 5_000;
 
+/** Returns the endpoint that a CONNECT request names, or null if the request is malformed. */
+const parseConnectTarget = (request: IncomingMessage): Endpoint | null => {
+  try {
+    return parseEndpointUrl(`https://${request.url ?? ''}`);
+  } catch {
+    return null;
+  }
+};
+
 /**
  * Starts the proxy on a free loopback port.
  *
@@ -34,7 +43,8 @@ export const startPeerRelay = async (route: (requested: Endpoint) => Endpoint | 
   server.on('connect', (request: IncomingMessage, client: Duplex, head: Buffer) => {
     track(client);
     client.on('error', () => client.destroy());
-    const target = route(parseEndpointUrl(`https://${request.url ?? ''}`));
+    const requested = parseConnectTarget(request);
+    const target = requested === null ? null : route(requested);
     if (target === null) return void client.end('HTTP/1.1 502 Bad Gateway\r\n\r\n');
     const upstream = track(connect({ ...target, noDelay: true }));
     upstream.setTimeout(CONNECT_TIMEOUT_MS, () => upstream.destroy());
