@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -63,6 +63,16 @@ describe('the certificate revocation list', () => {
     expect(text).toContain('Serial Number: 4A0102030405060708090A0B0C0D0E0F');
     expect(text).toContain('Serial Number: F00102');
     expect(text).toContain('Version 2');
+  });
+
+  it('keeps the saved entries if the CRL file cannot be written', async () => {
+    const ca = await createCa('ec');
+    await saveRevocationList(ca, dir, { ended: revoked, nowMs: AT_MS });
+    await rm(revocationFile(dir));
+    await mkdir(revocationFile(dir));
+    await expect(loadRevocationList(ca, dir)).rejects.toThrow();
+    await rm(revocationFile(dir), { recursive: true });
+    expect(await loadRevocationList(ca, dir)).toMatchObject({ saved: { ended: revoked }, isLost: false });
   });
 
   it('is created even without the CA key, and is repaired if a file is corrupt', async () => {

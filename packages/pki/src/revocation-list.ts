@@ -174,11 +174,12 @@ export const loadRevocationList = async (
   pkiDir: string,
 ): Promise<{ readonly saved: SavedRevocationList; readonly isLost: boolean }> => {
   const text = await readFileIfExists(savedFile(pkiDir)).catch(() => '');
+  let saved: SavedRevocationList;
   try {
-    const saved = SavedRevocationListSchema.parse(JSON.parse(text ?? ''));
-    await restoreRevocationFile(pkiDir, saved);
-    return { saved, isLost: false };
+    saved = SavedRevocationListSchema.parse(JSON.parse(text ?? ''));
   } catch {
     return { saved: await saveRevocationList(ca, pkiDir, { ended: [], nowMs: Date.now() }), isLost: text !== null };
   }
+  await restoreRevocationFile(pkiDir, saved);
+  return { saved, isLost: false };
 };
