@@ -109,10 +109,13 @@ describe('runAttempt', () => {
     });
   });
 
-  it('fails if the result is too large', async () => {
+  it.each([
+    { character: 'x', count: 70_000 },
+    { character: '€', count: 30_000 },
+  ])('fails if the result is too large: $count times $character', async ({ character, count }) => {
     expect(
       await runAttempt(
-        makeKind(async () => 'x'.repeat(70_000)),
+        makeKind(async () => character.repeat(count)),
         makeJob(),
         fakeReporter(),
       ),

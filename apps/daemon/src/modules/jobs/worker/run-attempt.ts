@@ -140,7 +140,8 @@ const runHandler = (
 
 const resultToOutcome = (result: JobResult): AttemptEnd => {
   try {
-    if (result === null || JSON.stringify(result).length <= JOB_RESULT_MAX_BYTES) return { kind: 'succeeded', result };
+    if (result === null || Buffer.byteLength(JSON.stringify(result)) <= JOB_RESULT_MAX_BYTES)
+      return { kind: 'succeeded', result };
     return failed(
       new AppError('PAYLOAD_TOO_LARGE', {
         message: `the job result exceeds the limit of ${formatBytes(JOB_RESULT_MAX_BYTES)}`,
