@@ -1,6 +1,6 @@
 /** Generates `docs/reference/api.md` from the procedure declarations. A test checks that the page is up to date. */
 import { z } from 'zod';
-import { HEALTH_ROUTES } from '../health-routes';
+import { HEALTH_ROUTES, HEALTH_TIMEOUT_MS } from '../health-routes';
 import { describeAccess, type RestOperation, restOperations } from './operations';
 
 /** Renders the API reference as Markdown. */
@@ -288,7 +288,7 @@ const renderHealthSection = (): string => {
     '## Health endpoints',
     '',
     'These endpoints are for load balancers and orchestrators. They accept `GET`, `HEAD` and `OPTIONS`, require no credentials, and are not cached or rate limited.',
-    'The response body is `{"status":"ok"|"fail","reason":…}`. Each response is based on a check that started after the request arrived, so at most one replica reports that it is the leader. A check times out after 2 seconds.',
+    `The response body is \`{"status":"ok"|"fail","reason":…}\`. Each response is based on a check that started after the request arrived, so at most one replica reports that it is the leader. A check times out after ${HEALTH_TIMEOUT_MS / 1_000} seconds.`,
     '',
     '| Endpoint | Description | Status codes |',
     '|---|---|---|',
