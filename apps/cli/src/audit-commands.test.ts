@@ -13,14 +13,14 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runCommand } from './testing/run-command';
 
 const sha256 = (text: string) => createHash('sha256').update(text).digest('hex');
-const createChain = (length: number): AuditEntry[] => {
+const createChain = (length: number, input = '{}'): AuditEntry[] => {
   const entries: AuditEntry[] = [];
   for (let seq = 1; seq <= length; seq += 1) {
     const actor = { kind: 'session' as const, name: 'ada', id: 'u1', role: 'admin' };
     const change = {
       action: 'joinTokens.create',
       target: `tok-${seq}`,
-      input: '{}',
+      input,
       before: null,
       after: null,
       result: 'done' as const,
@@ -102,6 +102,13 @@ describe('quorate audit export', () => {
       0,
       `The audit log is intact (2000 entries, 1 to 2000).\nLatest hash: ${entries.at(-1)?.hash}\n`,
     ]);
+  });
+
+  it('prints characters that are split across chunks of the download', async () => {
+    const entries = createChain(2_000, '€'.repeat(900));
+    await serve(entries);
+    const { status, out } = await quorate('audit', 'export', '--to', '-');
+    expect([status, out.split('€').length - 1]).toEqual([0, 2_000 * 900]);
   });
 
   it('leaves no file behind if the download is interrupted', async () => {

@@ -30,9 +30,10 @@ const auditExportCommand: CommandFactory = (run) =>
         const chunks = (await session.connect()).exportAudit();
         if (to === '-') {
           const verifier = createAuditExportVerifier();
+          const decoder = new TextDecoder();
           for await (const chunk of chunks) {
             verifier.add(chunk);
-            session.terminal.out(new TextDecoder().decode(chunk));
+            session.terminal.out(decoder.decode(chunk, { stream: true }));
           }
           return assertChainValid(verifier.report(), 'the exported audit log');
         }

@@ -156,8 +156,9 @@ const attachConsole = async (
       );
     connection.raw ??= terminal.raw?.(onKeys) ?? null;
   };
+  const decoder = new TextDecoder();
   const onBytes = async (bytes: Buffer): Promise<void> => {
-    await (connection.raw?.write(bytes) ?? terminal.out(bytes.toString()));
+    await (connection.raw?.write(bytes) ?? terminal.out(decoder.decode(bytes, { stream: true })));
   };
   const onLost = (reason: string): void => {
     connection.send = null;
