@@ -14,6 +14,8 @@ import type { Watchdog } from './watchdog';
 
 /** The timeout for one response. The slowest mutations are membership changes, which wait for etcd to settle. */
 const RESPONSE_TIMEOUT_MS = { query: 30_000, mutation: 60_000 } as const;
+/** The timeout for uploading a release, which is enough for a connection of 0.5 Mbit/s. */
+const PACKAGE_UPLOAD_TIMEOUT_MS = 30 * 60_000;
 /**
  * How long a call is retried after its first failure. This covers an election and a failover, without leaving a user
  * waiting too long for feedback.
@@ -138,7 +140,9 @@ const attemptOnce = async (
   { url, token, signal }: Attempt,
 ): Promise<unknown> => {
   const { failoverSignal } = selector.current();
-  const timeout = AbortSignal.timeout(RESPONSE_TIMEOUT_MS[request.kind]);
+  const timeout = AbortSignal.timeout(
+    request.path === 'upgrade.uploadPackage' ? PACKAGE_UPLOAD_TIMEOUT_MS : RESPONSE_TIMEOUT_MS[request.kind],
+  );
   const watch = watchdog.watch(url);
   try {
     const output = await sendRequest(ports, request, {

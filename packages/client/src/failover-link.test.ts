@@ -1,7 +1,7 @@
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isTRPCClientError } from '@trpc/client';
 import type { AnyRouter } from '@trpc/server';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { toClientError } from './client-error';
 import type { CallContext } from './failover-link';
 import { createQuorateClient } from './quorate-client';
@@ -24,7 +24,10 @@ type Procedure = {
   readonly mutate: (input?: unknown, options?: { context: CallContext }) => Promise<unknown>;
   readonly subscribe: (input: unknown, on: Listener) => { readonly unsubscribe: () => void };
 };
-type Api = { readonly noun: { readonly verb: Procedure; readonly deep: { readonly verb: Procedure } } };
+type Api = {
+  readonly upgrade: { readonly uploadPackage: Procedure };
+  readonly noun: { readonly verb: Procedure; readonly deep: { readonly verb: Procedure } };
+};
 
 const setUp = () => {
   const cluster = createFakeCluster([r1, r2]);
@@ -58,6 +61,16 @@ describe('a query or mutation through the failover link', () => {
     await api.noun.deep.verb.mutate({ a: 1 });
     expect(cluster.requests.map(({ path }) => path)).toEqual(['/trpc/noun.verb', '/trpc/noun.deep.verb']);
     expect(cluster.requests[1]?.body).toBe('{"a":1}');
+  });
+
+  it('has a longer timeout if it uploads a release', async () => {
+    const { api } = setUp();
+    const timeout = vi.spyOn(AbortSignal, 'timeout');
+    onTestFinished(() => timeout.mockRestore());
+    await api.noun.verb.mutate();
+    expect(timeout).not.toHaveBeenCalledWith(30 * 60_000);
+    await api.upgrade.uploadPackage.mutate();
+    expect(timeout).toHaveBeenCalledWith(30 * 60_000);
   });
 
   it('gets a new idempotency key for each mutation, unless the caller provides one', async () => {

@@ -1,6 +1,8 @@
+import { once } from 'node:events';
+import { request as httpRequest } from 'node:http';
 import { Readable } from 'node:stream';
 import Fastify from 'fastify';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { LARGE_BODY_BYTES, restrictLargeBodies } from './large-bodies';
 
 const LARGE = LARGE_BODY_BYTES + 1;
@@ -29,3 +31,22 @@ it.each([
     expect(response.body).toContain(isAccepted ? `received ${bytes}` : 'only an authenticated administrator');
   },
 );
+
+it.each(['completes', 'is aborted'])('suspends the request timeout until an upload %s', async (outcome) => {
+  const fastify = Fastify({ bodyLimit: LARGE, requestTimeout: 20_000, forceCloseConnections: true });
+  onTestFinished(() => fastify.close());
+  const preParsing = restrictLargeBodies(async () => ({ actor: { role: 'admin' } }));
+  fastify.post('/', { preParsing }, async () => 'received');
+  const url = await fastify.listen({ host: '127.0.0.1', port: 0 });
+  const headers = { 'content-type': 'text/plain', 'content-length': LARGE };
+  const upload = httpRequest(url, { method: 'POST', headers }).on('error', () => undefined);
+  upload.write('a');
+  await expect.poll(() => fastify.server.requestTimeout).toBe(0);
+  if (outcome === 'completes') {
+    const [response] = await once(upload.end(Buffer.alloc(LARGE - 1, 'a')), 'response');
+    expect(response.resume().statusCode).toBe(200);
+  } else {
+    upload.destroy();
+  }
+  await expect.poll(() => fastify.server.requestTimeout).toBe(20_000);
+});

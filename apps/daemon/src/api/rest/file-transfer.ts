@@ -126,7 +126,7 @@ const suspendedTimeouts = new WeakMap<object, { readonly timeoutMs: number; coun
  * Disables the server's request timeout for an upload, and returns a function that restores it. Node.js has only one
  * timeout for the whole server. Only clients that may upload can cause this, and inactive connections are still closed.
  */
-const suspendRequestTimeout = ({ socket }: IncomingMessage): (() => void) => {
+export const suspendRequestTimeout = ({ socket }: IncomingMessage): (() => void) => {
   const server: unknown = 'server' in socket ? socket.server : null;
   if (
     typeof server !== 'object' ||
