@@ -83,7 +83,7 @@ describe('three replicas with a tenth of a CPU each', () => {
     'slow-hosts',
     {
       count: 3,
-      block: 191,
+      block: 194,
     },
   );
   const limitAll = (): void => {
@@ -161,7 +161,7 @@ describe('three replicas with a tenth of a CPU each', () => {
 describe('a single replica whose etcd is slow', () => {
   const { getCluster, limits, release, readAndWrite, expectNoFalseEvents } = useSlowCluster('slow-host', {
     count: 1,
-    block: 192,
+    block: 195,
   });
 
   it('keeps its quorum, and reports its election once', async () => {

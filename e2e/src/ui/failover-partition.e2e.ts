@@ -29,7 +29,7 @@ const partitionMethod = isolated ? 'by dropping packets' : 'simulated by freezin
 describe.runIf(executablePath !== null)(
   `dashboard failover when the replica is partitioned (${partitionMethod})`,
   () => {
-    const getCluster = useCluster('survival-partition', { count: 3, founders: 3, block: 43, isolated, story: true });
+    const getCluster = useCluster('survival-partition', { count: 3, founders: 3, block: 47, isolated, story: true });
     let browser: Browser;
     let page: Page;
     let dashboard: DashboardPage;

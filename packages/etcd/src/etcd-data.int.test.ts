@@ -9,7 +9,7 @@ import { startTestEtcd, type TestEtcd } from './testing/start-test-etcd';
 let etcd: TestEtcd;
 let directory: string;
 beforeAll(async () => {
-  etcd = await startTestEtcd({ address: '127.0.21.61' });
+  etcd = await startTestEtcd({ address: '127.0.21.63' });
   directory = await mkdtemp(join(tmpdir(), 'quorate-etcd-'));
 });
 afterAll(async () => {

@@ -19,7 +19,7 @@ describe('createSharedCommit', () => {
   let server: TestEtcd;
   let etcd: EtcdClient;
   beforeAll(async () => {
-    server = await startTestEtcd({ address: '127.0.24.71' });
+    server = await startTestEtcd({ address: '127.0.24.72' });
     etcd = server.client;
   });
   afterAll(() => server?.stop());

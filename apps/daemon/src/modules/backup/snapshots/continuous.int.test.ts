@@ -46,7 +46,7 @@ const open = () =>
   });
 beforeAll(async () => {
   [source, target] = await Promise.all([
-    startTestEtcd({ address: '127.0.142.1' }),
+    startTestEtcd({ address: '127.0.142.4' }),
     startTestEtcd({ address: '127.0.142.2' }),
   ]);
 });

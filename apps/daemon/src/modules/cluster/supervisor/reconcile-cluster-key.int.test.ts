@@ -24,7 +24,7 @@ const NOON_MS = Date.parse('2026-03-01T12:00:00Z');
 let server: TestEtcd;
 let dir: string;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.24.113' });
+  server = await startTestEtcd({ address: '127.0.24.116' });
 });
 afterAll(() => server?.stop());
 beforeEach(async () => {

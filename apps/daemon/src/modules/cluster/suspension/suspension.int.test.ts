@@ -25,7 +25,7 @@ let root: string;
 let testController: AbortController;
 const started: Promise<unknown>[] = [];
 beforeAll(async () => {
-  etcd = await startTestEtcd({ address: '127.0.105.9' });
+  etcd = await startTestEtcd({ address: '127.0.105.10' });
 });
 afterAll(() => etcd?.stop());
 beforeEach(async () => {

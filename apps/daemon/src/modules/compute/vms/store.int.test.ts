@@ -11,7 +11,7 @@ const stopping = new AbortController();
 const { signal } = stopping;
 let server: TestEtcd;
 beforeAll(async () => {
-  server = await startTestEtcd({ address: '127.0.52.12' });
+  server = await startTestEtcd({ address: '127.0.52.14' });
 });
 afterAll(() => {
   stopping.abort();
