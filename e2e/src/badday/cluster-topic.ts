@@ -1,4 +1,3 @@
-import { rmSync } from 'node:fs';
 import { hasNamespaces } from '../harness/namespaces';
 import type { ClusterScenario, ScenarioResult, Topic } from './scenario';
 import { createScenarioContext, type ScenarioContext, type TopicCluster } from './scenario-context';
@@ -55,7 +54,6 @@ export const defineClusterTopic = (topic: {
           );
           yield result('broken', error instanceof Error ? error.message.slice(0, 300) : String(error));
           await close(true);
-          rmSync(`${dir}-${scenario.name}`, { recursive: true, force: true });
         }
       }
     } finally {

@@ -79,6 +79,6 @@ const readTrimmed = (file: string): Promise<string | null> =>
     () => null,
   );
 
-// terminology-ignore: this label is an input of stored host fingerprints.
 const digest = (text: string): string =>
+  // terminology-ignore: this label is an input of stored host fingerprints.
   createHash('sha256').update(`quorate machine ${text}`).digest('hex').slice(0, 16);

@@ -68,6 +68,15 @@ const createClusterInfoSender = (context: NodesContext, deps: NodesServiceDeps) 
   };
 };
 
+/**
+ * Reports this replica's generation. Only a replica that has a quorum and is not suspended may call a node back from a
+ * later generation.
+ */
+const reportGeneration = async (context: NodesContext): Promise<NodeGeneration> => {
+  const isInCharge = context.gate.isOpen() && context.observer.feed.get().quorum.hasQuorum;
+  return { generation: context.generation, undoneGeneration: isInCharge ? await getUndoneGeneration(context) : null };
+};
+
 /** Creates the node service. Other services use `links` and `all`, and the replica listener uses `endpoints`. */
 export const startNodesService = (context: NodesContext, deps: NodesServiceDeps) => {
   const { signal } = context;
@@ -154,15 +163,6 @@ export const startNodesService = (context: NodesContext, deps: NodesServiceDeps)
     };
   };
 
-  /**
-   * Reports this replica's generation. Only a replica that has a quorum and is not suspended may call a node back from
-   * a later generation.
-   */
-  const generation = async (): Promise<NodeGeneration> => {
-    const isInCharge = context.gate.isOpen() && context.observer.feed.get().quorum.hasQuorum;
-    return { generation: context.generation, undoneGeneration: isInCharge ? await getUndoneGeneration(context) : null };
-  };
-
   return {
     links,
     /** Reads all nodes from etcd, sorted by name. */
@@ -174,7 +174,7 @@ export const startNodesService = (context: NodesContext, deps: NodesServiceDeps)
       const all = records && [...records].sort(([a], [b]) => (a < b ? -1 : 1));
       return all?.map(([, { value }]) => toNodeInfo(value)) ?? null;
     },
-    endpoints: { generation, join, link },
+    endpoints: { generation: () => reportGeneration(context), join, link },
     store,
   };
 };
