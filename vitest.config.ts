@@ -74,6 +74,8 @@ export default defineConfig({
         resolve: { alias },
         test: {
           name: 'unit',
+          // Tests of memory use collect garbage first, because other test files share their process.
+          execArgv: ['--expose-gc'],
           tags,
           expect: expectOptions,
           include: ['**/*.test.{ts,tsx,mjs}'],

@@ -58,10 +58,7 @@ async function runOnce({ project, name, filters, env, extended, extra = [] }) {
   const status = await runInTerminal(
     process.execPath,
     [vitest, 'run', ...selection, ...reporters, ...extra, ...filters],
-    {
-      env,
-      output,
-    },
+    { env, output },
   );
   closeSync(output);
   if (status !== 0) process.stdout.write(readFileSync(logFile));

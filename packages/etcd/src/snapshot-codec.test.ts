@@ -133,6 +133,15 @@ describe('decoding a corrupt file', () => {
   });
 });
 
+/** Returns the bytes of all buffers that are still referenced. vitest.config.ts exposes the garbage collector. */
+const measureRetainedBuffers = (): number => {
+  if (globalThis.gc === undefined) throw new Error('this test requires the Node.js option --expose-gc');
+  // Buffers are freed in the background after a collection. The second collection waits for that.
+  globalThis.gc();
+  globalThis.gc();
+  return process.memoryUsage().arrayBuffers;
+};
+
 describe('a 128 MiB snapshot', () => {
   const TOTAL = 128 * MIB;
   // Repeated pages, as in a real database, keep gzip fast.
@@ -146,9 +155,9 @@ describe('a 128 MiB snapshot', () => {
       for (producedBytes = 0; producedBytes < TOTAL; producedBytes += MIB) yield block;
     };
     const stored = encodeSnapshot(source(), { ...encoding, databaseBytes: TOTAL });
-    const baselineMemory = process.memoryUsage().external;
+    const baselineMemory = measureRetainedBuffers();
     let maxBufferedBytes = 0;
-    let maxMemory = 0;
+    let retainedBytes: number | null = null;
     // The first chunk contains only the header line.
     const line = Buffer.from((await stored.next()).value ?? []);
     const withHeader = async function* () {
@@ -158,11 +167,11 @@ describe('a 128 MiB snapshot', () => {
     for await (const chunk of decodeSnapshot(withHeader(), parseSnapshotFormat(line), keys)) {
       decodedBytes += chunk.length;
       maxBufferedBytes = Math.max(maxBufferedBytes, producedBytes - decodedBytes);
-      maxMemory = Math.max(maxMemory, process.memoryUsage().external - baselineMemory);
+      if (decodedBytes > TOTAL - 8 * MIB) retainedBytes ??= measureRetainedBuffers() - baselineMemory;
     }
     expect(decodedBytes).toBe(TOTAL);
     // These limits cover the entire pipeline, from the source to the consumer.
     expect(maxBufferedBytes).toBeLessThan(16 * MIB);
-    expect(maxMemory).toBeLessThan(100 * MIB);
+    expect(retainedBytes).toBeLessThan(32 * MIB);
   });
 });
