@@ -106,8 +106,8 @@ function report(name, { ok, startedAt, counts }) {
 function printSkipped({ skippedFiles, skipReasons }) {
   if (skippedFiles.length > 0) process.stdout.write('\nSkipped tests:\n');
   for (const { file, titles } of skippedFiles) {
-    const more = titles.length > 1 ? ` (and ${titles.length - 1} more)` : '';
-    process.stdout.write(`  ${relative(root, file)}: ${titles[0]}${more}\n`);
+    const countSuffix = titles.length > 1 ? ` (and ${titles.length - 1} more)` : '';
+    process.stdout.write(`  ${relative(root, file)}: ${titles[0]}${countSuffix}\n`);
   }
   for (const reason of skipReasons) process.stdout.write(`${reason}\n`);
 }

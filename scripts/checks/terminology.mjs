@@ -1,34 +1,48 @@
-// Fails if user-facing text contains a term that the word list in STYLE.md bans.
+// Fails if a document, a user-facing string, a comment, a test title or a name contains a term that STYLE.md bans.
 // Usage: node scripts/checks/terminology.mjs [PATH_PREFIX...]
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { readDocuments } from '../lib/documents.mjs';
+import { readDocuments, readFiles } from '../lib/documents.mjs';
 import { root } from '../lib/paths.mjs';
-import { readSources } from '../lib/read-sources.mjs';
-import { createTermFinder, parseWordList, passagesOfMarkdown, passagesOfSource } from '../lib/terminology.mjs';
+import {
+  createTermFinder,
+  parseWordList,
+  passagesOfCode,
+  passagesOfMarkdown,
+  passagesOfSource,
+} from '../lib/terminology.mjs';
 
-const USER_FACING_SOURCE = /^(?:apps|packages|e2e\/src\/lab)\//;
+const SOURCE_FILE = /\.(?:[cm]?[jt]s|[jt]sx)$/;
+const USER_FACING_SOURCE = /^(?:(?:apps|packages)\/[^/]+\/src|e2e\/src\/lab)\/.*\.tsx?$/;
 const TEST_CODE = /\.test\.tsx?$|\/testing\//;
-const USER_FACING_DOCUMENT = /^(?:README|SECURITY|CHANGELOG)\.md$|^deploy\/|^docs\/(?!decisions\/)/;
+
+/** The design notes of the join protocol name its roles as the code does. */
+const isAllowedInDocument = (path, term) => path.endsWith('/DESIGN.md') && term === 'joiner';
 
 const prefixes = process.argv.slice(2);
-const isSelected = (path) => prefixes.length === 0 || prefixes.some((prefix) => path.startsWith(prefix));
-const findTerms = createTermFinder(parseWordList(readFileSync(join(root, 'STYLE.md'), 'utf8')));
+const isSelected = ([path]) => prefixes.length === 0 || prefixes.some((prefix) => path.startsWith(prefix));
+const styleGuide = readFileSync(join(root, 'STYLE.md'), 'utf8');
+const findInText = createTermFinder(parseWordList(styleGuide));
+const findInCode = createTermFinder(parseWordList(styleGuide, 'Words to avoid in code'));
 
-const passagesByFile = new Map();
-for (const [path, source] of readSources()) {
-  if (isSelected(path) && USER_FACING_SOURCE.test(path) && !TEST_CODE.test(path))
-    passagesByFile.set(path, passagesOfSource(path, source));
+const termsByFile = new Map();
+for (const [path, source] of [...readFiles(SOURCE_FILE)].filter(isSelected)) {
+  const isUserFacing = USER_FACING_SOURCE.test(path) && !TEST_CODE.test(path);
+  const termsInStrings = isUserFacing ? passagesOfSource(path, source).flatMap(findInText) : [];
+  termsByFile.set(path, [...termsInStrings, ...passagesOfCode(path, source).flatMap(findInCode)]);
 }
-for (const [path, markdown] of readDocuments()) {
-  if (isSelected(path) && USER_FACING_DOCUMENT.test(path)) passagesByFile.set(path, passagesOfMarkdown(markdown));
+for (const [path, markdown] of [...readDocuments()].filter(isSelected)) {
+  if (path === 'STYLE.md') continue; // The style guide quotes banned terms as examples.
+  const terms = passagesOfMarkdown(markdown).flatMap(findInText);
+  termsByFile.set(
+    path,
+    terms.filter(({ term }) => !isAllowedInDocument(path, term)),
+  );
 }
 
-const problems = [...passagesByFile].flatMap(([path, passages]) =>
-  passages
-    .flatMap(findTerms)
-    .map(({ line, term, replacement }) => `${path}:${line}: instead of "${term}", write: ${replacement}`),
+const problems = [...termsByFile].flatMap(([path, terms]) =>
+  terms.map(({ line, term, replacement }) => `${path}:${line}: instead of "${term}", write: ${replacement}`),
 );
 for (const problem of problems) process.stdout.write(`${problem}\n`);
-process.stdout.write(`${passagesByFile.size} files, ${problems.length} banned terms. See "Word list" in STYLE.md.\n`);
+process.stdout.write(`${termsByFile.size} files, ${problems.length} banned terms. See the word lists in STYLE.md.\n`);
 process.exitCode = problems.length > 0 ? 1 : 0;

@@ -13,16 +13,25 @@ const fenced = /^```(\S*)[^\S\n]*([^\n]*)\n([\s\S]*?)^```$/gm;
  * @returns {Map<string, string>} The text of each file, by its path relative to the repository.
  */
 export function readDocuments(dir = '') {
-  const found = new Map();
+  return readFiles(/\.md$/, dir);
+}
+
+/**
+ * Reads every file below `dir` whose name matches `namePattern`, except dependencies and build output.
+ *
+ * @returns {Map<string, string>} The text of each file, by its path relative to the repository.
+ */
+export function readFiles(namePattern, dir = '') {
+  const files = new Map();
   for (const entry of readdirSync(join(root, dir), { withFileTypes: true }).sort((a, b) =>
     a.name < b.name ? -1 : 1,
   )) {
     const path = dir === '' ? entry.name : `${dir}/${entry.name}`;
     if (entry.isDirectory() && !skipped.has(entry.name))
-      for (const [nestedPath, text] of readDocuments(path)) found.set(nestedPath, text);
-    if (entry.isFile() && entry.name.endsWith('.md')) found.set(path, readFileSync(join(root, path), 'utf8'));
+      for (const [nestedPath, text] of readFiles(namePattern, path)) files.set(nestedPath, text);
+    if (entry.isFile() && namePattern.test(entry.name)) files.set(path, readFileSync(join(root, path), 'utf8'));
   }
-  return found;
+  return files;
 }
 
 /**
@@ -55,11 +64,11 @@ export function toAnchor(heading) {
 
 /** Returns the anchors of all headings. As on GitHub, duplicates get the suffixes "-1", "-2" and so on. */
 export function findAnchors(text) {
-  const seen = new Map();
+  const countByAnchor = new Map();
   return [...stripCodeBlocks(text).matchAll(/^#{1,6} (.*)$/gm)].map(([, heading]) => {
     const anchor = toAnchor(heading);
-    const duplicates = seen.get(anchor) ?? 0;
-    seen.set(anchor, duplicates + 1);
+    const duplicates = countByAnchor.get(anchor) ?? 0;
+    countByAnchor.set(anchor, duplicates + 1);
     return duplicates === 0 ? anchor : `${anchor}-${duplicates}`;
   });
 }

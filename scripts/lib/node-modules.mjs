@@ -56,9 +56,9 @@ function install(extraArgs) {
  */
 function staleReason() {
   if (!existsSync(recordFile)) return 'dependencies are not installed';
-  const wanted = readPackages(lockFile);
+  const lockedPackages = readPackages(lockFile);
   const installed = readPackages(recordFile);
-  for (const [path, entry] of Object.entries(wanted)) {
+  for (const [path, entry] of Object.entries(lockedPackages)) {
     if (path === '' || entry.link || !path.includes('node_modules/')) continue;
     const found = installed[path];
     if (
@@ -69,7 +69,7 @@ function staleReason() {
       return `${path} does not match the lock file`;
     }
   }
-  const extra = Object.keys(installed).find((path) => wanted[path] === undefined && !installed[path].optional);
+  const extra = Object.keys(installed).find((path) => lockedPackages[path] === undefined && !installed[path].optional);
   return extra === undefined ? undefined : `${extra} is not in the lock file`;
 }
 

@@ -63,12 +63,15 @@ describe('the check that a program is self-contained', () => {
     expect(findMissingDependencies(output)).toEqual(missing);
   });
 
-  it.skipIf(!isLinux)('rejects a real program that needs another library, and says what to install', async () => {
-    await expect(requireSelfContainedNode('/bin/bash')).rejects.toMatchObject({
-      message: expect.stringMatching(/not self-contained: .* needs lib/),
-      detail: expect.stringContaining('official Linux build of Node.js'),
-    });
-  });
+  it.skipIf(!isLinux)(
+    'rejects a real program that needs another library, and names the package to install',
+    async () => {
+      await expect(requireSelfContainedNode('/bin/bash')).rejects.toMatchObject({
+        message: expect.stringMatching(/not self-contained: .* needs lib/),
+        detail: expect.stringContaining('official Linux build of Node.js'),
+      });
+    },
+  );
 });
 
 it('warns about packaging a Node.js version other than the pinned one', () => {
@@ -99,7 +102,7 @@ describe.skipIf(!isLinux)('the etcd that is packaged', () => {
     expect(log).toHaveBeenCalledWith(expect.stringContaining(reason));
   });
 
-  it('falls back to the etcd of setup, and says what that version lacks', async () => {
+  it('falls back to the etcd of setup, and reports the features that this version lacks', async () => {
     expect(await choose({ fallback: available('3.5.30') })).toMatchObject({
       version: '3.5.30',
       warning: expect.stringContaining('does not support standbys'),

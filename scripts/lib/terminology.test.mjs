@@ -2,9 +2,16 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { root } from './paths.mjs';
-import { createTermFinder, parseWordList, passagesOfMarkdown, passagesOfSource } from './terminology.mjs';
+import {
+  createTermFinder,
+  parseWordList,
+  passagesOfCode,
+  passagesOfMarkdown,
+  passagesOfSource,
+} from './terminology.mjs';
 
-const findTerms = createTermFinder(parseWordList(readFileSync(join(root, 'STYLE.md'), 'utf8')));
+const styleGuide = readFileSync(join(root, 'STYLE.md'), 'utf8');
+const findTerms = createTermFinder(parseWordList(styleGuide));
 const report = (passages) => passages.flatMap(findTerms).map(({ line, term }) => `${line}: ${term}`);
 const checkSource = (...lines) => report(passagesOfSource('example.tsx', lines.join('\n')));
 const checkMarkdown = (...lines) => report(passagesOfMarkdown(lines.join('\n')));
@@ -47,5 +54,53 @@ describe('the terminology check', () => {
 
   it('fails instead of passing everything when the word list is missing', () => {
     expect(() => parseWordList('# Style\n')).toThrow('Word list');
+  });
+});
+
+describe('the terminology check for code', () => {
+  const findInCode = createTermFinder(parseWordList(styleGuide, 'Words to avoid in code'));
+  const checkFile = (path, ...lines) =>
+    passagesOfCode(path, lines.join('\n'))
+      .flatMap(findInCode)
+      .map(({ line, term }) => `${line}: ${term}`);
+  const checkCode = (...lines) => checkFile('example.ts', ...lines);
+
+  it('reports words in comments, except in backticks', () => {
+    const found = checkCode('// Starts the crew.', '/**', ' * The field `machine` is', ' * read anew.', ' */');
+    expect(found).toEqual(['1: crew', '4: anew']);
+  });
+
+  it('reports words in test titles, but not in other strings', () => {
+    const found = checkCode(
+      "describe('the shelf', () => {});",
+      "it.each(['a wish'])(`mends %s`, () => {});",
+      "run('the machine');",
+    );
+    expect(found).toEqual(['1: shelf', '2: mends']);
+  });
+
+  it('reports words in declared names', () => {
+    const found = checkCode(
+      'const MAX_ROOMS = 1;',
+      'function startVMCrew([wish = 1], { vm: machine }, ...endings) {}',
+      'type BlobShelf = string;',
+    );
+    expect(found).toEqual(['1: rooms', '2: crew', '2: wish', '2: machine', '2: endings', '3: shelf']);
+  });
+
+  it('ignores property names and parts of longer words', () => {
+    expect(checkCode('const { machine, ending: pending } = { machine: headroom, ending: a.wish };')).toEqual([]);
+  });
+
+  it('reports words in the path', () => {
+    expect(checkFile('src/rooms/machine-list.mjs')).toEqual(['1: rooms', '1: machine']);
+  });
+
+  it('accepts allowed phrases in names and across comment lines', () => {
+    expect(checkCode('// A virtual', '// machine.', '/** A state', ' * machine. */', 'let machineId;')).toEqual([]);
+  });
+
+  it('skips only the line below an ignore comment', () => {
+    expect(checkCode('// terminology-ignore: A reason.', 'let room;', 'let crew;')).toEqual(['3: crew']);
   });
 });

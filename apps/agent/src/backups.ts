@@ -62,8 +62,12 @@ export const startBackupService = async (
   const bootTestLock = createMutex();
   context.handle(backupCalls.prove, async (input, call) => {
     // `words` is the result message that users see.
-    const { isGood, words, consoleText } = await bootTestLock(() => verifyBackup(deps, input, call), call.signal);
-    return { isGood, words: words.slice(0, 1_000), consoleText: consoleText.slice(-MAX_BOOT_TEST_OUTPUT_CHARS) };
+    const {
+      isGood,
+      words: message,
+      consoleText,
+    } = await bootTestLock(() => verifyBackup(deps, input, call), call.signal);
+    return { isGood, words: message.slice(0, 1_000), consoleText: consoleText.slice(-MAX_BOOT_TEST_OUTPUT_CHARS) };
   });
 };
 

@@ -148,7 +148,7 @@ describe('stream', () => {
     expect((await buffer(local)).equals(sent)).toBe(true);
   });
 
-  it('fails instead of ending normally when it is interrupted', async () => {
+  it('fails instead of completing normally when it is interrupted', async () => {
     const { openStream, disconnect } = setUp();
     const failing = new PassThrough();
     const closed = new PassThrough();

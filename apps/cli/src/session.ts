@@ -104,7 +104,7 @@ const saveCaPins = async (file: ContextsFile, name: string, fingerprints: readon
 const saveKnownUrls = async (file: ContextsFile, name: string, urls: readonly string[]): Promise<void> => {
   const config = await file.read();
   const context = getContext(config, name);
-  const known = urls.filter((url) => !context.endpoints.includes(url));
-  if (JSON.stringify(known) !== JSON.stringify(context.known))
-    await file.write(withContext(config, name, { ...context, known }));
+  const discoveredUrls = urls.filter((url) => !context.endpoints.includes(url));
+  if (JSON.stringify(discoveredUrls) !== JSON.stringify(context.known))
+    await file.write(withContext(config, name, { ...context, known: discoveredUrls }));
 };

@@ -57,7 +57,7 @@ export const createScenarioContext = async (
       await cluster.waitVoters(replica, names, timeoutMs);
       await waitFor(async () => (await writes.write(replica)).kind === 'acknowledged', {
         timeoutMs,
-        what: `a write through ${replica.name}`,
+        description: `a write through ${replica.name} to succeed`,
         everyMs: 500,
       });
     }

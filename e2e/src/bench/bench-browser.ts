@@ -52,6 +52,6 @@ export const waitForOverview = async (page: Page): Promise<void> => {
 export const findServingReplica = async (page: Page, cluster: Cluster): Promise<Replica> => {
   const text = (await page.locator('header').getByText('Served by').locator('..').textContent()) ?? '';
   const found = cluster.replicas.find((replica) => text.includes(replica.name));
-  if (!found) throw new Error(`the page names no replica: ${text}`);
+  if (!found) throw new Error(`the dashboard does not name a serving replica: ${text}`);
   return found;
 };

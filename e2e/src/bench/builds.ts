@@ -28,11 +28,11 @@ export const prepareBuild = async (commit: string, log: (text: string) => void):
   // Use a clone instead of a worktree, because worktrees share the cache of built packages.
   if (!existsSync(root)) await git('clone', '--quiet', '--shared', '--no-checkout', repoRoot(), root);
   await git('-C', root, 'checkout', '--quiet', '--detach', id);
-  log(`setting up ${id.slice(0, 7)} in ${path.relative(repoRoot(), root)}if necessary`);
+  log(`setting up ${id.slice(0, 7)} in ${path.relative(repoRoot(), root)}`);
   // Every script sets up its checkout before it runs, so `--help` performs only the setup.
   const setupCommand = [process.execPath, path.join(root, 'scripts/bench.mjs'), '--help'];
   expectSuccess(
-    `the set-up of ${commit}`,
+    `the setup of ${commit}`,
     await runCommand(setupCommand, { env: { ...process.env, PATH: systemPath() }, timeoutMs: SETUP_TIMEOUT_MS }),
   );
   return { name: id.slice(0, 7), root, binaries: binariesFromCheckout(root) };

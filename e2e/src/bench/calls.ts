@@ -96,7 +96,7 @@ const sendConcurrently = async (
       started += 1;
       const { status, text } = await cluster.replica(0).call(request);
       if (status === 503 || status === 504) timedOut += 1;
-      else if (status >= 300) throw new Error(`${call.path} answered ${status}: ${text}`);
+      else if (status >= 300) throw new Error(`${call.path} returned status ${status}: ${text}`);
     }
   };
   await Promise.all(Array.from({ length: CALLERS }, caller)).finally(() => agent.destroy());

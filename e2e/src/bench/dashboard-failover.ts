@@ -14,7 +14,7 @@ const FAULTS = {
   'frozen (SIGSTOP)': async (replica) => replica.pause(),
 } as const satisfies Record<string, (replica: Cluster['replicas'][number]) => Promise<void>>;
 type Fault = keyof typeof FAULTS;
-type FailoverTimes = { readonly answeredMs: number; readonly liveMs: number };
+type FailoverTimes = { readonly responseMs: number; readonly liveMs: number };
 
 export const dashboardFailoverBenchmark: Benchmark = {
   name: 'moves',
@@ -29,13 +29,13 @@ export const dashboardFailoverBenchmark: Benchmark = {
           const failover = await measureFailover(page, cluster, fault);
           failovers.push(failover);
           context.log(
-            `serving replica ${fault} ${round}/${context.rounds}: request answered after ${formatMs(failover.answeredMs)}, live after ${formatMs(failover.liveMs)}`,
+            `serving replica ${fault} ${round}/${context.rounds}: request answered after ${formatMs(failover.responseMs)}, live after ${formatMs(failover.liveMs)}`,
           );
         }
         rows.push(
           row(
             `Dashboard failover for requests, replica ${fault}`,
-            failovers.map((failover) => failover.answeredMs),
+            failovers.map((failover) => failover.responseMs),
           ),
           row(
             `Dashboard failover for live updates, replica ${fault}`,
@@ -57,20 +57,20 @@ const row = (label: string, times: readonly number[]): ResultRow =>
 
 const measureFailover = async (page: Page, cluster: Cluster, fault: Fault): Promise<FailoverTimes> => {
   const victim = await findServingReplica(page, cluster);
-  const answered = page.waitForResponse(
+  const firstResponse = page.waitForResponse(
     (response) =>
       response.status() === 200 &&
       response.url().includes('/trpc/') &&
       !response.url().includes('watch') &&
       !response.url().startsWith(victim.publicUrl),
   );
-  const answeredAt = answered.then(() => Date.now());
+  const respondedAt = firstResponse.then(() => Date.now());
   const liveAt = watchLive(page, victim.name);
   // This round trip ensures that the watcher runs in the page before the fault is injected.
   await page.evaluate(() => undefined);
   const startedAt = Date.now();
   const injected = FAULTS[fault](victim);
-  const failover = { answeredMs: (await answeredAt) - startedAt, liveMs: (await liveAt) - startedAt };
+  const failover = { responseMs: (await respondedAt) - startedAt, liveMs: (await liveAt) - startedAt };
   await injected;
   if (victim.isRunning()) victim.resume();
   else victim.start();

@@ -89,7 +89,9 @@ const withDashboards = async ({ follower, token, sendsProbes }: DashboardOptions
       (stream) => stream.isClosed() || performance.now() - stream.lastDataAtMs() > WINDOW_MS.streams,
     ).length;
     if (dead + failures.length > 0)
-      throw new Error(`${dead} streams ended or fell silent, ${failures.length} probes failed`, { cause: failures[0] });
+      throw new Error(`${dead} streams closed or stalled, and ${failures.length} probes failed`, {
+        cause: failures[0],
+      });
     return cost;
   } finally {
     closing.abort();
@@ -98,11 +100,11 @@ const withDashboards = async ({ follower, token, sendsProbes }: DashboardOptions
 
 /** Requests /healthz whenever nothing has been received for `PROBE_EVERY_MS`, until the signal aborts. */
 const probeWhenSilent = async (replica: Replica, streams: readonly Stream[], signal: AbortSignal): Promise<void> => {
-  for (let answeredAtMs = 0; ; ) {
+  for (let respondedAtMs = 0; ; ) {
     const remainingMs =
-      Math.max(answeredAtMs, ...streams.map((stream) => stream.lastDataAtMs())) + PROBE_EVERY_MS - performance.now();
+      Math.max(respondedAtMs, ...streams.map((stream) => stream.lastDataAtMs())) + PROBE_EVERY_MS - performance.now();
     await sleep(Math.max(0, remainingMs), undefined, { signal });
-    if (remainingMs <= 0) answeredAtMs = await replica.call({ path: '/healthz' }).then(() => performance.now());
+    if (remainingMs <= 0) respondedAtMs = await replica.call({ path: '/healthz' }).then(() => performance.now());
   }
 };
 

@@ -47,7 +47,7 @@ export const etcdUpgradeBenchmark = defineInterleavedBenchmark({
         await writes.warmUp();
         const startedAt = performance.now();
         expectSuccess(
-          'upgrade start',
+          'quorate upgrade start',
           await cluster
             .replica(1)
             .quorate(['upgrade', 'start', '--etcd', ...etcdBinaries, '--yes', '--no-wait', '--json']),
@@ -61,7 +61,7 @@ export const etcdUpgradeBenchmark = defineInterleavedBenchmark({
         const finalStatus = await waitFor(pollUpgrade, {
           timeoutMs: UPGRADE_TIMEOUT_MS,
           everyMs: 500,
-          what: 'the upgrade to finish',
+          description: 'the upgrade to finish',
         });
         const durationMs = performance.now() - startedAt;
         const { acknowledged, failed, longestStalls } = await writes.stop();

@@ -91,8 +91,8 @@ const watchTexts = (page: Page): Promise<void> =>
 /** Creates a join token on another replica and returns the milliseconds until the page shows its event. */
 const measureEventLatency = async (page: Page, cluster: Cluster): Promise<number> => {
   const serving = await findServingReplica(page, cluster);
-  const other = cluster.replicas.find((replica) => replica !== serving) ?? serving;
-  const { token } = await cluster.createJoinToken(other, { name: 'watched', ttl: '1m' });
+  const writingReplica = cluster.replicas.find((replica) => replica !== serving) ?? serving;
+  const { token } = await cluster.createJoinToken(writingReplica, { name: 'watched', ttl: '1m' });
   const shownMs = await waitFor(
     () =>
       page.evaluate((id) => {
@@ -101,10 +101,10 @@ const measureEventLatency = async (page: Page, cluster: Cluster): Promise<number
         if (found) seenTexts.length = 0;
         return found?.atMs;
       }, token.id),
-    { timeoutMs: EVENT_TIMEOUT_MS, what: `the event of token ${token.id} on the page` },
+    { timeoutMs: EVENT_TIMEOUT_MS, description: `the dashboard to show the event for token ${token.id}` },
   ).catch(() => null);
   if (shownMs === null) return EVENT_TIMEOUT_MS;
-  const event = (await cluster.events(other)).find(
+  const event = (await cluster.events(writingReplica)).find(
     ({ type, subject }) => type === 'token.created' && subject === token.id,
   );
   if (!event) throw new Error(`there is no event for token ${token.id}`);

@@ -128,7 +128,7 @@ export const leaderCheckBenchmark = defineInterleavedBenchmark({
           );
           await waitFor(() => load.output().includes('writing'), {
             timeoutMs: 30_000,
-            what: 'writes to be acknowledged',
+            description: 'writes to be acknowledged',
           });
           const countProgressLines = () => load.output().split('writing').length;
           const before = countProgressLines();

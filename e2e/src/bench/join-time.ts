@@ -58,5 +58,5 @@ export const readJoinDuration = (cluster: Cluster, via: Replica, name: string): 
       if (!promoted || !admitted || Date.parse(promoted.at) < Date.parse(admitted.at)) return null;
       return Date.parse(promoted.at) - Date.parse(admitted.at);
     },
-    { timeoutMs: 10_000, what: `the events of the join of ${name}` },
+    { timeoutMs: 10_000, description: `the join events of ${name}` },
   );

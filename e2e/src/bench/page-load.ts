@@ -121,7 +121,7 @@ const measureScriptsKib = async (
     const response = await replica.call({ path, headers: { 'accept-encoding': encoding } });
     const length = Number(response.headers['content-length']);
     if (response.status !== 200 || !Number.isInteger(length))
-      throw new Error(`${path} answered ${response.status} without a length`);
+      throw new Error(`${path} returned status ${response.status} without a content length`);
     sizes.push(length);
   }
   return sizes.reduce((sum, size) => sum + size, 0) / 1024;

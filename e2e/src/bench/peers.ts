@@ -124,7 +124,7 @@ const quorateContender = (environment: BenchEnvironment): Contender => ({
       await waitFor(() => firstReplica.output().includes('"msg":"ready"'), {
         timeoutMs: 60_000,
         everyMs: 10,
-        what: 'the first replica',
+        description: 'the first replica to be ready',
       });
       const readyCpuMs = readCpuMs(currentPids());
       await createAdministrator(firstReplica);

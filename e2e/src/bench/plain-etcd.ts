@@ -50,7 +50,7 @@ export const startPlainEtcd = async ({ count = 3, env = childEnv(), ...options }
   await waitFor(async () => (await Promise.all(endpoints.map((endpoint) => endpoint.write(1_000)))).every(Boolean), {
     timeoutMs: 20_000,
     everyMs: 10,
-    what: 'plain etcd to accept writes',
+    description: 'plain etcd to accept writes',
   });
   return {
     endpoints,
@@ -126,7 +126,7 @@ const createEtcdEndpoint = (
     },
     restart: async () => {
       start();
-      await waitFor(() => write(1_000), { timeoutMs: 20_000, what: `${spec.name} to accept writes again` });
+      await waitFor(() => write(1_000), { timeoutMs: 20_000, description: `${spec.name} to accept writes again` });
     },
   };
 };

@@ -61,14 +61,17 @@ export const startPlainNats = async ({
       deathSignal: 'SIGKILL',
     }).pid;
   });
-  const client = await waitFor(() => connectClient(serverAddress(0)), { ...FAST_POLLING, what: 'NATS to listen' });
+  const client = await waitFor(() => connectClient(serverAddress(0)), {
+    ...FAST_POLLING,
+    description: 'NATS to listen',
+  });
   const tryRequest = (subject: string, body: string) =>
     Promise.race([client.request(subject, body), sleep(100, false)]);
   await waitFor(() => tryRequest('$JS.API.STREAM.CREATE.bench', STREAM), {
     ...FAST_POLLING,
-    what: 'the NATS stream to be created',
+    description: 'the NATS stream to be created',
   });
-  await waitFor(() => tryRequest('bench', VALUE), { ...FAST_POLLING, what: 'NATS to accept writes' });
+  await waitFor(() => tryRequest('bench', VALUE), { ...FAST_POLLING, description: 'NATS to accept writes' });
   return {
     pids,
     write: () => client.request('bench', VALUE),

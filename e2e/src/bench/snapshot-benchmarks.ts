@@ -93,7 +93,7 @@ export const restoreBenchmark = defineInterleavedBenchmark({
       const name = await createVerifiedSnapshot(cluster, replica);
       const writing = startWriteStream(quorateEndpoints(cluster), { timeoutMs: 1_000 });
       const { durationMs } = expectSuccess(
-        'the restore',
+        'quorate restore apply',
         await replica.quorate(['restore', 'apply', name, '--yes'], { timeoutMs: 120_000 }),
       );
       const { longestStallMs } = await writing.stop();

@@ -28,7 +28,7 @@ export const takeSnapshot = async (cluster: Cluster, replica: Replica): Promise<
   await waitFor(async () => (await phase()) === 'succeeded', {
     timeoutMs: 120_000,
     everyMs: 100,
-    what: 'the snapshot to be taken',
+    description: 'the snapshot to be taken',
   });
 };
 
@@ -62,7 +62,7 @@ export const waitForVerification = async (cluster: Cluster, replica: Replica): P
     {
       timeoutMs: VERIFY_TIMEOUT_MS,
       everyMs: 200,
-      what: 'the snapshot to be verified',
+      description: 'the snapshot to be verified',
     },
   );
   return newestJobMs(cluster, replica, 'backup.verify');

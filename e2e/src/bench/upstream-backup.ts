@@ -103,7 +103,7 @@ const restoreMember = async (
     {
       timeoutMs: 60_000,
       everyMs: 25,
-      what: 'the restored etcd to serve',
+      description: 'the restored etcd to serve',
     },
   );
   return { child };

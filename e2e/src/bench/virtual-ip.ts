@@ -77,7 +77,7 @@ export const virtualIpBenchmark: Benchmark = {
         await waitFor(() => countUndetected() === 0, {
           timeoutMs: 5_000,
           everyMs: 50,
-          what: 'the duplicate addresses to be detected',
+          description: 'the duplicate addresses to be detected',
         }).catch(() => undefined);
         return [
           ...rows,

@@ -25,7 +25,7 @@ import { interleave } from './interleaved';
 import { formatMs, median } from './stats';
 
 const IDLE_VMS = 50;
-const ADOPTED_VMS = 20;
+const REATTACHED_VMS = 20;
 const IMAGES = 1_000;
 const SETTLE_MS = 20_000;
 const IDLE_MS = 30_000;
@@ -50,7 +50,7 @@ const defineVmBenchmark = (
           ListNodesOutputSchema.parse(await replica.query('nodes.list', {})).nodes.filter(
             ({ state }) => state === 'ready',
           ).length === 3;
-        await waitFor(areNodesReady, { timeoutMs: 60_000, what: 'the replicas to register as nodes' });
+        await waitFor(areNodesReady, { timeoutMs: 60_000, description: 'the replicas to register as nodes' });
         // Creating the first VM copies the image to the node, which must not be measured.
         await waitForJob(replica, await replica.mutate('vms.create', buildVmRequest(replica, 'first')));
         return measure(cluster, context);
@@ -89,7 +89,9 @@ const waitForJob = async (replica: Replica, response: unknown, everyMs = 50): Pr
     return job.phase === 'succeeded' && { result: job.result };
   };
   return (
-    (await waitFor(pollJob, { timeoutMs: 120_000, everyMs, what: `the job ${id}` })) as { readonly result: unknown }
+    (await waitFor(pollJob, { timeoutMs: 120_000, everyMs, description: `job ${id} to finish` })) as {
+      readonly result: unknown;
+    }
   ).result;
 };
 const deleteVm = async (replica: Replica, name: string) =>
@@ -116,15 +118,15 @@ type StartTimes = { readonly runningMs: number; readonly firstOutputMs: number }
  * returns the VM's directory as soon as it exists.
  */
 const watchStart = async (sinceMs: number, findDir: () => string | undefined): Promise<StartTimes> => {
-  const dir = await waitFor(findDir, { ...FAST_POLLING, what: 'the directory of the VM' });
+  const dir = await waitFor(findDir, { ...FAST_POLLING, description: "the VM's directory to be created" });
   await waitFor(async () => (await sendQmpCommand(dir)) === 'running', {
     ...FAST_POLLING,
-    what: 'QEMU to run its guest',
+    description: 'QEMU to run its guest',
   });
   const runningMs = performance.now() - sinceMs;
   await waitFor(() => readFileSync(path.join(dir, 'console.log'), 'utf8').includes('\n'), {
     ...FAST_POLLING,
-    what: 'the first line of the guest',
+    description: "the guest's first line of output",
   });
   return { runningMs, firstOutputMs: performance.now() - sinceMs };
 };
@@ -159,7 +161,7 @@ const measureStarts = async (replica: Replica, { rounds, dir, log }: BenchContex
   const startManually = async (round: number): Promise<StartTimes> => {
     const cwd = path.join(dir, `by-hand-${round}`);
     mkdirSync(cwd);
-    const own = args.flatMap((arg) =>
+    const manualArgs = args.flatMap((arg) =>
       arg === '-S' ? [] : [arg.endsWith('qemu.pid') ? 'qemu.pid' : arg.replace(disk, 'disk.qcow2')],
     );
     const sinceMs = performance.now();
@@ -179,22 +181,22 @@ const measureStarts = async (replica: Replica, { rounds, dir, log }: BenchContex
         cwd,
       },
     );
-    const qemu = spawn(qemuBinary, own, { cwd, stdio: 'ignore' });
+    const qemu = spawn(qemuBinary, manualArgs, { cwd, stdio: 'ignore' });
     const exited = once(qemu, 'exit');
     return watchStart(sinceMs, () => cwd).finally(() => qemu.kill('SIGKILL') && exited);
   };
-  const own: StartTimes[] = [];
+  const withQuorate: StartTimes[] = [];
   const manual: StartTimes[] = [];
-  for (const [round, side] of interleave([own, manual], rounds).entries()) {
+  for (const [round, side] of interleave([withQuorate, manual], rounds).entries()) {
     await sleep(300);
-    const start = await (side === own ? startWithQuorate : startManually)(round);
+    const start = await (side === withQuorate ? startWithQuorate : startManually)(round);
     side.push(start);
     log(
-      `VM, ${side === own ? 'Quorate' : 'manual'}: runs after ${formatMs(start.runningMs)}, first line after ${formatMs(start.firstOutputMs)}`,
+      `VM, ${side === withQuorate ? 'Quorate' : 'manual'}: runs after ${formatMs(start.runningMs)}, first line after ${formatMs(start.firstOutputMs)}`,
     );
   }
   const toRow = (label: string, key: keyof StartTimes) =>
-    ratioRow(label, [own.map((times) => times[key]), manual.map((times) => times[key])], {
+    ratioRow(label, [withQuorate.map((times) => times[key]), manual.map((times) => times[key])], {
       name: '"qemu-img create" and QEMU directly',
       maxRatio: 1.25,
     });
@@ -274,7 +276,7 @@ const measureIdleVms = async (replica: Replica, { log }: BenchContext): Promise<
  */
 const measureAdoption = async (cluster: Cluster, { rounds, log }: BenchContext): Promise<ResultRow> => {
   const replica = cluster.replica(0);
-  for (const { name } of (await listVms(replica)).slice(ADOPTED_VMS)) await deleteVm(replica, name);
+  for (const { name } of (await listVms(replica)).slice(REATTACHED_VMS)) await deleteVm(replica, name);
   const pids = async () =>
     (await listVms(replica)).flatMap(({ state, pid }) => (state === 'running' ? [pid] : [])).join();
   const before = await pids();
@@ -284,8 +286,8 @@ const measureAdoption = async (cluster: Cluster, { rounds, log }: BenchContext):
     await replica.kill();
     const sinceMs = performance.now();
     replica.start();
-    const isAdopted = () => replica.output().includes(`"adopted":${ADOPTED_VMS},`);
-    await waitFor(isAdopted, { ...FAST_POLLING, everyMs: 10, what: 'the VMs to be adopted' });
+    const hasReattached = () => replica.output().includes(`"running":${REATTACHED_VMS},"total":`);
+    await waitFor(hasReattached, { ...FAST_POLLING, everyMs: 10, description: 'the daemon to reattach to the VMs' });
     times.push(performance.now() - sinceMs);
     log(`adoption: ${formatMs(times.at(-1) ?? 0)}`);
     await sleep(2_000);
@@ -293,9 +295,9 @@ const measureAdoption = async (cluster: Cluster, { rounds, log }: BenchContext):
   for (const other of cluster.replicas.slice(1)) other.start();
   await waitFor(async () => (await pids()) === before, {
     timeoutMs: 60_000,
-    what: 'the same processes to be listed as running',
+    description: 'the same processes to be listed as running',
   });
-  const label = `Time for a restarted daemon to reattach to ${ADOPTED_VMS} VMs without a quorum, slowest of ${times.length}`;
+  const label = `Time for a restarted daemon to reattach to ${REATTACHED_VMS} VMs without a quorum, slowest of ${times.length}`;
   return rowWithLimit(label, Math.max(...times), {
     limit: 2_000,
     format: formatMs,

@@ -70,7 +70,7 @@ export const fillRecords = async (replica: Replica, amounts: Amounts): Promise<s
     await runCommand(command, { env: childEnv(), timeoutMs: LONG_TIMEOUT_MS }),
   );
   const mutateWithRetry = (procedure: string, input: object) =>
-    waitFor(() => replica.mutate(procedure, input), { timeoutMs: 120_000, what: `${procedure} to succeed` });
+    waitFor(() => replica.mutate(procedure, input), { timeoutMs: 120_000, description: `${procedure} to succeed` });
   const job = (index: number) => ({ kind: 'mail.send', queue: 'mail', payload: { to: `person-${index}@example.org` } });
   for (const [from, length] of toBatches(amounts.jobsWaiting, JOB_BULK_MAX / 2)) {
     const jobs = Array.from({ length }, (_, index) =>
@@ -147,6 +147,6 @@ export const waitForBackupCopies = async (cluster: Cluster, count: number): Prom
   await waitFor(areAllVerified, {
     timeoutMs: LONG_TIMEOUT_MS,
     everyMs: 3_000,
-    what: 'all snapshots to be verified on all replicas',
+    description: 'all snapshots to be verified on all replicas',
   });
 };

@@ -56,7 +56,7 @@ export const timeFullSearch =
     await waitFor(async () => (await next('')) === null, {
       timeoutMs: LONG_TIMEOUT_MS,
       everyMs: 1_000,
-      what: `the index for ${route}`,
+      description: `the index for ${route} to be ready`,
     });
     return tookMs;
   };
@@ -81,7 +81,7 @@ export const timeCommand =
 export const timeRecordCount: TimedOperation = (cluster) => {
   const isCounted = async () =>
     DatabaseUsageSchema.parse(await getJson(cluster, cluster.replica(1), '/v1/cluster/database')).isComplete;
-  return measureMs(() => waitFor(isCounted, { timeoutMs: LONG_TIMEOUT_MS, what: 'the records to be counted' }));
+  return measureMs(() => waitFor(isCounted, { timeoutMs: LONG_TIMEOUT_MS, description: 'the records to be counted' }));
 };
 
 const findFollower = async (cluster: Cluster): Promise<Replica> =>
@@ -120,7 +120,7 @@ export const timeEtcdRestart: TimedOperation = async (cluster) => {
     await waitFor(() => etcd.output().includes('ready to serve client requests'), {
       timeoutMs: LONG_TIMEOUT_MS,
       everyMs: 10,
-      what: 'etcd alone to serve',
+      description: 'the standalone etcd to serve requests',
     });
     const tookMs = performance.now() - startedAt;
     await etcd.stop();

@@ -255,9 +255,9 @@ const row = (label: string, pair: Pair, limit?: number): ResultRow => ({
 
 /** Measures the idle CPU time and memory of both clusters in the same period, averaged over their replicas. */
 const measureIdle = async ({ filled, empty, idleMs }: Bench): Promise<readonly ResultRow[]> => {
-  const mean = (of: (replica: Replica) => number): Pair => {
+  const mean = (idleCpuTime: (replica: Replica) => number): Pair => {
     const average = ({ replicas }: Cluster): number =>
-      replicas.reduce((sum, replica) => sum + of(replica), 0) / replicas.length;
+      replicas.reduce((sum, replica) => sum + idleCpuTime(replica), 0) / replicas.length;
     return { filled: average(filled), empty: average(empty) };
   };
   const readCpuTimes = () => ({
@@ -269,7 +269,7 @@ const measureIdle = async ({ filled, empty, idleMs }: Bench): Promise<readonly R
   const before = readCpuTimes();
   await sleep(idleMs);
   const after = readCpuTimes();
-  const of = (...parts: readonly (keyof typeof after)[]): Pair => {
+  const idleCpuTime = (...parts: readonly (keyof typeof after)[]): Pair => {
     const sum = (side: keyof Clusters): number =>
       parts.reduce((all, part) => all + after[part][side] - before[part][side], 0);
     return { filled: (sum('filled') * IDLE_MS) / idleMs, empty: (sum('empty') * IDLE_MS) / idleMs };
@@ -283,9 +283,9 @@ const measureIdle = async ({ filled, empty, idleMs }: Bench): Promise<readonly R
     };
   };
   return [
-    row('CPU time per minute of an idle replica, including etcd', of('daemon', 'etcd'), LIMITS.idle),
-    row('CPU time per minute of the idle daemon', of('daemon')),
-    row('CPU time per minute of idle etcd', of('etcd')),
+    row('CPU time per minute of an idle replica, including etcd', idleCpuTime('daemon', 'etcd'), LIMITS.idle),
+    row('CPU time per minute of the idle daemon', idleCpuTime('daemon')),
+    row('CPU time per minute of idle etcd', idleCpuTime('etcd')),
     memoryRow('resident memory of a daemon', (replica) => replica.pid()),
     memoryRow('resident memory of etcd, including its mapped database', (replica) => replica.etcdPid()),
   ];

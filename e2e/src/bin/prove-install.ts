@@ -110,13 +110,13 @@ const testCompose = async (packages: string, dockerDir: string | undefined): Pro
       'for port in 8081 8082 8083; do until curl -fsk https://127.0.0.1:$port/readyz; do sleep .3; done; done',
     );
     const poll = async () => /.*3 of 3 voters.*/.exec(await quorate('cluster status'))?.[0] ?? null;
-    return waitFor(poll, { timeoutMs: WAIT_MS, everyMs: 200, what: 'three voters' });
+    return waitFor(poll, { timeoutMs: WAIT_MS, everyMs: 200, description: 'the cluster to have three voters' });
   };
   const waitForLog = (pattern: RegExp): Promise<RegExpExecArray> =>
     waitFor(async () => pattern.exec(await runOrThrow('compose logs --no-color quorate-1')), {
       timeoutMs: WAIT_MS,
       everyMs: 1_000,
-      what: `${pattern} in the log`,
+      description: `${pattern} in the log`,
     });
   try {
     await runOrThrow('compose down --volumes');
@@ -144,7 +144,7 @@ const testCompose = async (packages: string, dockerDir: string | undefined): Pro
       runOrThrow('compose down; compose up -d').then(waitForHealthyCluster),
     );
     await step('a later start keeps the password', async () => (await waitForLog(/Password: +already set/))[0]);
-    await step('the containers are replaced one after the other', async () => {
+    await step('replace the containers one at a time', async () => {
       for (const name of ['quorate-3', 'quorate-2', 'quorate-1'])
         await runOrThrow(`compose up -d --no-deps --force-recreate ${name}`).then(waitForHealthyCluster);
       await quorate('user list | grep admin');
@@ -266,7 +266,7 @@ const testUpgradesAndRemoval = async (hosts: Hosts, hasPreviousRelease: boolean)
       },
     );
   if (hasPreviousRelease)
-    await step('the command of RUNTIME_END_OF_LIFE replaces Node.js on the other hosts', () =>
+    await step('the remedy for RUNTIME_END_OF_LIFE replaces Node.js on the other hosts', () =>
       installBundledNode([second, third]),
     );
   if (hasPreviousRelease)
@@ -275,7 +275,8 @@ const testUpgradesAndRemoval = async (hosts: Hosts, hasPreviousRelease: boolean)
     );
   await step('"node enable" without a package mirror', async () => {
     const { code, stderr } = await first.run('quorated node enable', { timeoutMs: WAIT_MS });
-    if (code === 0 || !stderr.includes('--no-install-recommends')) throw new Error(`it exited with ${code}: ${stderr}`);
+    if (code === 0 || !stderr.includes('--no-install-recommends'))
+      throw new Error(`the command exited with status ${code}: ${stderr}`);
     return firstLine(stderr);
   });
   await step('configure a virtual IP and kill its holder', () => testVirtualIpFailover(hosts));
@@ -327,7 +328,8 @@ const testUpgradesAndRemoval = async (hosts: Hosts, hasPreviousRelease: boolean)
         host.runOrThrow('ls -d /etc/quorate /var/lib/quorate /usr/lib/quorate* /usr/bin/quorate* 2> /dev/null || true'),
       ),
     );
-    if (leftovers.some((text) => text.trim() !== '')) throw new Error(`something is left: ${leftovers.join(' ')}`);
+    if (leftovers.some((text) => text.trim() !== ''))
+      throw new Error(`the uninstallation left files behind: ${leftovers.join(' ')}`);
     return 'nothing is left';
   });
 };

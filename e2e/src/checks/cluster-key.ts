@@ -23,7 +23,7 @@ export const expectSharedClusterKey = async (voters: readonly Replica[]): Promis
   if (!voter) throw new Error('there is no voter');
   const file = path.join(voter.dir, 'snapshot.db');
   expectSuccess(
-    'snapshot',
+    'etcdctl snapshot save',
     await runCommand(['etcdctl', ...etcdctlFlags(voter), 'snapshot', 'save', file], {
       env: childEnv({ ETCDCTL_API: '3' }),
     }),

@@ -30,7 +30,7 @@ export const testVirtualIpFailover = async (hosts: Hosts): Promise<string> => {
           (text) => text.trim() !== '',
         )
       ];
-    return waitFor(poll, { timeoutMs: WAIT_MS, everyMs: 50, what: `a holder of ${address}` });
+    return waitFor(poll, { timeoutMs: WAIT_MS, everyMs: 50, description: `a host to hold the virtual IP ${address}` });
   };
   const before = await waitForHolder(hosts);
   await before.runOrThrow('systemctl kill --signal KILL quorated');
@@ -73,11 +73,11 @@ export const testJoinRollback = async (from: SystemdHost, to: SystemdHost): Prom
   const installation = to.run(command, { timeoutMs: 2 * WAIT_MS });
   const hasStarted = async () =>
     (await to.run('journalctl --unit quorated | grep -q "etcd started as a learner"')).code === 0;
-  await waitFor(hasStarted, { timeoutMs: WAIT_MS, everyMs: 500, what: 'the learner to start' });
+  await waitFor(hasStarted, { timeoutMs: WAIT_MS, everyMs: 500, description: 'the learner to start' });
   await from.runOrThrow(`quorate cluster member remove ${to.name} --yes`);
   const { code, stdout, stderr } = await installation;
   if (code === 0 || !stderr.includes('JOIN_ROLLED_BACK') || !stdout.includes('etcd started as a learner'))
-    throw new Error(`it exited with ${code}: ${stdout}${stderr}`);
+    throw new Error(`the install command exited with status ${code}: ${stdout}${stderr}`);
   // The host must not go on to create a cluster of its own, now or at the next boot.
   await to.runOrThrow('! systemctl is-active quorated && ! systemctl is-enabled quorated');
   return `exit status ${code}, ${firstLine(stderr)}`;
@@ -142,7 +142,7 @@ export const waitForVoters = (host: SystemdHost, count: number) =>
   waitFor(async () => (await host.run('quorate cluster status')).stdout.includes(`${count} of ${count} voters`), {
     timeoutMs: WAIT_MS,
     everyMs: 200,
-    what: `${count} voters`,
+    description: `the cluster to have ${count} voters`,
   });
 
 /** Waits until the upgrade reaches `state`, and returns its status message. Throws if the upgrade stops instead. */
@@ -156,7 +156,7 @@ export const waitForUpgradeState = (host: SystemdHost, state: string): Promise<s
       if (upgrade?.state === 'stopped') throw new StopWaitingError(`the upgrade stopped: ${upgrade.now}`);
       return null;
     },
-    { timeoutMs: 5 * WAIT_MS, everyMs: 500, what: `the upgrade to be ${state}` },
+    { timeoutMs: 5 * WAIT_MS, everyMs: 500, description: `the upgrade to be ${state}` },
   );
 
 /** Runs an upgrade with extra command-line options, and returns the first line of the cluster status. */

@@ -27,7 +27,7 @@ const createHostHelpers = (replica: SystemdHost) => {
     return JSON.parse(await replica.runOrThrow(`curl -fsS --unix-socket /run/quorate/admin.sock '${url}'`)).result.data;
   };
   const pollUntil = <T>(description: string, check: () => Promise<T | null>) =>
-    waitFor(() => check().catch(() => null), { ...WAIT, everyMs: 1_000, what: description });
+    waitFor(() => check().catch(() => null), { ...WAIT, everyMs: 1_000, description });
   const waitForRunningVms = () =>
     pollUntil('three running VMs', async () => {
       const { vms } = ListVmsOutputSchema.parse(await query('vms.list', {}));
@@ -186,7 +186,7 @@ const rebootAndReadJournal = async (host: SystemdHost): Promise<string> => {
   await waitFor(() => host.runOrThrow('test -s /root/last-words && echo yes').catch(() => null), {
     ...WAIT,
     everyMs: 1_000,
-    what: 'the journal to be followed',
+    description: 'journalctl to start following the journal',
   });
   // This unit stops after all ordinary services, and gives journalctl time to copy their last messages.
   const stopsLast = '-p DefaultDependencies=no -p Conflicts=shutdown.target -p "Before=shutdown.target sysinit.target"';
@@ -233,7 +233,7 @@ const checkStopDuringStart = (host: SystemdHost, step: Step): Promise<void> =>
     await waitFor(async () => (await host.runOrThrow('systemctl list-jobs')).includes('quorate-vm-web-'), {
       ...WAIT,
       everyMs: 500,
-      what: 'the start to be queued',
+      description: 'the start to be queued',
     });
     await host.runOrThrow('systemctl stop quorated', WAIT);
     await expectCleanStop(host, 'quorate-vm-web-*');
@@ -246,7 +246,7 @@ const checkStopDuringStart = (host: SystemdHost, step: Step): Promise<void> =>
       {
         ...WAIT,
         everyMs: 1_000,
-        what: 'the start to be retried',
+        description: 'the start to be retried',
       },
     );
     return 'the start was aborted, and retried after the restart';

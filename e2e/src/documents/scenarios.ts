@@ -54,7 +54,7 @@ const install: readonly Step[] = [
     ['quorated init --user ada', 'quorate cluster join-token create --max-uses 2', 'quorate cluster join-token list'],
     { after: 'invite' },
   ),
-  // These hosts have neither QEMU nor a package mirror. "npm run prove:install -- machines" covers a host with QEMU.
+  // These hosts have neither QEMU nor a package mirror. `npm run prove:install -- machines` covers a host with QEMU.
   run(0, 'quorated node enable', { outcome: 'refused', expectedOutput: /QEMU_MISSING/ }),
   run(0, 'ss -ltnp', { expectedOutput: /LISTEN/ }),
   run(1, ['apt-get install ./quorate-runtime', START, 'nc -vz']),

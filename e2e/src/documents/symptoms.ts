@@ -2,10 +2,11 @@
  * Generates docs/troubleshooting/README.md from the symptoms in this file, the health check catalog and the failure
  * scenarios.
  */
-import { buildHealthCheck } from '@quorate/core/health/catalog';
-import { healthCheckDocuments } from '@quorate/core/health/documents';
+
+import { HEALTH_CHECK_CODES, type HealthCheckCode } from '@quorate/core/health/codes';
+import { healthCheckDocumentationLinks } from '@quorate/core/health/documentation-links';
 import { exampleFacts } from '@quorate/core/health/example-facts';
-import { HEALTH_CHECK_CODES, type HealthCheckCode } from '@quorate/core/health/health-check';
+import { buildHealthCheck } from '@quorate/core/health/message-catalog';
 import type { Topic } from '../badday/scenario';
 import { formatCommands } from '../badday/table';
 
@@ -174,7 +175,7 @@ export const renderSymptoms = (topics: readonly Topic[], getTitle: (document: st
       [`Example (${severity})`]: toMarkdown(title),
       Details: toMarkdown(why),
       Fix: toMarkdown(remedy),
-      Guide: link(healthCheckDocuments[code]),
+      Guide: link(healthCheckDocumentationLinks[code]),
     });
   };
   const manualScenarios = topics.flatMap(({ scenarios }) => scenarios.filter(({ by }) => by !== 'nobody'));

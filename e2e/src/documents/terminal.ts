@@ -36,7 +36,6 @@ const PROMPT_RESPONSES: readonly (readonly [RegExp, string])[] = [
   [/^User: $/, 'ada'],
   [/^(?:Pass(?:word|phrase) .*|Retype pass(?:word|phrase)): $/, PASSWORD],
   [/^S3 secret access key: $/, 'S3RVER'],
-  [/^.*\[Y\/n\] $/, 'y'],
 ];
 
 /**
@@ -89,7 +88,7 @@ export const runStep = async (
   writeFileSync(path.join(shared, 'step'), [PRELUDE, step.before ?? '', ...substituted, step.after ?? ''].join('\n'));
   let output = '';
   let isInterrupted = false;
-  const answer = (chunk: string): string | null => {
+  const respondToOutput = (chunk: string): string | null => {
     const text = stripVTControlCharacters(chunk);
     output += text;
     if (step.outcome === 'interrupted' && !isInterrupted && step.expectedOutput?.test(output)) {
@@ -102,7 +101,7 @@ export const runStep = async (
   };
   const terminalCommand = (dir: string) =>
     `timeout ${STEP_TIMEOUT_SECONDS} script -qec 'stty cols 200; exec bash "${dir}/step"' /dev/null`;
-  const options = { respondToOutput: answer, timeoutMs: 2 * STEP_TIMEOUT_SECONDS * 1_000 };
+  const options = { respondToOutput, timeoutMs: 2 * STEP_TIMEOUT_SECONDS * 1_000 };
   const result =
     step.host === 'checkout'
       ? await runCommand(['sh', '-c', terminalCommand(shared)], { env: process.env, ...options })

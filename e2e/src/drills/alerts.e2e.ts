@@ -56,7 +56,7 @@ describe('alerts', () => {
   const waitForAlert = (summary: string) =>
     waitFor(() => hooks()[alertSummaries().indexOf(summary)], {
       ...WAIT,
-      what: `"${summary}" (so far: ${alertSummaries().join(', ')})`,
+      description: `"${summary}" (so far: ${alertSummaries().join(', ')})`,
     });
   const listAlerts = async () => AlertsOutputSchema.parse(await getCluster().replica(1).query('alerts.list'));
   /**
@@ -67,7 +67,7 @@ describe('alerts', () => {
       await getCluster().waitVoters(via, ['quorate-0', 'quorate-1', 'quorate-2'], WAIT.timeoutMs);
     await waitFor(async () => (await listAlerts()).alerts.every(({ until }) => until !== null), {
       ...WAIT,
-      what: 'all alerts to be resolved',
+      description: 'all alerts to be resolved',
     });
   };
   const outages = async () =>
@@ -87,8 +87,11 @@ describe('alerts', () => {
     ] as const)
       expectSuccess(args, await alert(`channel set ${args}`, stdin));
     expect((await alert('channel test mail')).stderr).toMatch(/HOST_UNREACHABLE.*wrong password/);
-    expectSuccess('the right password', await alert(`channel set mail ${mail}`, 'word'));
-    expectSuccess('a new key', await getCluster().replica(0).quorate(['cluster-key', 'rotate', '--yes']));
+    expectSuccess('quorate alert channel set', await alert(`channel set mail ${mail}`, 'word'));
+    expectSuccess(
+      'quorate cluster-key rotate',
+      await getCluster().replica(0).quorate(['cluster-key', 'rotate', '--yes']),
+    );
     await waitUntilResolved();
     requests.length = 0;
     for (const name of ['hook', 'chat', 'phone', 'mail'])
@@ -165,14 +168,14 @@ describe('alerts', () => {
 
   it('are suppressed while muted, and are retried until a failing receiver accepts them', async () => {
     const victim = getCluster().replica(2);
-    expectSuccess('mute', await alert(`mute MEMBER_UNREACHABLE ${victim.name} --for 1h`));
+    expectSuccess('quorate alert mute', await alert(`mute MEMBER_UNREACHABLE ${victim.name} --for 1h`));
     requests.length = 0;
     await victim.killAll();
     await expect
       .poll(async () => (await listAlerts()).alerts[0])
       .toMatchObject({ subject: victim.name, until: null, isMuted: true, notifiedChannels: [] });
     isBroken = true;
-    expectSuccess('unmute', await alert(`unmute MEMBER_UNREACHABLE ${victim.name}`));
+    expectSuccess('quorate alert unmute', await alert(`unmute MEMBER_UNREACHABLE ${victim.name}`));
     await expect.poll(() => mails.at(-1)).toContain('Alerts cannot be delivered to channel hook');
     expect(requests).toEqual([]);
     isBroken = false;

@@ -66,17 +66,20 @@ describe('cluster backup copies', () => {
     const cluster = getCluster();
     for (const replica of cluster.replicas) configureBackupDir(replica);
     const first = await cluster.bootstrap();
-    expectSuccess('taking a snapshot', await first.quorate(['backup', 'create', '--replica', first.name, '--wait']));
-    name = readdirSync(backupDir(first)).find((item) => item.endsWith('.db')) ?? '';
+    expectSuccess(
+      'quorate backup create',
+      await first.quorate(['backup', 'create', '--replica', first.name, '--wait']),
+    );
+    name = readdirSync(backupDir(first)).find((member) => member.endsWith('.db')) ?? '';
     const snapshot = await waitFor(
       async () => {
         const current = await getSnapshot(cluster.replica(2));
         return verifiedReplicas(current).length === 3 && current.copies.length === 4 ? current : undefined;
       },
-      { timeoutMs: VERIFY_TIMEOUT_MS, everyMs: 500, what: 'three verified copies, and one in the object store' },
+      { timeoutMs: VERIFY_TIMEOUT_MS, everyMs: 500, description: 'three verified copies, and one in the object store' },
     );
     expect(snapshot.copies.map(({ replica, copiedFrom }) => [replica, copiedFrom === null])).toEqual([
-      ...cluster.replicas.map((item) => [item.name, item === first]),
+      ...cluster.replicas.map((member) => [member.name, member === first]),
       [objectStoreName(), false],
     ]);
     // One of the three replicas has uploaded the backup with its metadata.
@@ -86,7 +89,7 @@ describe('cluster backup copies', () => {
       expect.stringContaining(name),
     ]);
     expect(snapshot.encoding).toMatchObject({ compression: 'gzip', encryption: 'cluster-key' });
-    expect(new Set(cluster.replicas.map((item) => sha256(path.join(backupDir(item), name))))).toEqual(
+    expect(new Set(cluster.replicas.map((member) => sha256(path.join(backupDir(member), name))))).toEqual(
       new Set([snapshot.sha256]),
     );
   });
@@ -108,14 +111,14 @@ describe('cluster backup copies', () => {
             ? current
             : undefined;
         },
-        { timeoutMs: 30_000, what: `${via.name} to see that the host is gone` },
+        { timeoutMs: 30_000, description: `${via.name} to detect that the host is unreachable` },
       );
-      expect([snapshot.state, verifiedReplicas(snapshot).filter((item) => item !== lost.name)]).toEqual([
+      expect([snapshot.state, verifiedReplicas(snapshot).filter((member) => member !== lost.name)]).toEqual([
         'verified',
         [second.name, third.name],
       ]);
       const to = path.join(cluster.dir, `from-${via.name}.db`);
-      expectSuccess('the download', await via.quorate(['backup', 'download', name, '--to', to]));
+      expectSuccess('quorate backup download', await via.quorate(['backup', 'download', name, '--to', to]));
       expect(sha256(to)).toBe(snapshot.sha256);
     }
   });
@@ -129,7 +132,7 @@ describe('cluster backup copies', () => {
       {
         timeoutMs: VERIFY_TIMEOUT_MS,
         everyMs: 500,
-        what: 'its copy to be back and verified',
+        description: "the replica's copy to be restored and verified",
       },
     );
     expect((await getSnapshot(lost)).copies[0]).toMatchObject({
@@ -142,23 +145,23 @@ describe('cluster backup copies', () => {
     const cluster = getCluster();
     const first = cluster.replica(0);
     const second = cluster.replica(1);
-    await Promise.all(cluster.replicas.map((item) => item.killAll()));
-    for (const item of cluster.replicas) rmSync(backupDir(item), { recursive: true });
-    for (const item of cluster.replicas) item.start();
-    await Promise.all(cluster.replicas.map((item) => item.waitReady()));
+    await Promise.all(cluster.replicas.map((member) => member.killAll()));
+    for (const member of cluster.replicas) rmSync(backupDir(member), { recursive: true });
+    for (const member of cluster.replicas) member.start();
+    await Promise.all(cluster.replicas.map((member) => member.waitReady()));
     await waitFor(async () => (await getSnapshot(first)).copies.every(({ replica }) => replica === objectStoreName()), {
       timeoutMs: 60_000,
       everyMs: 500,
-      what: 'every replica to miss its file',
+      description: 'the object store to hold the only copy',
     });
     expectSuccess(
-      'bringing it back',
+      'quorate backup fetch',
       await second.quorate(['backup', 'fetch', name, '--replica', second.name, '--wait']),
     );
     await waitFor(async () => verifiedReplicas(await getSnapshot(first)).length === 3, {
       timeoutMs: VERIFY_TIMEOUT_MS,
       everyMs: 500,
-      what: 'all three replicas to have a verified copy again',
+      description: 'all three replicas to have a verified copy again',
     });
   });
 
@@ -174,30 +177,30 @@ describe('cluster backup copies', () => {
       async () => (await getSnapshot(first).catch(() => undefined))?.copies.some(({ isReachable }) => !isReachable),
       {
         timeoutMs: 30_000,
-        what: 'the killed replica to be unreachable',
+        description: 'the killed replica to be unreachable',
       },
     );
     expect((await first.quorate(['backup', 'delete', name, '--yes'])).code).not.toBe(0);
-    expectSuccess('the deletion', await first.quorate(['backup', 'delete', name, '--yes', '--force']));
+    expectSuccess('quorate backup delete', await first.quorate(['backup', 'delete', name, '--yes', '--force']));
     third.start();
     await third.waitReady();
     await waitFor(
       async () =>
-        [first, second, third].every((item) => !readdirSync(backupDir(item)).some((file) => file.startsWith(name))),
+        [first, second, third].every((member) => !readdirSync(backupDir(member)).some((file) => file.startsWith(name))),
       {
         timeoutMs: 30_000,
-        what: 'the file to be gone on all replicas',
+        description: 'the file to be deleted on all replicas',
       },
     );
     await waitFor(async () => objects.keys().length === 0, {
       timeoutMs: 30_000,
-      what: 'the backup to be deleted from the object store',
+      description: 'the backup to be deleted from the object store',
     });
     await waitFor(
       async () => (await first.call({ path: `/v1/backups/${name}`, token: cluster.adminToken() })).status === 404,
       {
         timeoutMs: 10_000,
-        what: 'the backup record to be deleted',
+        description: 'the backup record to be deleted',
       },
     );
   });

@@ -83,15 +83,18 @@ describe('CA rotation on three replicas', () => {
     const stop = keepWriting(writes, cluster.replicas);
     const startedAt = performance.now();
     const started = expectSuccess(
-      'start',
+      'quorate ca rotate start',
       await cluster.replica(1).quorate(['ca', 'rotate', 'start', '--yes', '--no-wait', '--json']),
     );
     const { rotation } = CaRotationOutputSchema.parse(JSON.parse(started.stdout));
-    await waitFor(() => !victim.isRunning(), { timeoutMs: 90_000, what: `${victim.name} to die at ${FAILPOINT}` });
+    await waitFor(() => !victim.isRunning(), {
+      timeoutMs: 90_000,
+      description: `${victim.name} to crash at ${FAILPOINT}`,
+    });
     await keepRestarting(victim);
     await waitFor(async () => (await getRotation(cluster.replica(0)))?.phase === 'done', {
       timeoutMs: 120_000,
-      what: 'the rotation to be done',
+      description: 'the CA rotation to finish',
     });
     const tookMs = Math.round(performance.now() - startedAt);
     for (const replica of cluster.replicas) await cluster.waitVoters(replica, REPLICA_NAMES);
@@ -116,7 +119,7 @@ describe('CA rotation on three replicas', () => {
         ),
       {
         timeoutMs: 20_000,
-        what: 'the files of the rotation to go',
+        description: "the CA rotation's files to be deleted",
       },
     );
     await Promise.all(cluster.replicas.map((replica) => replica.killAll()));
@@ -135,7 +138,7 @@ describe('CA rotation on three replicas', () => {
     const cluster = getCluster();
     const pids = cluster.replicas.map((replica) => replica.pid());
     const done = expectSuccess(
-      'rotate',
+      'quorate cluster-key rotate',
       await cluster.replica(2).quorate(['cluster-key', 'rotate', '--yes', '--json'], { timeoutMs: 50_000 }),
     );
     const { rotation } = KeyRotationOutputSchema.parse(JSON.parse(done.stdout));
@@ -155,7 +158,7 @@ describe('CA rotation on three replicas', () => {
     const cluster = getCluster();
     const { caFingerprint } = await cluster.status(cluster.replica(0));
     expectSuccess(
-      'restore',
+      'quorate restore apply',
       await cluster.replica(0).quorate(['restore', 'apply', snapshot, '--yes'], { timeoutMs: 100_000 }),
     );
     const id = (await restoreStatus(cluster.replica(0)))?.id ?? '';

@@ -69,7 +69,7 @@ describe.runIf(canRun)('a Debian guest with cloud-init', { timeout: 2 * BOOT_MS 
     await waitFor(async () => (await ssh(guest, 'true')).code === 0, {
       timeoutMs: BOOT_MS,
       everyMs: 2_000,
-      what: `SSH at ${guest.host}`,
+      description: `${guest.host} to accept SSH connections`,
     });
     const result = await inGuest(
       guest,
@@ -87,7 +87,7 @@ describe.runIf(canRun)('a Debian guest with cloud-init', { timeout: 2 * BOOT_MS 
   const waitForLease = async (name: string): Promise<Endpoint> => {
     const mac = (await show(name)).nics.find(({ network }) => network === 'lan')?.mac;
     const find = () => new RegExp(`${mac} (\\S+)`).exec(readFileSync(file('leases'), 'utf8'))?.[1];
-    return { host: await waitFor(find, { timeoutMs: BOOT_MS, everyMs: 500, what: `a DHCP lease for ${name}` }) };
+    return { host: await waitFor(find, { timeoutMs: BOOT_MS, everyMs: 500, description: `a DHCP lease for ${name}` }) };
   };
   const create = (name: string, overrides: object) => {
     const cloudInit = {

@@ -112,7 +112,7 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
           await first().mutate('workers.claim', { id: workerId, kinds: [JOB_KIND], wait: 5, holding: [] }),
         ).jobs[0];
       },
-      { ...WAIT, what: 'the worker to get its job' },
+      { ...WAIT, description: 'the worker to receive its job' },
     );
 
   const watchKeys = (): void => {
@@ -223,7 +223,7 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
       const { upgrade } = UpgradeOutputSchema.parse(await first().query('upgrade.status'));
       return upgrade?.state === 'done' || upgrade?.state === 'stopped' ? upgrade : null;
     };
-    const upgrade = await waitFor(status, { ...WAIT, what: 'the upgrade to end' });
+    const upgrade = await waitFor(status, { ...WAIT, description: 'the upgrade to finish' });
     expect(upgrade).toMatchObject({ state: 'done', replicas: Array(3).fill({ quorate: QUORATE_VERSION }) });
     // The replicas raise the fencing offset when they learn that the last replica is upgraded.
     await expect.poll(() => existsSync(path.join(first().dataDir, 'fence-floor')), POLL).toBe(true);
@@ -270,7 +270,10 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
     const claim = { id: workerId, kinds: [JOB_KIND], wait: 5, holding: [] };
     const claimed = async () =>
       ClaimJobsOutputSchema.parse(await getCluster().replica(1).mutate('workers.claim', claim)).jobs[0];
-    const { job, fence } = await waitFor(claimed, { ...WAIT, what: 'a lost replica to hand out the job' });
+    const { job, fence } = await waitFor(claimed, {
+      ...WAIT,
+      description: 'a replica from before the recovery to assign the job',
+    });
     expect(BigInt(fence)).toBeGreaterThan(highest.fence);
     highest.fence = BigInt(fence);
     await getCluster().replica(1).mutate('workers.release', { id: workerId, jobId: job.id, fence });

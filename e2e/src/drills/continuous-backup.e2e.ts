@@ -62,10 +62,10 @@ describe('continuous backup', () => {
     const first = await getCluster().bootstrap();
     token = getCluster().adminToken();
     const command = `backup policy set --s3-endpoint ${objects.config.endpoint} --s3-bucket drill --s3-access-key-id S3RVER --s3-secret-stdin --s3-continuous yes`;
-    expectSuccess('backup policy', await first.quorate(command.split(' '), { stdin: 'S3RVER\n' }));
+    expectSuccess('quorate backup policy set', await first.quorate(command.split(' '), { stdin: 'S3RVER\n' }));
     writeFileSync(testFile('passphrase'), 'a passphrase that is long enough for a kit\n');
     expectSuccess(
-      'the kit',
+      'quorate recovery-kit create',
       await first.quorate([
         'recovery-kit',
         'create',
@@ -88,12 +88,14 @@ describe('continuous backup', () => {
     await expect.poll(() => acknowledged.length, POLL).toBeGreaterThan(10);
     const { replica: name } = (await getContinuousStatus(getCluster().replica(0))) ?? {};
     const uploader = voters().find((replica) => replica.name === name);
-    const other = voters().find((replica) => replica.name !== name);
+    const otherVoter = voters().find((replica) => replica.name !== name);
     // Test the worst case, in which the uploading replica is also the leader.
     await uploader?.quorate(['cluster', 'leader', 'transfer', uploader.name, '--yes']);
     await uploader?.killAll();
     const killedAtMs = Date.now();
-    await expect.poll(async () => (other && (await getContinuousStatus(other))?.replica) ?? name, POLL).not.toBe(name);
+    await expect
+      .poll(async () => (otherVoter && (await getContinuousStatus(otherVoter))?.replica) ?? name, POLL)
+      .not.toBe(name);
     process.stderr.write(`continuous backup: taken over after ${Date.now() - killedAtMs} ms\n`);
     // Wait until some writes that only the new uploader can have uploaded are older than the guaranteed recovery point.
     const firstAfter = (): number =>
@@ -126,7 +128,7 @@ describe('continuous backup', () => {
       '--config',
       fresh.configFile,
     ]);
-    const { changes, revision } = JSON.parse(expectSuccess('the restore', restored).stdout);
+    const { changes, revision } = JSON.parse(expectSuccess('quorated restore', restored).stdout);
     expect([changes.stopped, BigInt(revision) > BigInt(changes.upToRevision) + 900_000_000n]).toEqual([null, true]);
     fresh.start();
     await fresh.waitReady();
@@ -140,7 +142,7 @@ describe('continuous backup', () => {
     expect(
       lost.filter((atMs) => atMs < Math.max(destroyedAtMs - MAX_DATA_LOSS_MS, Date.parse(changes.completeAt))),
     ).toEqual([]);
-    expectSuccess('verifying the audit log', await fresh.quorate(['audit', 'verify']));
+    expectSuccess('quorate audit verify', await fresh.quorate(['audit', 'verify']));
     await expect
       .poll(() => getContinuousStatus(fresh), POLL)
       .toMatchObject({ place: expect.stringContaining('#g2-'), problem: null });

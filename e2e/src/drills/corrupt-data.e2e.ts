@@ -74,7 +74,7 @@ describe('a replica with corrupt data', () => {
         {
           timeoutMs: REJOIN_TIMEOUT_MS,
           everyMs: 200,
-          what: 'the replica to be a voter again',
+          description: 'the replica to be a voter again',
         },
       );
       expect(readdirSync(path.join(victim.dir, 'data', 'set-aside')).length).toBeGreaterThan(0);

@@ -33,7 +33,7 @@ describe('replacing the etcd binary of a running cluster', () => {
       await cluster.waitVoters(replica, names, 90_000);
       await waitFor(async () => (await writes.write(replica)).kind === 'acknowledged', {
         ...WAIT,
-        what: `a write through ${replica.name}`,
+        description: `a write through ${replica.name} to succeed`,
       });
     }
     for (const replica of cluster.replicas) expect(writes.missingFrom(await cluster.tokens(replica))).toEqual([]);
@@ -61,7 +61,7 @@ describe('replacing the etcd binary of a running cluster', () => {
     etcd.install('3.7');
     await waitFor(async () => (await healthCheckCodes(1)).includes('ETCD_BINARY_INCOMPATIBLE'), {
       ...WAIT,
-      what: 'the condition ETCD_BINARY_INCOMPATIBLE',
+      description: 'the health check ETCD_BINARY_INCOMPATIBLE',
     });
     expect((await writes.write(getCluster().replica(1))).kind).toBe('acknowledged');
   });
@@ -75,7 +75,7 @@ describe('replacing the etcd binary of a running cluster', () => {
     for (const replica of replicas)
       await waitFor(() => replica.output().includes('ETCD_CHANGE_REFUSED'), {
         ...WAIT,
-        what: `${replica.name} to say why it waits`,
+        description: `${replica.name} to report why it is waiting`,
       });
     const version = etcd.install('3.6');
     await expectHealthy(version);
@@ -90,13 +90,13 @@ describe('replacing the etcd binary of a running cluster', () => {
     // etcd 3.5 can still serve the data until all members have migrated it to 3.6, which takes a few seconds.
     await waitFor(async () => (await healthCheckCodes(2)).includes('ETCD_BINARY_INCOMPATIBLE'), {
       ...WAIT,
-      what: 'the condition ETCD_BINARY_INCOMPATIBLE',
+      description: 'the health check ETCD_BINARY_INCOMPATIBLE',
     });
     await downgraded.stop();
     downgraded.start();
     await waitFor(() => downgraded.output().includes('ETCD_CHANGE_REFUSED'), {
       ...WAIT,
-      what: `${downgraded.name} to say why it waits`,
+      description: `${downgraded.name} to report why it is waiting`,
     });
     expect((await writes.write(getCluster().replica(0))).kind).toBe('acknowledged');
     await expectHealthy(etcd.install('3.6'));

@@ -42,7 +42,7 @@ export const expectJoinedOnce = async (
   expect(token).toMatchObject({ state: 'exhausted', uses: [{ memberName: joiner.name }] });
   await waitFor(async () => (await cluster.status(first)).joins.length === 0, {
     timeoutMs: 20_000,
-    what: 'the cluster to have no pending join',
+    description: 'the cluster to have no pending join',
   });
 };
 
@@ -65,10 +65,10 @@ export const expectKilled = async (replica: Replica, timeoutMs = 30_000): Promis
         replica.log().some((line) => line.msg === 'ready') &&
         replica.log().some((line) => line['stage'] === 'joining')
       )
-        throw new StopWaitingError(`${replica.name} went past its failpoint alive`);
+        throw new StopWaitingError(`${replica.name} did not crash at its failpoint`);
       return false;
     },
-    { timeoutMs, what: `${replica.name} to die at its failpoint` },
+    { timeoutMs, description: `${replica.name} to crash at its failpoint` },
   );
   expect(describeExit(replica.exit()), replica.logTail(10)).toBe('SIGKILL');
 };

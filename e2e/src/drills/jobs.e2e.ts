@@ -66,7 +66,7 @@ describe(`jobs under constant load (${isolated ? 'network partition' : 'frozen p
     const tryEnqueue = async () =>
       BulkSchema.safeParse(parseJsonBody(await getCluster().replica(0).call(call))).data ?? null;
     externalJobIds.push(
-      ...(await waitFor(tryEnqueue, { timeoutMs: 30_000, what: 'a page to be taken in' })).jobs.map(
+      ...(await waitFor(tryEnqueue, { timeoutMs: 30_000, description: 'a page of jobs to be enqueued' })).jobs.map(
         ({ job }) => job.id,
       ),
     );
@@ -86,7 +86,7 @@ describe(`jobs under constant load (${isolated ? 'network partition' : 'frozen p
               Date.parse(item.endedAt ?? '') >= sinceMs - LEASE.ms,
           ),
         ),
-      { timeoutMs: 40_000, everyMs: 500, what: `jobs of ${replica.name} to be given to others` },
+      { timeoutMs: 40_000, everyMs: 500, description: `the jobs of ${replica.name} to be reassigned` },
     );
   };
 
@@ -103,7 +103,11 @@ describe(`jobs under constant load (${isolated ? 'network partition' : 'frozen p
       const pages = etcdctl('get', '--prefix', '--keys-only', '/quorate/v1/jobs/pages/').split('\n');
       return pages.find((item) => item.endsWith(externalJobIds.at(-1)?.slice(0, -2) ?? '-')) ?? null;
     };
-    const key = await waitFor(findPageKey, { timeoutMs: 30_000, everyMs: 1_000, what: 'jobs to be written as a page' });
+    const key = await waitFor(findPageKey, {
+      timeoutMs: 30_000,
+      everyMs: 1_000,
+      description: 'jobs to be written as a page',
+    });
     etcdctl('put', key, etcdctl('get', '--print-value-only', key).replace('{"n":7}', '{"n'));
     corruptJobId = externalJobIds.at(7 - PAGE_JOBS) ?? '';
     externalWorkers = startExternalWorkers(cluster.adminToken, { replicas: cluster.replicas, count: 20 });
@@ -115,7 +119,7 @@ describe(`jobs under constant load (${isolated ? 'network partition' : 'frozen p
         );
         return new Set(ran).size === 3;
       },
-      { timeoutMs: 30_000, everyMs: 300, what: 'every replica to run jobs' },
+      { timeoutMs: 30_000, everyMs: 300, description: 'every replica to run jobs' },
     );
   });
 
@@ -137,7 +141,7 @@ describe(`jobs under constant load (${isolated ? 'network partition' : 'frozen p
     victim.resume();
     await waitFor(async () => (await victim.call({ path: '/readyz' })).status === 200, {
       timeoutMs: 30_000,
-      what: `${victim.name} to be ready again`,
+      description: `${victim.name} to be ready again`,
     });
   });
 
@@ -151,7 +155,7 @@ describe(`jobs under constant load (${isolated ? 'network partition' : 'frozen p
     await (cluster.namespaces?.heal(victimIndex) ?? victim.resume());
     await waitFor(async () => (await victim.call({ path: '/readyz' })).status === 200, {
       timeoutMs: 40_000,
-      what: `${victim.name} to be ready again`,
+      description: `${victim.name} to be ready again`,
     });
   });
 
@@ -165,7 +169,7 @@ describe(`jobs under constant load (${isolated ? 'network partition' : 'frozen p
         const all = await listAllJobs(via, cluster.adminToken());
         return all.every(({ id, phase }) => phase === (id === corruptJobId ? 'quarantined' : 'succeeded')) ? all : null;
       },
-      { timeoutMs: FINISHED_WITHIN_MS, everyMs: 1_000, what: 'every job to be over' },
+      { timeoutMs: FINISHED_WITHIN_MS, everyMs: 1_000, description: 'every job to finish' },
     );
     const { highest, shared } = (await externalWorkers?.stop()) ?? {};
     const externalJobs = finished.filter(({ kind }) => kind === EXTERNAL_JOB_KIND);

@@ -65,7 +65,7 @@ describe('adopting a host', () => {
   it('changes nothing and leaves no token in check-only mode', { timeout: 30_000 }, async () => {
     const cluster = getCluster();
     const response = await requestAdoption(cluster, cluster.replica(1), { checkOnly: true });
-    const checked = AdoptStateSchema.parse(expectStatus('checking', response, 202));
+    const checked = AdoptStateSchema.parse(expectStatus('checking the host', response, 202));
     expect(checked).toMatchObject({ phase: 'checked', name: 'quorate-1', error: null });
     expect(checked.checks.map((check) => check.side)).toEqual(expect.arrayContaining(['joiner', 'cluster']));
     await expectNothingChanged(cluster, cluster.replica(1));
@@ -89,7 +89,7 @@ describe('adopting a host', () => {
       '--yes',
     ];
     const added = expectSuccess(
-      'member add',
+      'quorate cluster member add',
       await first.quorate(['cluster', 'member', 'add', ...args], { timeoutMs: 60_000 }),
     );
     expect(added.stdout).toContain('quorate-1 joined the cluster as a voter');
@@ -105,12 +105,12 @@ describe('adopting a host', () => {
     const host = cluster.replica(2);
     await startFresh(host);
     const state = AdoptStateSchema.parse(
-      expectStatus('pushing', await requestAdoption(cluster, host, { name: 'third' }), 202),
+      expectStatus('starting the adoption', await requestAdoption(cluster, host, { name: 'third' }), 202),
     );
     expect((await waitForPromotion(first, state)).name).toBe('third');
     await waitFor(() => host.log().filter((line) => line.msg === 'ready').length > 1, {
       timeoutMs: 20_000,
-      what: 'the host to serve again',
+      description: 'the host to serve requests again',
     });
     await host.stop();
     host.start();
@@ -120,8 +120,8 @@ describe('adopting a host', () => {
 
   it('fails for a host that belongs to a multi-replica cluster', { timeout: 60_000 }, async () => {
     const cluster = getCluster();
-    const other = cluster.replica(3);
-    await startFresh(other);
+    const freshHost = cluster.replica(3);
+    await startFresh(freshHost);
     // Here the roles are reversed: the fresh host tries to adopt a voter of the three-replica cluster.
     const voter = cluster.replica(1);
     const args = [
@@ -134,7 +134,7 @@ describe('adopting a host', () => {
       '--yes',
       '--json',
     ];
-    const command = await other.quorate(['cluster', 'member', 'add', ...args], { timeoutMs: 60_000 });
+    const command = await freshHost.quorate(['cluster', 'member', 'add', ...args], { timeoutMs: 60_000 });
     expect(ProblemSchema.parse(JSON.parse(command.stderr))).toMatchObject({
       code: 'HOST_REFUSED',
       data: { host: { code: 'JOIN_LOCAL_DATA' } },
@@ -148,7 +148,9 @@ describe('adopting a host', () => {
     const cluster = getCluster();
     const first = cluster.replica(0);
     const host = cluster.replica(3);
-    const adoption = AdoptStateSchema.parse(expectStatus('pushing', await requestAdoption(cluster, host, {}), 202));
+    const adoption = AdoptStateSchema.parse(
+      expectStatus('starting the adoption', await requestAdoption(cluster, host, {}), 202),
+    );
     // Revoke the token over HTTP before the host has restarted. Starting the CLI would take too long.
     const revoking = await first.call({
       method: 'DELETE',
@@ -160,16 +162,16 @@ describe('adopting a host', () => {
       () => getAdoptState(first, adoption.tokenId).then((state) => (state.phase === 'failed' ? state : undefined)),
       {
         timeoutMs: 30_000,
-        what: 'the cluster to report that the adoption failed',
+        description: 'the cluster to report that the adoption failed',
       },
     );
     expect(failed.error).toMatchObject({ code: 'JOIN_TOKEN_INVALID', hint: expect.any(String) });
     await waitFor(() => host.log().filter((line) => line.msg === 'ready').length > 1, {
       timeoutMs: 20_000,
-      what: 'the host to serve its own data again',
+      description: 'the host to serve its own data again',
     });
     // The host's own credential is valid again, so the host accepts the next request.
-    expectStatus('checking again', await requestAdoption(cluster, host, { checkOnly: true }), 202);
+    expectStatus('checking the host again', await requestAdoption(cluster, host, { checkOnly: true }), 202);
     expect(await hostState(host)).toMatchObject({
       phase: 'failed',
       tokenId: adoption.tokenId,
@@ -181,7 +183,9 @@ describe('adopting a host', () => {
     const cluster = getCluster();
     const first = cluster.replica(0);
     const host = cluster.replica(3);
-    const state = AdoptStateSchema.parse(expectStatus('pushing', await requestAdoption(cluster, host, {}), 202));
+    const state = AdoptStateSchema.parse(
+      expectStatus('starting the adoption', await requestAdoption(cluster, host, {}), 202),
+    );
     await first.killAll();
     // etcd adds no member while a voter is down. The host waits for that reason, not for the replica that adopted it.
     first.start();
@@ -213,7 +217,10 @@ const startFresh = async (host: Replica): Promise<void> => {
 
 /** Waits for the "ready" log line. `waitReady` cannot be used because it uses plain HTTP and these hosts use TLS. */
 const waitServing = (host: Replica): Promise<unknown> =>
-  waitFor(() => host.log().some((line) => line.msg === 'ready'), { timeoutMs: 30_000, what: `${host.name} to serve` });
+  waitFor(() => host.log().some((line) => line.msg === 'ready'), {
+    timeoutMs: 30_000,
+    description: `${host.name} to serve requests`,
+  });
 
 const secureUrl = (host: Replica): string => `https://${host.address.host}:${host.address.publicPort}`;
 const tokenFile = (cluster: Cluster): string => apiTokenFile(cluster.replica(0));
@@ -242,7 +249,7 @@ const waitForPromotion = (via: Replica, adoption: AdoptState): Promise<AdoptStat
       if (state.phase === 'failed') throw new StopWaitingError(`the adoption failed: ${state.error?.message ?? ''}`);
       return state.phase === 'promoted' ? state : undefined;
     },
-    { timeoutMs: 60_000, what: `the adoption of ${adoption.name ?? 'a host'} to end with a voter` },
+    { timeoutMs: 60_000, description: `${adoption.name ?? 'the host'} to be adopted as a voter` },
   );
 
 const hostState = async (host: Replica): Promise<HostJoinState> =>

@@ -39,13 +39,13 @@ describe('concurrent and retried joins', () => {
         ),
       {
         timeoutMs: 40_000,
-        what: 'the join without progress to be undone',
+        description: 'the stalled join to be rolled back',
       },
     );
     await cluster.waitVoters(first, [first.name]);
     const token = (await cluster.tokens(first)).find((candidate) => candidate.id === joinToken.token.id);
     expect(token).toMatchObject({ state: 'active', uses: [] });
-    expectSuccess('the same command', await cluster.join(crashed, { joinToken, isRetry: true }));
+    expectSuccess('the retry of quorated join', await cluster.join(crashed, { joinToken, isRetry: true }));
     crashed.start();
     await crashed.waitReady();
     expect(

@@ -33,7 +33,7 @@ describe('a crash of the admitting replica', () => {
       const joining = (async () => {
         const { code } = await cluster.join(joiner, { joinToken });
         if (code !== 0)
-          expectSuccess('quorated join once more', await cluster.join(joiner, { joinToken, isRetry: true }));
+          expectSuccess('the retry of quorated join', await cluster.join(joiner, { joinToken, isRetry: true }));
         joiner.start();
       })();
       for (const [index] of points.entries()) {
@@ -63,7 +63,7 @@ describe('a crash of the admitting replica', () => {
     joiner.start();
     const isWaiting = () =>
       joiner.log().some((line) => line['code'] === 'ETCD_START_FAILED' && line['exitReason'] === 'waiting');
-    await waitFor(isWaiting, { timeoutMs: 30_000, what: 'the joiner to say why it waits' });
+    await waitFor(isWaiting, { timeoutMs: 30_000, description: 'the joining replica to report why it is waiting' });
     first.start();
     await first.waitReady();
     await keepRestarting(joiner);
@@ -86,17 +86,17 @@ describe('a crash of the admitting replica', () => {
       {
         timeoutMs: 30_000,
         everyMs: 5,
-        what: 'a voter to admit the joiner',
+        description: 'a voter to admit the joining replica',
       },
     );
     await admitting.killAll();
     await keepRestarting(joiner);
-    const other = voters.find((voter) => voter !== admitting) ?? joiner;
-    const token = (await cluster.tokens(other)).find((candidate) => candidate.id === joinToken.token.id);
+    const survivor = voters.find((voter) => voter !== admitting) ?? joiner;
+    const token = (await cluster.tokens(survivor)).find((candidate) => candidate.id === joinToken.token.id);
     expect(token).toMatchObject({ state: 'exhausted', uses: [{ memberName: joiner.name }] });
     admitting.start();
     await cluster.waitVoters(
-      other,
+      survivor,
       cluster.replicas.map((replica) => replica.name),
       30_000,
     );

@@ -34,7 +34,7 @@ describe('a joining replica that crashes', () => {
         joiner.start(dieAt(`joiner:${point}`));
         await expectKilled(joiner);
         if (by === 'the same command')
-          expectSuccess('quorated join once more', await cluster.join(joiner, { joinToken, isRetry: true }));
+          expectSuccess('the retry of quorated join', await cluster.join(joiner, { joinToken, isRetry: true }));
       }
       joiner.start();
       await joiner.waitReady();

@@ -28,7 +28,7 @@ const startTwoJoins = async (
   second.start(startOptions.second);
   await waitFor(() => second.output().includes('waiting for another replica'), {
     timeoutMs: 30_000,
-    what: `${second.name} to wait for its turn`,
+    description: `${second.name} to wait for the other join`,
   });
   first.start(startOptions.first);
   return { founder, first, second };
@@ -63,7 +63,7 @@ describe('two hosts that join with multiple learners allowed', { timeout: 120_00
     await second.waitReady();
     await waitFor(async () => (await roles()).join() === 'learner,voter,voter', {
       timeoutMs: 20_000,
-      what: 'two voters and the dead learner',
+      description: 'the member list to show two voters and the dead learner',
     });
     await getCluster().createJoinToken(founder);
     first.start();

@@ -32,7 +32,10 @@ describe('join validation', () => {
   it('rejects a revoked token', { timeout: 30_000 }, async () => {
     const cluster = getCluster();
     const revoked = await cluster.createJoinToken(cluster.replica(0), { name: 'revoked' });
-    expectSuccess('revoking', await cluster.replica(0).quorate(['cluster', 'join-token', 'revoke', revoked.token.id]));
+    expectSuccess(
+      'quorate cluster join-token revoke',
+      await cluster.replica(0).quorate(['cluster', 'join-token', 'revoke', revoked.token.id]),
+    );
     const result = await cluster.join(cluster.replica(1), { joinToken: revoked });
     expectRejection(result, 'JOIN_TOKEN_INVALID');
     const unspent = (await cluster.tokens(cluster.replica(0))).find((token) => token.id === revoked.token.id);
@@ -108,7 +111,7 @@ describe('join validation', () => {
     const cluster = getCluster();
     const joiner = cluster.replica(1);
     const before = readFileSync(joiner.configFile, 'utf8');
-    expectSuccess('--check-only', await cluster.join(joiner, { joinToken, extraArgs: ['--check-only'] }));
+    expectSuccess('quorated join --check-only', await cluster.join(joiner, { joinToken, extraArgs: ['--check-only'] }));
     expect(readFileSync(joiner.configFile, 'utf8')).toBe(before);
     await expectTokenUnused(cluster, joinToken);
   });
@@ -130,7 +133,7 @@ describe('join validation', () => {
     const joiner = cluster.replica(1);
     const findLearner = async () =>
       (await cluster.members(first)).members.find((member) => member.role === 'learner')?.id;
-    const learner = await waitFor(findLearner, { timeoutMs: 10_000, what: 'the learner to be listed' });
+    const learner = await waitFor(findLearner, { timeoutMs: 10_000, description: 'the learner to be listed' });
     const result = await cluster.join(joiner, { joinToken, isRetry: true, name: 'other' });
     expectRejection(result, 'JOIN_UNFINISHED');
     expect(result.stderr).toMatch(new RegExp(`JOIN_UNFINISHED: the earlier join to cluster \\S+ as ${joiner.name}`));

@@ -31,7 +31,7 @@ describe('the lab', () => {
           .replica(1)
           .log()
           .some((line) => line.msg === 'joined as learner'),
-      { timeoutMs: 40_000, everyMs: 5, what: 'the first joiner to be a learner' },
+      { timeoutMs: 40_000, everyMs: 5, description: 'the first joining replica to be a learner' },
     );
     await Promise.all(cluster.replicas.map((replica) => replica.killAll()));
     expect(await killed).toBeInstanceOf(Error);
@@ -85,7 +85,7 @@ describe('the lab', () => {
     expect(stdout).toMatch(/3 of 3 voters reachable[\s\S]*nightly/);
     await waitFor(async () => (await cluster.status(cluster.replica(0))).quorum.reachable === 2, {
       timeoutMs: 15_000,
-      what: 'the killed replica to be missed',
+      description: 'the killed replica to be reported as unreachable',
     });
     cluster.replica(2).start();
     await cluster.waitVoters(cluster.replica(0), REPLICA_NAMES, 30_000);
@@ -98,7 +98,7 @@ describe('the lab', () => {
     const failed: string[] = [];
     for (const file of RUNNABLE_DOCUMENTS.filter((document) => document !== 'docs/getting-started/quick-start.md')) {
       const { code, stdout: out, stderr } = await runDocument(cluster, file, snapshots);
-      if (code !== 0) failed.push(`${file} ended with ${code}\n${out.slice(-1_000)}\n${stderr.slice(-2_000)}`);
+      if (code !== 0) failed.push(`${file} exited with status ${code}\n${out.slice(-1_000)}\n${stderr.slice(-2_000)}`);
     }
     expect(failed.join('\n\n')).toBe('');
     expect(RUNNABLE_DOCUMENTS.length).toBeGreaterThan(8);

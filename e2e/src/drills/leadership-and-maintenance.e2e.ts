@@ -27,7 +27,7 @@ const useThreeReplicas = (name: string, block: number) => {
   });
   const getMember = async ({ name: memberName }: Replica, via = getCluster().replica(0)) => {
     const match = (await getCluster().members(via)).members.find((member) => member.name === memberName);
-    if (match === undefined) throw new Error(`${memberName} is no member`);
+    if (match === undefined) throw new Error(`${memberName} is not a member`);
     return match;
   };
   const bootstrap = async () => {
@@ -49,10 +49,10 @@ describe('leadership preferences and maintenance', () => {
         .replica(0)
         .quorate(['cluster', 'member', ...args]),
     ).stdout;
-  const waitUntilLeader = (item: Replica) =>
-    waitFor(async () => (await getCluster().leader(getCluster().replicas)) === item, {
+  const waitUntilLeader = (target: Replica) =>
+    waitFor(async () => (await getCluster().leader(getCluster().replicas)) === target, {
       ...WAIT,
-      what: `${item.name} to lead`,
+      description: `${target.name} to become the leader`,
     });
 
   it('an elected witness transfers leadership and never passes the leader check', async () => {
@@ -65,7 +65,7 @@ describe('leadership preferences and maintenance', () => {
     ).toContain('at most 1 can be a witness');
     await waitFor(async () => (await getMember(witness, witness)).leadership === 'never', {
       ...WAIT,
-      what: 'the witness to know it',
+      description: 'the witness to apply its leadership setting',
     });
     const { id } = await getMember(witness);
     const statusCodes = new Set<number>();
@@ -83,7 +83,7 @@ describe('leadership preferences and maintenance', () => {
       await runCommand(['etcdctl', ...etcdctlFlags(from), 'move-leader', id], { env: childEnv() });
       await waitFor(async () => (await countTransfers()) > before, {
         ...WAIT,
-        what: 'the witness to transfer leadership',
+        description: 'the witness to transfer leadership',
       });
     }
     stopping.abort();
@@ -95,62 +95,65 @@ describe('leadership preferences and maintenance', () => {
   it('the preferred replica leads except in maintenance mode, in which it runs no jobs and raises no warning', async () => {
     const { replica, replicas, status, leader } = getCluster();
     const via = replica(0);
-    const item = replica(2);
-    await member('set', item.name, '--leadership', 'preferred');
-    await waitUntilLeader(item);
+    const target = replica(2);
+    await member('set', target.name, '--leadership', 'preferred');
+    await waitUntilLeader(target);
     const writes = startClientWrites(getCluster());
-    await member('drain', item.name, '--for', '1h', '--reason', 'new disk');
-    await waitFor(async () => (await leader(replicas)) !== item, { ...WAIT, what: 'another one to lead' });
+    await member('drain', target.name, '--for', '1h', '--reason', 'new disk');
+    await waitFor(async () => (await leader(replicas)) !== target, {
+      ...WAIT,
+      description: 'another replica to become the leader',
+    });
     const enqueue = async ({ name }: Replica) =>
       EnqueuedSchema.parse(
         await via.mutate('jobs.enqueue', { kind: 'command.run', replica: name, payload: { command: '/bin/true' } }),
       ).job.id;
     const getJobPhase = async (id: string) => JobSchema.parse(await via.query('jobs.show', { id })).phase;
-    const bound = await enqueue(item);
-    const other = await enqueue(via);
-    await waitFor(async () => (await getJobPhase(other)) === 'succeeded', {
+    const pinnedJobId = await enqueue(target);
+    const otherReplicaJobId = await enqueue(via);
+    await waitFor(async () => (await getJobPhase(otherReplicaJobId)) === 'succeeded', {
       ...WAIT,
-      what: 'a later job of another replica to run',
+      description: 'a later job of another replica to run',
     });
 
-    await item.stop();
-    await waitFor(async () => (await getMember(item)).phase === 'unreachable', {
+    await target.stop();
+    await waitFor(async () => (await getMember(target)).phase === 'unreachable', {
       ...WAIT,
-      what: 'the stopped replica to be unreachable',
+      description: 'the stopped replica to be unreachable',
     });
     const { healthChecks } = await status(via);
     expect(healthChecks.filter(({ severity }) => severity !== 'info')).toEqual([]);
     expect(healthChecks).toContainEqual(
       expect.objectContaining({ code: 'MEMBER_IN_MAINTENANCE', evidence: expect.stringContaining('new disk') }),
     );
-    item.start();
-    await item.waitReady();
+    target.start();
+    await target.waitReady();
     expect((await writes.stop()).failed).toEqual([]);
-    await member('drain', item.name, '--for', '3s');
-    expect(await getJobPhase(bound)).toBe('queued');
+    await member('drain', target.name, '--for', '3s');
+    expect(await getJobPhase(pinnedJobId)).toBe('queued');
 
-    await waitFor(async () => (await getJobPhase(bound)) === 'succeeded', {
+    await waitFor(async () => (await getJobPhase(pinnedJobId)) === 'succeeded', {
       ...WAIT,
-      what: 'its job to run once the time is over',
+      description: "the replica's job to run after the drain expires",
     });
-    await waitUntilLeader(item);
+    await waitUntilLeader(target);
     expect(await eventsOfType('member.maintenance-ended')).toMatchObject([
-      { subject: item.name, detail: 'The maintenance period expired' },
+      { subject: target.name, detail: 'The maintenance period expired' },
     ]);
-    await member('set', item.name, '--leadership', 'any');
+    await member('set', target.name, '--leadership', 'any');
   });
 
-  it('restarts at most one of two replicas that are asked to restart at once', async () => {
+  it('restarts at most one of two replicas that are asked to restart concurrently', async () => {
     const { replica, replicas, waitVoters } = getCluster();
     const writes = startClientWrites(getCluster());
-    const ids = await Promise.all([replica(1), replica(2)].map(async (item) => (await getMember(item)).id));
+    const ids = await Promise.all([replica(1), replica(2)].map(async (target) => (await getMember(target)).id));
     const results = await Promise.allSettled(ids.map((id) => replica(0).mutate('cluster.restartMember', { id })));
-    const errors = results.flatMap((item) => (item.status === 'rejected' ? [String(item.reason)] : []));
+    const errors = results.flatMap((target) => (target.status === 'rejected' ? [String(target.reason)] : []));
     // Depending on the latest status check, the other replica is either restarting or already unreachable.
     expect(errors).toContainEqual(
       expect.stringMatching(/not safe to restart.*(is starting or stopping|is unreachable)/),
     );
-    expectSuccess('failover-safe', await replica(0).quorate(['cluster', 'reboot-safe', '--wait', '30s']));
+    expectSuccess('quorate cluster reboot-safe', await replica(0).quorate(['cluster', 'reboot-safe', '--wait', '30s']));
     const etcdPid = replica(1).etcdPid();
     expect(await member('restart', replica(1).name, '--yes')).toContain('has restarted and is ready');
     expect(replica(1).etcdPid()).not.toBe(etcdPid);
@@ -163,7 +166,10 @@ describe('leadership preferences and maintenance', () => {
 
   it('rejects restarting a replica as soon as another replica is dead', async () => {
     const { replica } = getCluster();
-    expectSuccess('failover-safe', await replica(0).quorate(['cluster', 'failover-safe', '--wait', '5s']));
+    expectSuccess(
+      'quorate cluster reboot-safe',
+      await replica(0).quorate(['cluster', 'failover-safe', '--wait', '5s']),
+    );
     await replica(2).killAll();
     const [reboot, restart] = await Promise.all([
       replica(0).quorate(['cluster', 'reboot-safe', replica(1).name]),
@@ -171,7 +177,7 @@ describe('leadership preferences and maintenance', () => {
     ]);
     expect([reboot.code, restart.code]).toEqual([75, 75]);
     expectSuccess(
-      'reboot-safe for the dead replica',
+      'quorate cluster reboot-safe for the dead replica',
       await replica(0).quorate(['cluster', 'reboot-safe', replica(2).name, '--wait', '20s']),
     );
     expect((await replica(0).quorate(['cluster', 'reboot-safe', replica(1).name])).stderr).toContain(
@@ -224,7 +230,7 @@ describe.each(Object.entries(slowdowns))('a leader whose %s is slow', (resource,
     const slowing = slowDown(slow.etcdPid() ?? Number.NaN, stopping.signal);
     try {
       const findTransferLog = () => slow.log().find((line) => line.msg === 'leadership transferred');
-      const line = await waitFor(findTransferLog, { ...WAIT, what: 'the slow leader to transfer leadership' });
+      const line = await waitFor(findTransferLog, { ...WAIT, description: 'the slow leader to transfer leadership' });
       process.stderr.write(`handed over after ${Date.now() - startedAtMs} ms: ${line['reason']}\n`);
     } finally {
       stopping.abort();

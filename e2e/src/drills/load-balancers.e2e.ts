@@ -96,12 +96,12 @@ describe.runIf(isInstalled && (await hasNamespaces()))('replicas behind load bal
         const holders = cluster.replicas.filter((_, index) => addressLists[index]?.includes(`${VIRTUAL_IP}/`));
         return holders.length === 1 ? holders[0] : undefined;
       },
-      { ...WAIT, what: 'one host to hold the address' },
+      { ...WAIT, description: 'one host to hold the virtual IP' },
     );
     const to = (await cluster.status(holder)).servedBy.memberId;
     await waitFor(() => holder.mutate('cluster.transferLeadership', { to }), {
       ...WAIT,
-      what: `${holder.name} to lead`,
+      description: `${holder.name} to become the leader`,
     });
     await expect.poll(leadersInHaproxy, { timeout: WAIT.timeoutMs }).toEqual([holder.name]);
     await expectServed();

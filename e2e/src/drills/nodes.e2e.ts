@@ -121,7 +121,7 @@ describe.runIf(hasQemu())('agent-only nodes', { timeout: 180_000 }, () => {
     await Promise.all([1, 2].map((index) => getCluster().replica(index).killAll()));
     await survivor.stop();
     const recover = ['recover', 'apply', '--confirm', 'quorate-0-g3', '--config', survivor.configFile];
-    expectSuccess('recover', await survivor.quorated(recover, { timeoutMs: 60_000 }));
+    expectSuccess('quorated recover', await survivor.quorated(recover, { timeoutMs: 60_000 }));
     survivor.start();
     await survivor.waitReady();
     await expect

@@ -100,7 +100,7 @@ describe.runIf(process.platform === 'linux')('replicas behind a reverse proxy', 
           try {
             await waitFor(async () => (await send('/readyz')).status === 200, {
               timeoutMs: 20_000,
-              what: `${program.name} to serve`,
+              description: `${program.name} to serve requests`,
             });
             await expectPageAndSession(cluster, send);
             await expectFiles(cluster, send);
@@ -210,7 +210,7 @@ const createVm = async (cluster: Cluster): Promise<void> => {
     firstReplica
       .mutate('vms.create', { name: 'tiny', image: 'tiny', node: firstReplica.name, memoryBytes: 2 ** 24, nics: [] })
       .catch(() => null);
-  await waitFor(create, { timeoutMs: 60_000, what: 'a node to accept the VM' });
+  await waitFor(create, { timeoutMs: 60_000, description: 'a node to accept the VM' });
 };
 
 /** Opens a VM console as the dashboard does: one replica issues the ticket, and any replica may get the WebSocket. */
@@ -255,7 +255,11 @@ const expectConsole = async (cluster: Cluster, send: SendRequest, prefix: string
       });
     });
   };
-  await waitFor(readsGreeting, { timeoutMs: 60_000, everyMs: 500, what: 'the greeting of a guest through the proxy' });
+  await waitFor(readsGreeting, {
+    timeoutMs: 60_000,
+    everyMs: 500,
+    description: "the guest's greeting to arrive through the proxy",
+  });
 };
 
 /** Downloads and uploads backups. Each request may reach a different replica. */
@@ -269,7 +273,7 @@ const expectFiles = async (cluster: Cluster, send: SendRequest): Promise<void> =
       };
       return snapshots[0]?.name;
     },
-    { timeoutMs: 60_000, what: 'a first snapshot' },
+    { timeoutMs: 60_000, description: 'the first snapshot' },
   );
   const getTransferPath = async (name: string, direction: 'download' | 'upload'): Promise<string> =>
     (

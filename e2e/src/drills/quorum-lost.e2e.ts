@@ -43,7 +43,7 @@ describe('quorum recovery', () => {
   const waitFenced = async (old: Replica) => {
     const isWaiting = () =>
       old.log().some((line) => line['code'] === 'GENERATION_FENCED' && line['exitReason'] === 'left-behind');
-    await waitFor(isWaiting, { timeoutMs: 30_000, what: `${old.name} to stop its etcd` });
+    await waitFor(isWaiting, { timeoutMs: 30_000, description: `${old.name} to stop its etcd` });
     expect(old.output()).toContain('this replica is at generation 1,');
     expect([old.isRunning(), old.etcdPid()]).toEqual([true, null]);
     await old.stop();
@@ -122,7 +122,10 @@ describe('quorum recovery', () => {
       survivor.start();
       const isWaiting = () =>
         survivor.log().some((line) => line['code'] === 'RECOVERY_UNFINISHED' && line['exitReason'] === 'waiting');
-      await waitFor(isWaiting, { timeoutMs: 20_000, what: 'the replica to wait for the end of its recovery' });
+      await waitFor(isWaiting, {
+        timeoutMs: 20_000,
+        description: 'the replica to wait for its recovery to be completed',
+      });
       await survivor.stop();
     }
     expect(generationOnDisk(cluster, 0)).toBe(2);

@@ -52,7 +52,7 @@ describe('a removed member', { timeout: 180_000 }, () => {
   const replicaAt = (index: number) => getCluster().replica(index);
   const countConnectionChecks = (replica: Replica): number => replica.output().split(ALL_CLOSED).length - 1;
 
-  it('causes no etcd restart if it disconnects by itself, and nodes stop trusting it', async () => {
+  it('causes no etcd restart if it disconnects on its own, and nodes stop trusting it', async () => {
     await getCluster().bootstrap();
     const node = await hosts.add(getCluster(), 'node-1');
     await createVmHelpers(replicaAt(0)).waitForNodeState('node-1', 'ready');

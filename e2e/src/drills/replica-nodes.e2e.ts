@@ -29,16 +29,16 @@ describe('the node of a replica', () => {
     first.start({ env: { QUORATE_FAILPOINT: 'freeze:admit:catching-up' } });
     await first.waitReady(WAIT);
     await createAdministrator(first);
-    expectSuccess('join', await getCluster().join(joiner));
+    expectSuccess('quorated join', await getCluster().join(joiner));
     joiner.start();
     const joined = await waitFor(() => joiner.log().find(({ msg }) => msg === 'joined as learner'), {
       ...WAIT,
-      what: 'the learner',
+      description: 'the replica to join as a learner',
     });
     // A learner starts its services after three seconds, and they retry every second.
     await waitFor(() => Date.now() - Date.parse(joined.time) > 10_000, {
       ...WAIT,
-      what: 'the learner to run its services',
+      description: 'the learner to run its services',
     });
     first.resume();
     await joiner.waitReady(WAIT);
@@ -50,14 +50,17 @@ describe('the node of a replica', () => {
 
   it('is not left behind by a learner that is evicted', async () => {
     const joiner = getCluster().replica(2);
-    expectSuccess('join', await getCluster().join(joiner));
+    expectSuccess('quorated join', await getCluster().join(joiner));
     joiner.start();
     // Without its etcd the learner cannot be promoted, while its agent connects to the cluster as usual.
-    process.kill(await waitFor(() => joiner.etcdPid(), { ...WAIT, everyMs: 5, what: "the learner's etcd" }), 'SIGSTOP');
+    process.kill(
+      await waitFor(() => joiner.etcdPid(), { ...WAIT, everyMs: 5, description: "the learner's etcd to start" }),
+      'SIGSTOP',
+    );
     await waitFor(async () => (await eventTypes(joiner)).includes('join.rolled-back'), {
       ...WAIT,
       everyMs: 500,
-      what: 'the eviction',
+      description: 'the learner to be evicted',
     });
     await joiner.killAll();
     expect(await eventTypes(joiner)).not.toContain('node.joined');

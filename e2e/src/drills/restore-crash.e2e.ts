@@ -99,7 +99,7 @@ const startWithFailpoint = (replica: Replica, point: string): void =>
 const waitForFailpoint = (replica: Replica, point: string): Promise<unknown> =>
   waitFor(() => (isFreeze(point) ? isStopped(replica) : !replica.isRunning()), {
     timeoutMs: 60_000,
-    what: `${replica.name} to come to ${point}`,
+    description: `${replica.name} to reach ${point}`,
   });
 
 /** Checks whether the daemon is stopped by SIGSTOP. Its etcd keeps running. */

@@ -25,7 +25,7 @@ export const getRevision = async (replica: Replica): Promise<bigint> => {
   const result = await runCommand(['etcdctl', ...etcdctlFlags(replica), 'endpoint', 'status', '-w', 'json'], {
     env: childEnv({ ETCDCTL_API: '3' }),
   });
-  return BigInt(/"revision":(\d+)/.exec(expectSuccess('status', result).stdout)?.[1] ?? '0');
+  return BigInt(/"revision":(\d+)/.exec(expectSuccess('etcdctl endpoint status', result).stdout)?.[1] ?? '0');
 };
 
 /** Saves a snapshot with etcdctl and writes a manifest next to it, as the daemon would. Returns the snapshot's name. */
@@ -35,7 +35,10 @@ export const saveSnapshot = async (cluster: Cluster, dir: string): Promise<strin
   const name = formatSnapshotName(Date.now());
   const file = path.join(dir, name);
   const env = childEnv({ ETCDCTL_API: '3' });
-  expectSuccess('snapshot', await runCommand(['etcdctl', ...etcdctlFlags(replica), 'snapshot', 'save', file], { env }));
+  expectSuccess(
+    'etcdctl snapshot save',
+    await runCommand(['etcdctl', ...etcdctlFlags(replica), 'snapshot', 'save', file], { env }),
+  );
   const revision = String(await getRevision(replica));
   const { clusterId, generation, caFingerprint, servedBy } = await cluster.status(replica);
   const manifest = {
@@ -64,7 +67,7 @@ export const restoreStatus = async (replica: Replica): Promise<RestoreStatus | n
   (
     await waitFor(() => fetchRestoreStatus(replica), {
       timeoutMs: 20_000,
-      what: `${replica.name} to report the restore status`,
+      description: `${replica.name} to report the restore status`,
     })
   ).restore;
 
@@ -89,7 +92,7 @@ export const waitForRestoreOutcome = (
       const outcomes = await Promise.all(replicas.map((replica) => getOutcome(replica, id)));
       return outcomes.every((outcome) => outcome !== null) ? outcomes.map((outcome) => outcome ?? '') : null;
     },
-    { timeoutMs, everyMs: 300, what: `the restore ${id} to finish on all replicas` },
+    { timeoutMs, everyMs: 300, description: `the restore ${id} to finish on all replicas` },
   );
 
 /**
@@ -114,7 +117,7 @@ export const startRestore = async (cluster: Cluster, name: string): Promise<stri
       }
       return null;
     },
-    { timeoutMs: 60_000, what: 'a replica to accept the restore request' },
+    { timeoutMs: 60_000, description: 'a replica to accept the restore request' },
   );
 };
 
@@ -135,7 +138,7 @@ trap "kill $!" EXIT
 until "${tools}/etcdctl" --endpoints=unix://c:0 endpoint status -w json 2>/dev/null | grep -q '"storageVersion":"3.7'; do sleep 0.2; done
 "${tools}/etcdctl" --endpoints=unix://c:0 snapshot save "${path.join(dir, newer)}"
 `;
-  expectSuccess('a newer etcd', await runCommand(['sh', '-c', script], { env: childEnv() }));
+  expectSuccess('saving the snapshot with a newer etcd', await runCommand(['sh', '-c', script], { env: childEnv() }));
   rmSync(work, { recursive: true, force: true });
   return newer;
 };

@@ -83,7 +83,7 @@ describe('restoring three replicas', () => {
     for (let count = 0; count < 10; count += 1)
       expect((await before.write(cluster.replica(count % 3))).kind).toBe('acknowledged');
     expectSuccess(
-      'taking a snapshot',
+      'quorate backup create',
       await cluster.replica(1).quorate(['backup', 'create', '--replica', 'quorate-1', '--wait']),
     );
     snapshot = readdirSync(dir).find((item) => item.endsWith('.db')) ?? '';
@@ -94,7 +94,10 @@ describe('restoring three replicas', () => {
 
   it('passes all checks in the restore plan', { timeout: 60_000 }, async () => {
     const cluster = getCluster();
-    const planned = expectSuccess('plan', await cluster.replica(1).quorate(['restore', 'plan', snapshot]));
+    const planned = expectSuccess(
+      'quorate restore plan',
+      await cluster.replica(1).quorate(['restore', 'plan', snapshot]),
+    );
     process.stderr.write(`${planned.stdout}\n`);
     expect(planned.stdout).toMatch(/quorate-2\s+ok/);
     expect(planned.stdout).not.toContain('FAILED');
@@ -120,7 +123,7 @@ describe('restoring three replicas', () => {
     const startedAt = performance.now();
     const applied = await cluster.replica(1).quorate(['restore', 'apply', snapshot, '--yes']);
     process.stderr.write(`${applied.stdout}${applied.stderr}\n`);
-    expectSuccess('apply', applied);
+    expectSuccess('quorate restore apply', applied);
     const tookMs = Math.round(performance.now() - startedAt);
     const outageMs = await stop();
     process.stderr.write(
@@ -152,7 +155,7 @@ describe('restoring three replicas', () => {
     expect((await undo(cluster.replica(0))).stderr).toContain('cannot undo the restore on this host alone');
     await Promise.all(cluster.replicas.map((replica) => replica.stop()));
     for (const replica of cluster.replicas) {
-      const undone = expectSuccess('undo', await undo(replica));
+      const undone = expectSuccess('quorated restore undo', await undo(replica));
       expect(undone.stdout).toContain('after you undo the restore on 2 of 3 voters');
       replica.start();
     }
@@ -175,7 +178,7 @@ describe('restoring three replicas', () => {
     expect(await waitForRestoreOutcome(cluster.replicas, abortedId)).toEqual(['aborted', 'aborted', 'aborted']);
     await expectAllWritesPresent();
     for (const replica of cluster.replicas) expect((await cluster.status(replica)).generation).toBe(generation);
-    expectSuccess('verifying the audit log', await cluster.replica(0).quorate(['audit', 'verify']));
+    expectSuccess('quorate audit verify', await cluster.replica(0).quorate(['audit', 'verify']));
   });
 
   it('never reuses a revision when the same snapshot is restored again, after a rollback or a completed restore', {
@@ -184,7 +187,7 @@ describe('restoring three replicas', () => {
     const cluster = getCluster();
     for (const replica of cluster.replicas) rmSync(path.join(replica.dir, SERVED_ONLY), { force: true });
     for (const _ of ['aborted', 'not']) {
-      expectSuccess('apply', await cluster.replica(1).quorate(['restore', 'apply', snapshot, '--yes']));
+      expectSuccess('quorate restore apply', await cluster.replica(1).quorate(['restore', 'apply', snapshot, '--yes']));
       await waitForRestoreOutcome(cluster.replicas, (await restoreStatus(cluster.replica(1)))?.id ?? '');
       const all = await Promise.all(cluster.replicas.map(getRevision));
       expect(all.filter((item) => item < highestRevision + 900_000_000n)).toEqual([]);

@@ -49,7 +49,7 @@ describe('a session', () => {
         async () => createToken(first.publicUrl).then((result) => (result.status === 201 ? result : undefined)),
         {
           timeoutMs: PROPAGATION_TIMEOUT_MS,
-          what: `${replica.name} to know the session`,
+          description: `${replica.name} to accept the session`,
         },
       );
       if (replica !== first) expect(tokenResult.headers['access-control-allow-origin']).toBe(first.publicUrl);
@@ -64,11 +64,14 @@ describe('a session', () => {
     const first = cluster.replica(0);
     const second = cluster.replica(1);
     const before = openEventStream(first, { token: session.accessToken });
-    await waitFor(async () => before.messages.length > 0 || undefined, { timeoutMs: 5_000, what: 'the first message' });
-    const seen = await cluster.createJoinToken(second, { name: 'seen' });
-    await waitFor(async () => before.subjects().includes(seen.token.id) || undefined, {
+    await waitFor(async () => before.messages.length > 0 || undefined, {
       timeoutMs: 5_000,
-      what: 'the event of a token',
+      description: 'the first message',
+    });
+    const receivedToken = await cluster.createJoinToken(second, { name: 'seen' });
+    await waitFor(async () => before.subjects().includes(receivedToken.token.id) || undefined, {
+      timeoutMs: 5_000,
+      description: 'the event for the new join token',
     });
     await first.killAll();
     await before.ended;
@@ -77,7 +80,7 @@ describe('a session', () => {
     for (const name of ['missed 1', 'missed 2']) {
       const tokenResult = await waitFor(() => cluster.createJoinToken(second, { name }).catch(() => undefined), {
         timeoutMs: 20_000,
-        what: 'the others to elect a leader',
+        description: 'the other replicas to elect a leader',
       });
       missed.push(tokenResult.token.id);
     }
@@ -88,12 +91,12 @@ describe('a session', () => {
       );
     await waitFor(async () => created().length >= missed.length || undefined, {
       timeoutMs: 5_000,
-      what: 'the missed events',
+      description: 'the missed events',
     });
     const live = await cluster.createJoinToken(second, { name: 'live' });
     await waitFor(async () => created().includes(live.token.id) || undefined, {
       timeoutMs: 5_000,
-      what: 'the live event',
+      description: 'the live event',
     });
     expect(created()).toEqual([...missed, live.token.id]);
     expect(new Set(after.messages.map(({ kind }) => kind))).toEqual(new Set(['news']));
@@ -110,7 +113,10 @@ describe('a session', () => {
     const second = cluster.replica(1);
     const third = cluster.replica(2);
     const open = openEventStream(third, { token: session.accessToken });
-    await waitFor(async () => open.messages.length > 0 || undefined, { timeoutMs: 5_000, what: 'the first message' });
+    await waitFor(async () => open.messages.length > 0 || undefined, {
+      timeoutMs: 5_000,
+      description: 'the first message',
+    });
     expectStatus(
       'signing out',
       await second.call({ method: 'POST', path: '/v1/session/end', body: {}, token: session.accessToken }),
@@ -127,7 +133,7 @@ describe('a session', () => {
           ]);
           return true;
         },
-        { timeoutMs: PROPAGATION_TIMEOUT_MS, what: `${replica.name} to know that the session has ended` },
+        { timeoutMs: PROPAGATION_TIMEOUT_MS, description: `${replica.name} to reject the revoked session` },
       );
     expect(
       statusAndCode(await first.call({ method: 'POST', path: '/v1/session/refresh', headers: { cookie } })),
@@ -154,7 +160,7 @@ const openEventStream = (replica: Replica, options: { readonly token: string; re
     };
     const response = await fetch(`${replica.publicUrl}/v1/events/watch`, { headers, signal: stop.signal });
     if (response.status !== 200 || response.body === null)
-      throw new Error(`the stream of ${replica.name} answered ${response.status}`);
+      throw new Error(`the event stream of ${replica.name} returned status ${response.status}`);
     const decoder = new TextDecoder();
     for await (const chunk of response.body) {
       text += decoder.decode(chunk, { stream: true });

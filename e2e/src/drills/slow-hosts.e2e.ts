@@ -38,7 +38,9 @@ const useSlowCluster = (name: string, options: { readonly count: number; readonl
   const call = (via: Replica, request: { readonly path: string; readonly method?: 'PUT'; readonly body?: unknown }) =>
     via.call({ ...request, token: getCluster().adminToken(), timeoutMs: CALL_TIMEOUT_MS });
   const status = async (via: Replica) =>
-    ClusterStatusSchema.parse(expectStatus('the status', await call(via, { path: '/v1/cluster' }), 200));
+    ClusterStatusSchema.parse(
+      expectStatus('reading the cluster status', await call(via, { path: '/v1/cluster' }), 200),
+    );
 
   /** Alternates status reads and writes over all replicas, until enough writes have succeeded. */
   const readAndWrite = async (): Promise<ClusterStatus[]> => {
@@ -55,7 +57,7 @@ const useSlowCluster = (name: string, options: { readonly count: number; readonl
       if (write.status === 200) written += 1;
       return written >= ROUNDS;
     };
-    await waitFor(round, { timeoutMs: 240_000, everyMs: 500, what: `${ROUNDS} writes to succeed` });
+    await waitFor(round, { timeoutMs: 240_000, everyMs: 500, description: `${ROUNDS} writes to succeed` });
     const slowestMs = Math.max(...statuses.flatMap(({ members }) => members.map(({ rttMs }) => rttMs ?? 0)));
     process.stderr.write(`${name}: the slowest status request between replicas took ${Math.round(slowestMs)} ms\n`);
     process.stderr.write(
@@ -121,7 +123,7 @@ describe('three replicas with a tenth of a CPU each', () => {
       claims.push(...falseClaims(current));
       return reportsSlow(current) && current.members.some(({ phase }) => phase === 'slow');
     };
-    await waitFor(isReportedSlow, { ...WAIT, everyMs: 100, what: 'the leader to report slow replicas' });
+    await waitFor(isReportedSlow, { ...WAIT, everyMs: 100, description: 'the leader to report slow replicas' });
     expect((await call(leading, { path: '/v1/health/quorum' })).status).toBe(200);
     expect((await leading.quorate(['cluster', 'status'])).stdout).toMatch(
       /3 of 3 voters reachable[\s\S]*REPLICAS_SLOW/,
@@ -141,20 +143,23 @@ describe('three replicas with a tenth of a CPU each', () => {
     frozen.pause();
     await waitFor(async () => isUnreachable(frozen, await status(survivor)), {
       ...WAIT,
-      what: 'the frozen replica to be unreachable',
+      description: 'the frozen replica to be unreachable',
     });
     await dead.killAll();
     await waitFor(async () => isUnreachable(dead, await status(survivor)), {
       ...WAIT,
-      what: 'the dead replica to be unreachable',
+      description: 'the dead replica to be unreachable',
     });
     await waitFor(async () => (await status(survivor)).quorum.summary === 'cannot write: 2 of 3 voters are down', {
       ...WAIT,
-      what: 'the lost quorum',
+      description: 'the loss of quorum to be reported',
     });
     expect((await call(survivor, { path: '/v1/health/quorum' })).status).toBe(503);
     frozen.resume();
-    await waitFor(async () => (await status(survivor)).quorum.hasQuorum, { ...WAIT, what: 'the quorum to return' });
+    await waitFor(async () => (await status(survivor)).quorum.hasQuorum, {
+      ...WAIT,
+      description: 'quorum to be restored',
+    });
   });
 });
 
@@ -179,7 +184,7 @@ describe('a single replica whose etcd is slow', () => {
       claims.push(...falseClaims(current));
       return reportsSlow(current);
     };
-    await waitFor(isReportedSlow, { ...WAIT, everyMs: 100, what: 'the replica to report that it is slow' });
+    await waitFor(isReportedSlow, { ...WAIT, everyMs: 100, description: 'the replica to report that it is slow' });
     expect([...claims, ...(await readAndWrite()).flatMap(falseClaims)]).toEqual([]);
     await release();
     await expectNoFalseEvents();

@@ -30,7 +30,7 @@ describe('a standby', () => {
   const waitForRoles = (via: Replica, expected: string) =>
     waitFor(async () => expect(await roles(via)).toBe(expected) ?? true, {
       ...WAIT,
-      what: `${via.name} to list ${expected}`,
+      description: `${via.name} to list ${expected}`,
     });
 
   it('is created by demoting a voter without a restart, and lets another standby join', async () => {
@@ -50,7 +50,7 @@ describe('a standby', () => {
     await demoted.waitReady(WAIT);
     expect(demoted.pid()).toBe(pid);
     const { invitation } = JSON.parse(await run(demoted, 'cluster', 'join-token', 'create', '--standby', '--json'));
-    expectSuccess('join', await join(spare, { invitation }));
+    expectSuccess('quorated join', await join(spare, { invitation }));
     spare.start();
     await spare.waitReady(WAIT);
     await waitForRoles(spare, 'voter,voter,standby,standby');
@@ -83,7 +83,7 @@ describe('a standby', () => {
     const state = () => standby.query('database.defragmentStatus');
     await waitFor(async () => expect(await state()).toMatchObject({ phase: 'done' }) ?? true, {
       ...WAIT,
-      what: 'the defragmentation to finish',
+      description: 'the defragmentation to finish',
     });
   });
 
@@ -129,7 +129,7 @@ describe('a standby', () => {
     await dead.killAll();
     await waitFor(() => standby.mutate('kv.put', { key: 'master', value: 'later' }), {
       ...WAIT,
-      what: 'a write through the next leader',
+      description: 'a write through the next leader',
     });
     await waitForRoles(standby, 'voter,voter,voter');
     dead.start();
@@ -154,7 +154,7 @@ describe('a standby', () => {
     await waitFor(() => run(voter, 'cluster', 'rejoin', 'approve', name), {
       ...WAIT,
       everyMs: 1_000,
-      what: `${name} to request a rejoin`,
+      description: `${name} to request a rejoin`,
     });
     await waitForRoles(voter, replicas.map((member) => (member.name === name ? 'standby' : 'voter')).join());
     const rejoined = replicas.find((member) => member.name === name) ?? voter;
@@ -199,7 +199,7 @@ describe('a cluster with a standby', () => {
     const standby = replica(3);
     await waitVoters(first, ['quorate-0', 'quorate-1', 'quorate-2']);
     const { invitation } = JSON.parse(await run(first, 'cluster', 'join-token', 'create', '--standby', '--json'));
-    expectSuccess('join', await join(standby, { invitation }));
+    expectSuccess('quorated join', await join(standby, { invitation }));
     standby.start();
     await standby.waitReady(WAIT);
     await expectHealthy('before');

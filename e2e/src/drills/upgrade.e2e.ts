@@ -72,13 +72,13 @@ describe('upgrading three replicas', () => {
     );
     const etcdPaths = upgradePath.map(({ dir: etcdDir }) => path.join(etcdDir, 'etcd'));
     expectSuccess(
-      'a snapshot',
+      'quorate backup create',
       await cluster.replica(0).quorate(['backup', 'create', '--replica', cluster.replica(0).name, '--wait']),
     );
     const snapshot = readdirSync(dir, { recursive: true, encoding: 'utf8' }).find((name) => name.endsWith('.db')) ?? '';
     const writes = startClientWrites(cluster);
     const started = expectSuccess(
-      'start',
+      'quorate upgrade start',
       await cluster.replica(1).quorate(['upgrade', 'start', '--etcd', ...etcdPaths, '--yes', '--no-wait', '--json']),
     );
     const rounds = [
@@ -104,7 +104,7 @@ describe('upgrading three replicas', () => {
         lastStep = status?.now ?? lastStep;
         return status?.state === 'done' || status?.state === 'stopped';
       },
-      { timeoutMs: 300_000, everyMs: 200, what: 'the upgrade to be over' },
+      { timeoutMs: 300_000, everyMs: 200, description: 'the upgrade to finish' },
     );
     const writeResults = await writes.stop();
     process.stderr.write(`${JSON.stringify(writeResults)}\n`);

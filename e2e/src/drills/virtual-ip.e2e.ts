@@ -66,7 +66,7 @@ describe.runIf(await hasNamespaces())('the virtual IP', () => {
   it('leaves a drained replica, which rejects writes to the address, and the test detects a second holder', async () => {
     const cluster = getCluster();
     const drained = await findVirtualIpHolder(cluster.replicas);
-    expectSuccess('drain', await drained.quorate(['cluster', 'member', 'drain', drained.name]));
+    expectSuccess('quorate cluster member drain', await drained.quorate(['cluster', 'member', 'drain', drained.name]));
     await findVirtualIpHolder(cluster.replicas.filter((item) => item !== drained));
     await Promise.all(writers.map((writer) => writer.longestGapMs(0)));
     expect(holders?.seen).toEqual({ acquisitions: expect.toSatisfy((count: number) => count >= 12), twoHolders: 0 });
@@ -111,13 +111,16 @@ describe('a virtual IP that is managed by a script', () => {
       .poll(() => lastCalls(2))
       .toEqual([`${first.name} remove eth0 192.0.2.7`, `${second.name} add eth0 192.0.2.7`]);
 
-    expectSuccess('drain', await second.quorate(['cluster', 'member', 'drain', second.name]));
+    expectSuccess('quorate cluster member drain', await second.quorate(['cluster', 'member', 'drain', second.name]));
     const problems = async () =>
       (await cluster.status(broken ?? first)).healthChecks.filter(({ code }) => code === 'VIRTUAL_IP_FAILING');
     await expect
       .poll(problems, { timeout: 30_000 })
       .toMatchObject([{ evidence: expect.stringContaining('the provider says no') }]);
-    expectSuccess('resume', await second.quorate(['cluster', 'member', 'uncordon', second.name]));
+    expectSuccess(
+      'quorate cluster member uncordon',
+      await second.quorate(['cluster', 'member', 'uncordon', second.name]),
+    );
     await expect.poll(() => lastCalls(1)).toEqual([`${second.name} add eth0 192.0.2.7`]);
     await broken?.killAll();
     await expect.poll(() => lastCalls(1)).toEqual([`${second.name} remove eth0 192.0.2.7`]);

@@ -49,7 +49,10 @@ describe.runIf(canRun)('HA VMs', { timeout: 120_000 }, () => {
   const namespaceIndex = (host: NodeHost): number => REPLICAS + hosts.indexOf(host);
   const allReady = () => Promise.all(hosts.map(({ name }) => vmApi().waitForNodeState(name, 'ready')));
   const waitForPid = (name: string) =>
-    waitFor(async () => (await vmApi().vm(name)).pid, { timeoutMs: 30_000, what: `the process of ${name}` });
+    waitFor(async () => (await vmApi().vm(name)).pid, {
+      timeoutMs: 30_000,
+      description: `the QEMU process of ${name}`,
+    });
   const create = async (name: string, host: NodeHost, overrides: object = {}): Promise<number> => {
     await vmApi().task('create', {
       name,
@@ -117,7 +120,7 @@ describe.runIf(canRun)('HA VMs', { timeout: 120_000 }, () => {
       });
       await waitFor(() => readFileSync(`/proc/${pid}/mounts`, 'utf8').includes(` ${pool} fuse`), {
         timeoutMs: 10_000,
-        what: 'a mount',
+        description: 'the storage pool to be mounted',
       });
       const enter = [...(cluster.namespaces?.getNetwork(REPLICAS + index).enter ?? []), `--mount=/proc/${pid}/ns/mnt`];
       hosts.push(await nodeHosts.add(cluster, `host-${index}`, enter));
@@ -141,7 +144,10 @@ describe.runIf(canRun)('HA VMs', { timeout: 120_000 }, () => {
     });
     expect([gapMs < 0, isAlive(pid)]).toEqual([true, true]);
     await heal(host, 'frozen');
-    await waitFor(() => !isAlive(pid), { timeoutMs: 10_000, what: 'the agent to kill the VM whose HA lease it lost' });
+    await waitFor(() => !isAlive(pid), {
+      timeoutMs: 10_000,
+      description: 'the agent to kill the VM whose HA lease it lost',
+    });
     await remove('control');
   });
 
@@ -246,7 +252,7 @@ describe.runIf(canRun)('HA VMs', { timeout: 120_000 }, () => {
     const isOff = async () =>
       (await sendQmpCommand(dir, 'system_powerdown').catch(() => null)) === null &&
       (await vmApi().vm('zdb')).state === 'powered-off';
-    await waitFor(isOff, { timeoutMs: 60_000, what: 'the guest to power off' });
+    await waitFor(isOff, { timeoutMs: 60_000, description: 'the guest to power off' });
     await vmApi().task('start', { name: 'off' });
     const pid = await waitForPid('off');
     const starts = await countStarts('off');
@@ -256,7 +262,7 @@ describe.runIf(canRun)('HA VMs', { timeout: 120_000 }, () => {
     };
     onTestFinished(resume);
     for (const replica of frozenReplicas) replica.pause();
-    await waitFor(() => !isAlive(pid), { timeoutMs: 30_000, what: 'the watchdog to kill the VM' });
+    await waitFor(() => !isAlive(pid), { timeoutMs: 30_000, description: 'the watchdog to kill the VM' });
     resume();
     await vmApi().waitForEvent('off', 'vm.started', starts + 1);
     expect([(await vmApi().vm('off')).state, (await vmApi().vm('zdb')).state, await countStarts('zdb')]).toEqual([

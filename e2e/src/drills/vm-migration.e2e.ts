@@ -62,8 +62,13 @@ describe.skipIf(!hasQemu())('VM migration', () => {
     const isRunning = async (dir: string | undefined) =>
       dir !== undefined && (await sendQmpCommand(dir).catch(() => null)) === 'running';
     while (!isFinished) {
-      const [firstDir, other] = vmDirs();
-      if (other !== undefined && (await isRunning(firstDir)) && (await isRunning(other)) && (await isRunning(firstDir)))
+      const [firstDir, otherNode] = vmDirs();
+      if (
+        otherNode !== undefined &&
+        (await isRunning(firstDir)) &&
+        (await isRunning(otherNode)) &&
+        (await isRunning(firstDir))
+      )
         overlaps += 1;
       await new Promise((next) => setTimeout(next, 50));
     }
@@ -99,12 +104,12 @@ describe.skipIf(!hasQemu())('VM migration', () => {
     expect(await replicaAt(JOB_RUNNER).exited()).toMatchObject({ signal: 'SIGKILL' });
     return jobId;
   };
-  const other = (node: string): string => (node === 'quorate-0' ? 'quorate-1' : 'quorate-0');
+  const otherNode = (node: string): string => (node === 'quorate-0' ? 'quorate-1' : 'quorate-0');
 
   it.each(['marked', 'prepared', 'mirrored', 'brought', 'decided', 'let-go'])(
     'is finished by the next attempt after a crash at "%s"',
     async (point) => {
-      const to = other((await getVm()).node);
+      const to = otherNode((await getVm()).node);
       const jobId = await crashMigrationAt(point, to);
       await restartJobRunner();
       await runCli(`job wait ${jobId}`);
@@ -118,11 +123,11 @@ describe.skipIf(!hasQemu())('VM migration', () => {
     ['decided', true],
   ])('is resolved by the nodes alone when its job is canceled after a crash at "%s"', async (point, isMigrated) => {
     const { node } = await getVm();
-    const jobId = await crashMigrationAt(point, other(node));
+    const jobId = await crashMigrationAt(point, otherNode(node));
     await runCli(`job cancel ${jobId}`);
     // The restarted replica finishes the canceled job without running it.
     await restartJobRunner();
-    await expectVmIntact(isMigrated ? other(node) : node);
+    await expectVmIntact(isMigrated ? otherNode(node) : node);
   });
 
   it.each([

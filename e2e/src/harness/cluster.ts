@@ -74,7 +74,7 @@ export const createCluster = async (options: ClusterOptions): Promise<Cluster> =
   );
   const replica = (index: number): Replica => {
     const match = replicas[index];
-    if (!match) throw new Error(`this cluster has ${replicas.length} replicas, there is no number ${index}`);
+    if (!match) throw new Error(`replica ${index} does not exist, because the cluster has ${replicas.length} replicas`);
     return match;
   };
   return {

@@ -89,7 +89,7 @@ export const startContainerEngine = async (dataDir?: string): Promise<ContainerE
     await waitFor(async () => (await run('docker ps')).code === 0, {
       timeoutMs: 60_000,
       everyMs: 250,
-      what: 'Docker to answer',
+      description: 'Docker to respond',
     });
     const slirp = spawn('slirp4netns', ['--configure', '--disable-host-loopback', String(engine.pid), 'tap0'], {
       env,
@@ -99,7 +99,7 @@ export const startContainerEngine = async (dataDir?: string): Promise<ContainerE
     await waitFor(async () => (await runOrThrow('ip route show default')) !== '', {
       timeoutMs: 60_000,
       everyMs: 250,
-      what: 'the route through slirp4netns',
+      description: 'the route through slirp4netns',
     });
   } catch (error) {
     await close();

@@ -109,7 +109,7 @@ export const createNamespaces = async (
     }
     await waitFor(() => names.every((_, index) => existsSync(forwarderSocket(index))), {
       timeoutMs: 5_000,
-      what: 'the forwarders into the network namespaces',
+      description: 'the port forwarders into the network namespaces to start',
     });
   } catch (error) {
     await close();

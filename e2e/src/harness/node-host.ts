@@ -41,19 +41,19 @@ export const createVmHelpers = (replica: Replica) => {
       if (job.phase === 'failed') throw new StopWaitingError(JSON.stringify(job));
       return job.phase === 'succeeded';
     };
-    await waitFor(isDone, { ...WAIT, what: `the job ${id}` });
+    await waitFor(isDone, { ...WAIT, description: `job ${id} to finish` });
   };
   return {
     getNodeState,
     vm,
     events,
     waitForNodeState: (name: string, state: string) =>
-      waitFor(async () => (await getNodeState(name)) === state, { ...WAIT, what: `${name} to be ${state}` }),
+      waitFor(async () => (await getNodeState(name)) === state, { ...WAIT, description: `${name} to be ${state}` }),
     /** Waits until the subject has `count` events of this type, and returns event number `count` (oldest first). */
     waitForEvent: (subject: string, type: string, count = 1) =>
       waitFor(async () => (await events(subject)).filter((event) => event.type === type)[count - 1], {
         ...WAIT,
-        what: `${type} of ${subject}`,
+        description: `the event ${type} for ${subject}`,
       }),
     /** Calls a `vms.*` mutation and waits for its job to succeed. */
     task: async (procedure: string, input: object): Promise<void> =>

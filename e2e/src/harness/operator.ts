@@ -90,7 +90,7 @@ export const createOperator = (firstReplica: Replica): Operator => {
   const waitVoters: Operator['waitVoters'] = (via, names, timeoutMs = 20_000) =>
     waitFor(async () => assertVoters(await members(via), names), {
       timeoutMs,
-      what: `${via.name} to list the voters ${names.join(', ')} and no learner`,
+      description: `${via.name} to list the voters ${names.join(', ')} and no learner`,
     });
   const join: Operator['join'] = async (joiner, options = {}) => {
     joiner.ensureConfig();
@@ -151,7 +151,8 @@ export const createOperator = (firstReplica: Replica): Operator => {
         await get(via, `/v1/events?limit=200${subject === undefined ? '' : `&subject=${encodeURIComponent(subject)}`}`),
       ).events,
     waitVoters,
-    leader: (among) => waitFor(() => findLeader(among), { timeoutMs: 15_000, what: 'a replica to become the leader' }),
+    leader: (among) =>
+      waitFor(() => findLeader(among), { timeoutMs: 15_000, description: 'a replica to become the leader' }),
     remove: async (via, name) => {
       const target = (await members(via)).members.find((member) => member.name === name || member.id === name);
       if (!target) throw new Error(`${via.name} lists no member ${name}`);
@@ -189,6 +190,8 @@ const findLeader = async (among: readonly Replica[]): Promise<Replica | undefine
  */
 export const expectStatus = (description: string, response: HttpResponse, status: number): unknown => {
   if (response.status !== status)
-    throw new Error(`${description} answered ${response.status} instead of ${status}: ${response.text.slice(0, 500)}`);
+    throw new Error(
+      `${description} returned status ${response.status} instead of ${status}: ${response.text.slice(0, 500)}`,
+    );
   return parseJsonBody(response);
 };

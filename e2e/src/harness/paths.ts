@@ -10,7 +10,7 @@ export const repoRoot = (): string => {
   for (let dir = path.dirname(fileURLToPath(import.meta.url)); ; dir = path.dirname(dir)) {
     const manifest = path.join(dir, 'package.json');
     if (existsSync(manifest) && readFileSync(manifest, 'utf8').includes('"quorate-workspace"')) return dir;
-    if (path.dirname(dir) === dir) throw new Error('the repository that holds this file was not found');
+    if (path.dirname(dir) === dir) throw new Error('the repository root was not found');
   }
 };
 

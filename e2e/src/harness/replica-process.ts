@@ -71,7 +71,7 @@ export const createReplicaProcess = (group: ProcessGroup, spec: ReplicaProcessSp
       await waitFor(() => !isAlive(etcd), {
         timeoutMs: 15_000,
         everyMs: 10,
-        what: `the etcd of ${spec.name} to exit with its daemon`,
+        description: `the etcd of ${spec.name} to exit with its daemon`,
       });
   };
   return {
@@ -89,11 +89,11 @@ export const createReplicaProcess = (group: ProcessGroup, spec: ReplicaProcessSp
         async () => {
           if (!isRunning())
             throw new StopWaitingError(
-              `${spec.name} ended (${describeExit(child?.exit() ?? null)}) before it was ready:\n${lastLines(output(), 20)}`,
+              `${spec.name} exited (${describeExit(child?.exit() ?? null)}) before it was ready:\n${lastLines(output(), 20)}`,
             );
           return parseLogLines(output()).some((line) => line.msg === 'ready') && (await spec.readyz()).status === 200;
         },
-        { timeoutMs, what: `${spec.name} to be ready` },
+        { timeoutMs, description: `${spec.name} to be ready` },
       );
     },
     stop: async () => (child === null ? { code: 0, signal: null } : child.stop()),

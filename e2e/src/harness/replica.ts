@@ -108,7 +108,9 @@ export const createReplica = (group: ProcessGroup, spec: ReplicaSpec): Replica =
   const callAdminSocket = async (call: HttpRequest): Promise<unknown> => {
     const response = await sendHttpRequest({ socketPath }, call);
     if (response.status !== 200)
-      throw new Error(`${call.path} on ${spec.name} answered ${response.status}: ${response.text.slice(0, 500)}`);
+      throw new Error(
+        `${call.path} on ${spec.name} returned status ${response.status}: ${response.text.slice(0, 500)}`,
+      );
     return translateResponse((parseJsonBody(response) as { result: { data: unknown } }).result.data);
   };
   return {

@@ -64,6 +64,6 @@ export const runCommand = (command: readonly string[], options: CommandOptions):
 export const expectSuccess = (description: string, result: CommandResult): CommandResult => {
   if (result.code === 0) return result;
   throw new Error(
-    `${description} ended with ${result.signal ?? `exit status ${result.code}`}\n--- stdout\n${result.stdout}\n--- stderr\n${result.stderr}`,
+    `${description} failed with ${result.signal ?? `exit status ${result.code}`}\n--- stdout\n${result.stdout}\n--- stderr\n${result.stderr}`,
   );
 };

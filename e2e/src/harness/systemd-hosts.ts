@@ -138,7 +138,7 @@ const createHost = async ({
   const waitForBoot = () =>
     waitFor(async () => /running|degraded/.test((await runOnHost('systemctl is-system-running')).stdout), {
       timeoutMs: BOOT_TIMEOUT_MS,
-      what: `${name} to boot`,
+      description: `${name} to boot`,
       everyMs: 250,
     });
   await runOrThrow(['ip', 'netns', 'add', name]);
@@ -195,7 +195,7 @@ const createHost = async ({
         async () => (await runOrThrow(podman('inspect', '-f', '{{.State.Running}}', name))).trim() === 'false',
         {
           timeoutMs: 15_000,
-          what: `${name} to be off`,
+          description: `${name} to power off`,
         },
       );
     },
@@ -223,7 +223,7 @@ export const buildHostImage = async (log: (line: string) => void, requestedSuite
   if ((await command(podman('image', 'exists', image))).code === 0) return image;
   log(`building a host image with Debian ${suite} and systemd (once)`);
   const mirror = /^'(http\S*?\/)dists\//m.exec(await runOrThrow(['apt-get', 'update', '--print-uris']))?.[1];
-  if (mirror === undefined) throw new Error('apt names no mirror to install a host from');
+  if (mirror === undefined) throw new Error('apt has no mirror from which to install a host');
   const root = testDir('systemd-root');
   // An interrupted debootstrap leaves /proc mounted there.
   const remove = () => runOrThrow(['rm', '-rf', '--one-file-system', root]).catch(() => undefined);

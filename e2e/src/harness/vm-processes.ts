@@ -54,7 +54,7 @@ export const cutPower = async (root: string): Promise<void> => {
   await waitFor(() => !processes.some(({ pid }) => isAlive(pid)), {
     timeoutMs: 30_000,
     everyMs: 10,
-    what: `the VMs under ${root} to exit`,
+    description: `the VMs under ${root} to exit`,
   });
 };
 

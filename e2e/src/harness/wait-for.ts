@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 export type WaitOptions = {
   readonly timeoutMs: number;
   /** Describes the condition. It completes the message "timed out after 5 s waiting for …". */
-  readonly what: string;
+  readonly description: string;
   readonly everyMs?: number;
   readonly signal?: AbortSignal;
 };
@@ -26,7 +26,7 @@ export const waitFor = async <T>(check: () => T | Promise<T>, options: WaitOptio
     }
     if (performance.now() >= deadline) {
       throw new Error(
-        `timed out after ${options.timeoutMs / 1000} s waiting for ${options.what}`,
+        `timed out after ${options.timeoutMs / 1000} s waiting for ${options.description}`,
         lastError === undefined ? {} : { cause: lastError },
       );
     }

@@ -73,7 +73,7 @@ export const provisionVmResources = async (
       timeoutMs: READY_TIMEOUT_MS,
       everyMs: 1_000,
       signal,
-      what: `the image ${LINUX_IMAGE} to be added`,
+      description: `the image ${LINUX_IMAGE} to be added`,
     }),
   );
   const [image] = await Promise.all([imageAdded, addPool(cluster)]);
@@ -87,7 +87,11 @@ const addPool = async (cluster: Cluster): Promise<void> => {
     const listed = ListNodesOutputSchema.parse(await replica.query('nodes.list', {})).nodes;
     return nodes.every((name) => listed.some((node) => node.name === name && node.freeDiskBytes !== null));
   };
-  await waitFor(isReady, { timeoutMs: READY_TIMEOUT_MS, everyMs: 250, what: 'the replicas to register as nodes' });
+  await waitFor(isReady, {
+    timeoutMs: READY_TIMEOUT_MS,
+    everyMs: 250,
+    description: 'the replicas to register as nodes',
+  });
   const existing = ListPoolsOutputSchema.parse(await replica.query('pools.list')).pools.find(
     ({ name }) => name === SHARED_POOL,
   );
@@ -125,7 +129,7 @@ export const powerOffVms = async (cluster: Cluster, progress: Progress): Promise
     (await sendQmpCommand(dir, 'system_powerdown').catch(() => 'gone')) !== 'running';
   await Promise.allSettled(
     vms.map(({ dir }) =>
-      waitFor(() => isOff(dir), { timeoutMs: POWER_OFF_TIMEOUT_MS, everyMs: 300, what: 'a VM to shut down' }),
+      waitFor(() => isOff(dir), { timeoutMs: POWER_OFF_TIMEOUT_MS, everyMs: 300, description: 'a VM to shut down' }),
     ),
   );
   await cutPower(cluster.dir);

@@ -76,17 +76,17 @@ const PORT_WAIT_TIMEOUT_MS = 10_000;
 
 const waitForFreePorts = async (cluster: Cluster, progress: Progress): Promise<void> => {
   const addresses = cluster.replicas.map((replica) => replica.address);
-  let taken = await findPortsInUse(addresses);
-  if (taken.length > 0) progress.print("The lab's ports are in use. Waiting for them to become free.");
+  let portsInUse = await findPortsInUse(addresses);
+  if (portsInUse.length > 0) progress.print("The lab's ports are in use. Waiting for them to become free.");
   for (
     const deadline = performance.now() + PORT_WAIT_TIMEOUT_MS;
-    taken.length > 0 && performance.now() < deadline;
-    taken = await findPortsInUse(addresses)
+    portsInUse.length > 0 && performance.now() < deadline;
+    portsInUse = await findPortsInUse(addresses)
   )
     await sleep(500);
-  if (taken.length === 0) return;
+  if (portsInUse.length === 0) return;
   throw new LabError(
-    `the lab needs ports that are already in use:\n${taken.map((port) => `  ${port.address} (${port.label}): ${port.holder}`).join('\n')}\nStop these processes and try again.`,
+    `the lab needs ports that are already in use:\n${portsInUse.map((port) => `  ${port.address} (${port.label}): ${port.holder}`).join('\n')}\nStop these processes and try again.`,
   );
 };
 

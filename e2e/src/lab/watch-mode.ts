@@ -23,7 +23,7 @@ import { enableNodes, powerOffVms } from './lab-vms';
 import { findPortsInUse } from './port-holder';
 import { createProgress, type Progress } from './progress';
 
-/** The last octet of the replica's address. It is above those of the lab, so both can run at once on Linux. */
+/** The last octet of the replica's address. It is above those of the lab, so both can run concurrently on Linux. */
 const HOST = 21;
 const POLL_MS = 300;
 

@@ -76,7 +76,7 @@ export const createFailoverPage = (page: Page, getCluster: () => Cluster): Failo
         await waitFor(() => firstResponseMs.calls !== undefined && firstResponseMs.stream !== undefined, {
           timeoutMs,
           everyMs: 10,
-          what: `the dashboard's API calls and event stream to fail over from ${failedReplica.name}`,
+          description: `the dashboard's API calls and event stream to fail over from ${failedReplica.name}`,
         });
         await injection;
         await expectFailoverFrom(failedReplica);

@@ -97,7 +97,7 @@ describe(`one replica grows to three and survives the loss of one (${isolated ? 
     const survivor = others[0] ?? leader;
     await waitFor(async () => (await cluster.status(survivor)).quorum.toleranceNow === 0, {
       timeoutMs: 15_000,
-      what: 'the survivors to report a failure tolerance of 0',
+      description: 'the survivors to report a failure tolerance of 0',
     });
     leader.start();
     await leader.waitReady();
@@ -113,7 +113,7 @@ describe(`one replica grows to three and survives the loss of one (${isolated ? 
     await expectInFlightWritesSettle(writes, survivor, () => Promise.all(lost.map((replica) => replica.killAll())));
     await waitFor(async () => (await survivor.call({ path: '/v1/health/quorum' })).status === 503, {
       timeoutMs: 15_000,
-      what: 'the survivor to notice that quorum is lost',
+      description: 'the survivor to notice that quorum is lost',
     });
     await expectWriteRejected(writes, survivor);
     expect((await survivor.call({ path: '/readyz' })).status).toBe(503);
@@ -123,7 +123,7 @@ describe(`one replica grows to three and survives the loss of one (${isolated ? 
       async () => ((current) => (current.quorum.hasQuorum ? null : current))(await cluster.status(survivor)),
       {
         timeoutMs: REPORTED_WITHIN_MS,
-        what: 'the status to say that quorum is lost',
+        description: 'the status to report that quorum is lost',
       },
     );
     expect(status.quorum.voters).toBe(3);
@@ -169,7 +169,10 @@ const expectWritesSucceed = async (writes: WriteLog, replicas: readonly Replica[
       if (outcome.kind !== 'acknowledged') throw new Error(JSON.stringify(outcome));
       return outcome;
     };
-    await waitFor(acknowledged, { timeoutMs: FAILOVER_WITHIN_MS, what: `${replica.name} to acknowledge a write` });
+    await waitFor(acknowledged, {
+      timeoutMs: FAILOVER_WITHIN_MS,
+      description: `${replica.name} to acknowledge a write`,
+    });
   }
 };
 

@@ -56,7 +56,7 @@ export const startClientWrites = ({ replicas, adminToken }: Pick<Cluster, 'repli
     warmUp: async () => {
       await waitFor(() => new Set(stalls.map(({ writer }) => writer)).size === replicas.length, {
         timeoutMs: 30_000,
-        what: 'an answer to each writer',
+        description: 'each writer to receive a response',
       });
       stalls.length = 0;
       startedAt = performance.now();

@@ -36,7 +36,7 @@ export const startExternalWorkers = (
         timeoutMs: WAIT_SECONDS * 1_000 + 3_000,
       });
       if (response?.text.includes('WORKER_UNKNOWN')) id = '';
-      if (response === undefined || response.status >= 300) throw new Error(`${path} was refused`);
+      if (response === undefined || response.status >= 300) throw new Error(`${path} was rejected`);
       return parseJsonBody(response);
     };
     const claimAndComplete = async (): Promise<void> => {

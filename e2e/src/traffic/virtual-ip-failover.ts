@@ -110,7 +110,10 @@ export const startWriter = (cluster: Cluster, address: string) => {
     /** Waits for three more acknowledged writes, then returns the longest gap between writes since `sinceMs`. */
     longestGapMs: async (sinceMs: number): Promise<number> => {
       const before = times.length;
-      await waitFor(() => times.length >= before + 3, { ...WAIT, what: `writes at ${address} to be acknowledged` });
+      await waitFor(() => times.length >= before + 3, {
+        ...WAIT,
+        description: `writes at ${address} to be acknowledged`,
+      });
       return Math.max(...times.map((atMs, index) => (atMs < sinceMs ? 0 : atMs - (times[index - 1] ?? atMs))));
     },
   };
@@ -125,7 +128,7 @@ export const findVirtualIpHolder = (replicas: readonly Replica[]): Promise<Repli
       );
       return replicas[responses.findIndex((response) => response?.status === 200)];
     },
-    { ...WAIT, everyMs: 200, what: 'a replica to be active' },
+    { ...WAIT, everyMs: 200, description: 'a replica to hold the virtual IP' },
   );
 
 type Fault = {

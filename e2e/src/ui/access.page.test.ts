@@ -100,7 +100,11 @@ describe.runIf(hasBrowser)('the Access control page', () => {
     const form = page.getByRole('form', { name: 'Display name and role' });
     await form.getByLabel('Display name', { exact: true }).fill('Mine');
     const body = { role: 'viewer' };
-    expectStatus('changing bo meanwhile', await fake.call({ method: 'PATCH', path: `/v1/users/${id}`, body }), 200);
+    expectStatus(
+      'the concurrent update of bo',
+      await fake.call({ method: 'PATCH', path: `/v1/users/${id}`, body }),
+      200,
+    );
     await form.getByRole('button', { name: 'Save' }).click();
     const conflictAlert = page.getByRole('alert').filter({ hasText: 'This user was modified while you were editing' });
     await expectPage(conflictAlert.getByRole('row', { name: 'Role' })).toContainText('viewer');
@@ -157,15 +161,15 @@ describe.runIf(hasBrowser)('the Access control page', () => {
     await expect.poll(() => page.content()).not.toContain(plaintext);
     const token = page.getByRole('list', { name: 'API tokens' }).getByRole('listitem', { name: 'monitoring' });
     await expectPage(token).toContainText('Never used');
-    expectStatus('using it', await fake.call({ path: '/v1/cluster', token: plaintext }), 200);
-    expectStatus('leaving its scope', await fake.call({ path: '/v1/events', token: plaintext }), 403);
+    expectStatus('using the token', await fake.call({ path: '/v1/cluster', token: plaintext }), 200);
+    expectStatus('using the token outside its scope', await fake.call({ path: '/v1/events', token: plaintext }), 403);
     await expectPage(token).toContainText('from 127.0.0.1');
     await saveScreenshot(page, 'access-tokens-light');
     await token.getByRole('button', { name: 'Revoke monitoring…' }).click();
     await dialog().getByRole('textbox').fill('monitoring');
     await dialog().getByRole('button', { name: 'Revoke token' }).click();
     await expectPage(token).toContainText('Revoked');
-    expectStatus('using it again', await fake.call({ path: '/v1/cluster', token: plaintext }), 401);
+    expectStatus('using the token again', await fake.call({ path: '/v1/cluster', token: plaintext }), 401);
   });
 
   it('restricts what a viewer can do, and lets an administrator revoke all sessions of the viewer', async () => {

@@ -125,13 +125,16 @@ describe.runIf(executablePath !== null)('the Cluster backups page', () => {
     await expectPage(save).toHaveAccessibleDescription('Type delete to confirm.');
     await form.getByLabel('Last', { exact: true }).fill('9');
     await expectPage(form).toContainText('No backups will be deleted.', uiWait);
-    expectSuccess('changing it meanwhile', await replica.quorate(['backup', 'policy', 'set', '--keep-daily', '2']));
+    expectSuccess(
+      'a concurrent quorate backup policy set',
+      await replica.quorate(['backup', 'policy', 'set', '--keep-daily', '2']),
+    );
     await expectPage(form.getByRole('alert')).toContainText('modified the policy while you were editing', uiWait);
     await form.getByRole('button', { name: 'Keep my changes' }).click();
     await save.click();
     await expectPage(backups.policy('quorate-0')).toContainText('the last 9 backups', uiWait);
     const tokenResult = expectSuccess(
-      'making a token',
+      'quorate token create',
       await replica.quorate(['token', 'create', '--name', 'looker', '--role', 'viewer', '--json']),
     );
     const viewerSession = await browser.openPage({});

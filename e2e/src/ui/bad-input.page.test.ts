@@ -42,7 +42,7 @@ describe.runIf(hasBrowser)('malicious input', () => {
   const getErrorCode = (response: HttpResponse) => (parseJsonBody(response) as { code?: string } | null)?.code;
   const countTokens = async () =>
     ListJoinTokensOutputSchema.parse(
-      expectStatus('the join tokens', await fake.call({ path: '/v1/nodes/join-tokens' }), 200),
+      expectStatus('listing the join tokens', await fake.call({ path: '/v1/nodes/join-tokens' }), 200),
     ).tokens.length;
 
   it('blocks cross-site reads and writes from the browser of a signed-in user', async () => {
@@ -94,7 +94,7 @@ describe.runIf(hasBrowser)('malicious input', () => {
 
   it('rejects the session cookie from another origin, for API calls and after sign-out', async () => {
     const [cookie] = await page.context().cookies(replicaUrl());
-    if (!cookie) throw new Error('the browser holds no cookie');
+    if (!cookie) throw new Error('the browser has no cookie');
     const headers = { cookie: `${cookie.name}=${cookie.value}` };
     const crossSiteResponse = await fake.call({
       method: 'POST',

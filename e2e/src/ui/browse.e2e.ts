@@ -87,7 +87,7 @@ describe.runIf(executablePath !== null)('browsing cluster backups in the dashboa
     const currentSecond = () => Math.floor(Date.now() / 1_000);
     await expect.poll(currentSecond).toBeGreaterThan(currentSecond());
     expectSuccess(
-      'taking a snapshot',
+      'quorate backup create',
       await replica.quorate(['backup', 'create', '--replica', replica.name, '--wait']),
     );
     return (

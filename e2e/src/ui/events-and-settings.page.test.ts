@@ -81,13 +81,13 @@ describe.runIf(hasBrowser)('events, audit log, certificates and settings', () =>
   });
 
   it('shows an audit entry with its input and hash, and verifies the hash chain', async () => {
-    const id = await createJoinToken('told in the audit');
+    const id = await createJoinToken('audited token');
     await goTo(page, '/events?tab=audit');
     const auditRow = eventsPage.audit.getByRole('button', { name: new RegExp(`joinTokens.create.*${id}`) });
     await expectPage(auditRow).toContainText('Succeeded');
     await auditRow.click();
     const drawer = page.getByRole('dialog');
-    await expectPage(drawer).toContainText('told in the audit');
+    await expectPage(drawer).toContainText('audited token');
     await expectPage(drawer.getByRole('group', { name: 'Hash', exact: true })).toContainText(/[0-9a-f]{64}/);
     await saveScreenshot(page, 'audit-entry-light');
     await expectAccessible(page);

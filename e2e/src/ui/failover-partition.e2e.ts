@@ -109,7 +109,7 @@ describe.runIf(executablePath !== null)(
         await cluster.namespaces?.healPeerPartition(0);
         await waitFor(async () => (await first.call({ path: '/readyz' })).status === 200, {
           timeoutMs: 20_000,
-          what: `${first.name} to be ready again`,
+          description: `${first.name} to be ready again`,
         });
         await expectPage(switchBackButton(first.name)).toBeVisible({ timeout: UPDATE_TIMEOUT_MS });
         expect(await page.evaluate(() => 'notReloaded' in window)).toBe(true);

@@ -116,12 +116,12 @@ describe.runIf(executablePath !== null)(`dashboard failover (using ${browserLabe
     await expectPage(page.getByRole('alert').filter({ hasText: 'No replica is responding' })).toBeVisible({
       timeout: FAILOVER_TIMEOUT_MS,
     });
-    await saveScreenshot(page, 'nobody-light');
+    await saveScreenshot(page, 'no-replica-light');
     await page.goto(cluster.replica(0).publicUrl);
     await expectPage(page.getByRole('heading', { name: 'No replica is responding' })).toBeVisible({
       timeout: FAILOVER_TIMEOUT_MS,
     });
-    await saveScreenshot(page, 'nobody-loaded-again-light');
+    await saveScreenshot(page, 'no-replica-reloaded-light');
     for (const replica of cluster.replicas) replica.start();
     for (const replica of cluster.replicas) await replica.waitReady();
     await expectPage(dashboard.tolerance).toContainText('Survives 1 more failure', { timeout: 30_000 });
@@ -174,7 +174,7 @@ describe.runIf(executablePath !== null)(`dashboard failover (using ${browserLabe
     for (const replica of cluster.replicas) {
       await waitFor(async () => (await replica.call({ path: '/v1/session', token })).status === 401, {
         timeoutMs: 5_000,
-        what: `${replica.name} to reject the token`,
+        description: `${replica.name} to reject the token`,
       });
     }
     await page.reload();

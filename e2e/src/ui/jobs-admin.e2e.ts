@@ -43,7 +43,7 @@ describe.runIf(executablePath !== null)('job administration on the Jobs page', (
     const response = await getCluster()
       .replica(0)
       .call({ method: 'POST', path, token: getCluster().adminToken(), body });
-    if (response.status >= 300) throw new Error(`POST ${path} answered ${response.status}: ${response.text}`);
+    if (response.status >= 300) throw new Error(`POST ${path} returned status ${response.status}: ${response.text}`);
     return parseJsonBody(response);
   };
   const enqueue = async (job: object): Promise<string> =>

@@ -191,7 +191,7 @@ const startStandalone = async (host: Replica): Promise<void> => {
   host.start();
   await waitFor(() => host.log().some((line) => line.msg === 'ready'), {
     timeoutMs: 30_000,
-    what: `${host.name} to serve`,
+    description: `${host.name} to serve requests`,
   });
   await createAdministrator(host);
 };
@@ -199,6 +199,6 @@ const startStandalone = async (host: Replica): Promise<void> => {
 const secureUrl = (host: Replica): string => `https://${host.address.host}:${host.address.publicPort}`;
 const readCaFingerprint = async (host: Replica): Promise<string> =>
   expectSuccess(
-    'ca fingerprint',
+    'quorated ca fingerprint',
     await host.quorated(['ca', 'fingerprint', '--config', host.configFile]),
   ).stdout.trim();

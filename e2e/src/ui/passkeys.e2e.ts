@@ -167,7 +167,9 @@ describe.runIf(executablePath !== null)('passkeys', () => {
       env: LOCAL_BINARIES.childEnv(),
       stdin: credentials().password,
     });
-    expect(expectSuccess('list', result).stdout).toMatch(/[0-9a-f]{12} +old laptop +cluster\.localhost +\d{4}-/);
+    expect(expectSuccess('the command that lists passkeys', result).stdout).toMatch(
+      /[0-9a-f]{12} +old laptop +cluster\.localhost +\d{4}-/,
+    );
     await press('Delete old laptop');
     await page.getByRole('alertdialog').getByLabel('Password', { exact: true }).fill(credentials().password);
     await press('Delete passkey');

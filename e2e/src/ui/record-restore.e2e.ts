@@ -82,7 +82,7 @@ describe.runIf(executablePath !== null)('restoring individual records', () => {
     await getCluster().bootstrap();
     await putSchedule('nightly', '1h');
     await putSchedule('gone', '2h');
-    expectSuccess('taking a snapshot', await replica.quorate(['backup', 'create', '--wait']));
+    expectSuccess('quorate backup create', await replica.quorate(['backup', 'create', '--wait']));
     backupName = readdirSync(dir).find((file) => file.endsWith('.db')) ?? '';
     await putSchedule('nightly', '3h');
     await call('DELETE', '/v1/schedules/gone', 200);
@@ -146,15 +146,15 @@ describe.runIf(executablePath !== null)('restoring individual records', () => {
       'access/admins',
       '--dry-run',
     );
-    expectSuccess('a dry run', plan);
+    expectSuccess('quorate backup restore-records (dry run)', plan);
     expect(plan.stdout).toMatch(/\+ schedules\/gone\n~ schedules\/nightly {2}timing\.everyMs\n! access\/admins/);
     await call('GET', '/v1/schedules/gone', 404);
     const restoreResult = await runBackupCommand('restore-records', backupName, '--prefix', 'schedules/gone', '--yes');
-    expectSuccess('restoring a record', restoreResult);
+    expectSuccess('quorate backup restore-records', restoreResult);
     await call('GET', '/v1/schedules/gone', 200);
     const id = /undo-records ([0-9a-f]{32})/.exec(restoreResult.stdout)?.[1] ?? '';
     expect((await runBackupCommand('undo-records')).stdout).toContain(id);
-    expectSuccess('undoing it', await runBackupCommand('undo-records', id));
+    expectSuccess('quorate backup undo-records', await runBackupCommand('undo-records', id));
     await call('GET', '/v1/schedules/gone', 404);
   });
 

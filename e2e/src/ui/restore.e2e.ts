@@ -84,7 +84,7 @@ describe.runIf(executablePath !== null)('restoring the cluster in the dashboard'
     const response = await getCluster()
       .replica(2)
       .call({ path: '/v1/audit?action=restore', token: getCluster().adminToken() });
-    return ListAuditOutputSchema.parse(expectStatus('the audit log', response, 200)).entries.map(
+    return ListAuditOutputSchema.parse(expectStatus('reading the audit log', response, 200)).entries.map(
       ({ actor, action, result }) => `${actor.name} ${action} ${result}`,
     );
   };
@@ -95,7 +95,10 @@ describe.runIf(executablePath !== null)('restoring the cluster in the dashboard'
     const first = await cluster.bootstrap();
     writesBeforeBackup = createWriteLog(cluster.adminToken);
     expect((await writesBeforeBackup.write(first)).kind).toBe('acknowledged');
-    expectSuccess('taking a snapshot', await first.quorate(['backup', 'create', '--replica', first.name, '--wait']));
+    expectSuccess(
+      'quorate backup create',
+      await first.quorate(['backup', 'create', '--replica', first.name, '--wait']),
+    );
     writesAfterBackup = createWriteLog(cluster.adminToken);
     expect((await writesAfterBackup.write(first)).kind).toBe('acknowledged');
   });
@@ -162,7 +165,7 @@ describe.runIf(executablePath !== null)('restoring the cluster in the dashboard'
       async () => (await listRestoreAuditEntries()).join() === 'admin restore.undo done,admin restore.start done',
       {
         timeoutMs: 20_000,
-        what: 'the audit log to contain the restore and the undo',
+        description: 'the audit log to contain the restore and the undo',
       },
     );
     await page.setViewportSize({ width: 360, height: 780 });

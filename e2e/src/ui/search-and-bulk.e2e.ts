@@ -55,7 +55,7 @@ describe.runIf(executablePath !== null)('search and bulk actions', () => {
     ListJobsOutputSchema.parse(await call(`GET /v1/jobs?limit=200&${query}`)).jobs;
   const press = (name: string) => page.getByRole('button', { name, exact: true }).click();
   const createBackup = async () =>
-    expectSuccess('taking a snapshot', await replica().quorate(['backup', 'create', '--wait']));
+    expectSuccess('quorate backup create', await replica().quorate(['backup', 'create', '--wait']));
   let graceId = '';
 
   it('searches jobs, schedules, keys, tokens and users, but does not match secrets', slow, async () => {

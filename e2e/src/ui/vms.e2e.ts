@@ -52,7 +52,7 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX_IMAGE))(
     });
     const clickLink = (name: string) => page.getByRole('link', { name, exact: true }).first().click();
     const expectConsoleText = (text: string | RegExp) => expectPage(vmsPage.terminal).toContainText(text, guestWait);
-    const listQemuProcesses = () => findNodeProcesses(getCluster().dir).filter(({ isVm: isMachine }) => isMachine);
+    const listQemuProcesses = () => findNodeProcesses(getCluster().dir).filter(({ isVm }) => isVm);
     /**
      * Asserts that the console still reaches the original shell, so the guest has not restarted. Only that shell has
      * the variable `KEPT` in memory.

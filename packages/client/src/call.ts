@@ -107,7 +107,7 @@ const prepareRetry = async (
   if (verdict.next === 'give-up') throw error;
   retryState.firstFailureMs ??= ports.now();
   if (ports.now() - retryState.firstFailureMs > RETRY_WINDOW_MS[request.kind]) throw error;
-  if (verdict.next === 'look-for-quorum') {
+  if (verdict.next === 'probe-for-quorum') {
     if (retryState.canSeekQuorum && (await selector.seekReady('no quorum'))) retryState.canSeekQuorum = false;
     else throw error;
     return;

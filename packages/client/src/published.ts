@@ -44,12 +44,12 @@ export type StreamOptions<Data> = {
   readonly onComplete?: () => void;
 };
 
-type Given<Input> = undefined extends Input
+type CallArguments<Input> = undefined extends Input
   ? [input?: Input, options?: CallOptions]
   : [input: Input, options?: CallOptions];
 
-export type Query<Input, Output> = { readonly query: (...given: Given<Input>) => Promise<Output> };
-export type Mutation<Input, Output> = { readonly mutate: (...given: Given<Input>) => Promise<Output> };
+export type Query<Input, Output> = { readonly query: (...args: CallArguments<Input>) => Promise<Output> };
+export type Mutation<Input, Output> = { readonly mutate: (...args: CallArguments<Input>) => Promise<Output> };
 /** A stream that fails over between replicas until you unsubscribe. */
 export type Subscription<Input, Data> = {
   readonly subscribe: (input: Input, on: StreamOptions<Data>) => { readonly unsubscribe: () => void };
@@ -64,7 +64,7 @@ export type QuorateClientOptions = {
   /** An API token, or a provider that returns and renews the current token. */
   readonly credentials:
     | string
-    | { readonly get: () => string | null; readonly renew?: (refused: string | null) => Promise<boolean> };
+    | { readonly get: () => string | null; readonly renew?: (rejectedToken: string | null) => Promise<boolean> };
   /** Whether to discover other replicas. If false, the client uses only `endpoints`. Default: true. */
   readonly learns?: boolean;
 };

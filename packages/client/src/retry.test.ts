@@ -37,7 +37,7 @@ describe('decideRetry', () => {
 
   it('looks for a replica with quorum after NO_QUORUM', () => {
     for (const kind of ['query', 'mutation', 'subscription'] as const)
-      expect(decideRetry({ kind, hasKey: true, code: 'NO_QUORUM' })).toEqual({ next: 'look-for-quorum' });
+      expect(decideRetry({ kind, hasKey: true, code: 'NO_QUORUM' })).toEqual({ next: 'probe-for-quorum' });
   });
 
   it('waits for an election, and does not blame the endpoint for it', () => {

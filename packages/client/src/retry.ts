@@ -10,18 +10,18 @@ import type { ErrorCode } from '@quorate/core/errors/codes';
 export type CallKind = 'query' | 'mutation' | 'subscription';
 
 /**
- * What to do after a failure. `elsewhere` retries, on another replica if possible. `look-for-quorum` probes the other
+ * What to do after a failure. `elsewhere` retries, on another replica if possible. `probe-for-quorum` probes the other
  * replicas once, and the call fails if none is ready.
  */
 export type Verdict =
   | { readonly next: 'give-up' }
   | { readonly next: 'elsewhere'; readonly afterMs: number }
-  | { readonly next: 'look-for-quorum' };
+  | { readonly next: 'probe-for-quorum' };
 
 type RetryRule = {
   /** True if the request may have been executed. False if the replica rejected it before processing it. */
   readonly mayHaveRun: boolean;
-  readonly next: 'elsewhere' | 'look-for-quorum';
+  readonly next: 'elsewhere' | 'probe-for-quorum';
   /** The delay before the next attempt, in milliseconds. */
   readonly afterMs: number;
 };
@@ -40,7 +40,7 @@ const RETRY_RULES = {
   /** An election takes about a second and affects all replicas. */
   NO_LEADER: { mayHaveRun: true, next: 'elsewhere', afterMs: 250 },
   /** This replica may be the one that is partitioned from the majority. */
-  NO_QUORUM: { mayHaveRun: true, next: 'look-for-quorum', afterMs: 0 },
+  NO_QUORUM: { mayHaveRun: true, next: 'probe-for-quorum', afterMs: 0 },
 } as const satisfies Partial<Record<ErrorCode, RetryRule>>;
 
 type FailedCall = { readonly kind: CallKind; readonly hasKey: boolean; readonly code: string };
@@ -50,7 +50,7 @@ export const decideRetry = ({ kind, hasKey, code }: FailedCall): Verdict => {
   const rule = hasRetryRule(code) ? RETRY_RULES[code] : null;
   if (rule === null) return { next: 'give-up' };
   if (kind === 'mutation' && !hasKey && rule.mayHaveRun) return { next: 'give-up' };
-  return rule.next === 'elsewhere' ? { next: 'elsewhere', afterMs: rule.afterMs } : { next: 'look-for-quorum' };
+  return rule.next === 'elsewhere' ? { next: 'elsewhere', afterMs: rule.afterMs } : { next: 'probe-for-quorum' };
 };
 
 /**

@@ -91,9 +91,9 @@ async function* splitIntoChunks(stream: AsyncIterable<Uint8Array>, size: number)
   for await (let part of stream) {
     // A full chunk is held back until more data arrives, because it may be the last one.
     while (bufferedBytes + part.length > size) {
-      const taken = part.subarray(0, size - bufferedBytes);
-      yield { chunk: concatParts([...parts, taken]), isLast: false };
-      part = part.subarray(taken.length);
+      const slice = part.subarray(0, size - bufferedBytes);
+      yield { chunk: concatParts([...parts, slice]), isLast: false };
+      part = part.subarray(slice.length);
       parts = [];
       bufferedBytes = 0;
     }

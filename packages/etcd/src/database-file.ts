@@ -126,13 +126,13 @@ export const readRevision = async (file: string): Promise<bigint> => {
 
 /** Extracts the key from an encoded KeyValue message, in which it is the first, length-prefixed field. */
 const parseRecordKey = (record: Buffer): string => {
-  let at = 1;
+  let byteOffset = 1;
   let length = 0;
   for (let shift = 0; ; shift += 7) {
-    const byte = record.readUInt8(at);
-    at += 1;
+    const byte = record.readUInt8(byteOffset);
+    byteOffset += 1;
     length += (byte & 0x7f) * 2 ** shift;
-    if (byte < 0x80) return record.toString('utf8', at, at + length);
+    if (byte < 0x80) return record.toString('utf8', byteOffset, byteOffset + length);
   }
 };
 
@@ -192,18 +192,15 @@ async function* walk(read: Read, { meta, page, isReversed = false }: WalkOptions
   const isBranch = (page.readUInt16LE(8) & BRANCH_PAGE) !== 0;
   const count = page.readUInt16LE(10);
   for (let index = 0; index < count; index += 1) {
-    const at = PAGE_HEADER_BYTES + (isReversed ? count - 1 - index : index) * ELEMENT_BYTES;
+    const byteOffset = PAGE_HEADER_BYTES + (isReversed ? count - 1 - index : index) * ELEMENT_BYTES;
     if (isBranch) {
-      yield* walk(read, { meta, page: await readPage(read, meta, page.readBigUInt64LE(at + 8)), isReversed });
+      yield* walk(read, { meta, page: await readPage(read, meta, page.readBigUInt64LE(byteOffset + 8)), isReversed });
       continue;
     }
-    const [kind, position, keyBytes, valueBytes] = [0, 4, 8, 12].map((offset) => page.readUInt32LE(at + offset)) as [
-      number,
-      number,
-      number,
-      number,
-    ];
-    const start = at + position;
+    const [kind, position, keyBytes, valueBytes] = [0, 4, 8, 12].map((offset) =>
+      page.readUInt32LE(byteOffset + offset),
+    ) as [number, number, number, number];
+    const start = byteOffset + position;
     const end = start + keyBytes + valueBytes;
     if (end > page.length) throw new RangeError('a database element extends beyond its page');
     yield {
@@ -215,12 +212,12 @@ async function* walk(read: Read, { meta, page, isReversed = false }: WalkOptions
 }
 
 const readPage = async (read: Read, { pageSize }: MetaPage, pageId: bigint): Promise<Buffer> => {
-  const at = Number(pageId) * pageSize;
-  const page = await read(at, pageSize);
+  const byteOffset = Number(pageId) * pageSize;
+  const page = await read(byteOffset, pageSize);
   if (page.length < pageSize || page.readBigUInt64LE(0) !== pageId)
     throw new RangeError(`database page ${pageId} is missing`);
   const overflowPages = page.readUInt32LE(12);
-  return overflowPages === 0 ? page : read(at, (overflowPages + 1) * pageSize);
+  return overflowPages === 0 ? page : read(byteOffset, (overflowPages + 1) * pageSize);
 };
 
 /** Reads bytes at a position. The result is shorter than `length` at the end of the file. */

@@ -181,7 +181,7 @@ const createSessionFactory = (options: GrpcTransportOptions): (() => ClientHttp2
 
 type Call = {
   readonly rpc: ClientHttp2Stream;
-  readonly end: (why: GrpcStatus) => void;
+  readonly end: (status: GrpcStatus) => void;
   readonly isEnded: () => boolean;
   /** Returns the call's error, or null if it succeeded. Valid only after the call has ended. */
   readonly failure: () => AppError | null;

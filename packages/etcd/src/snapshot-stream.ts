@@ -126,19 +126,19 @@ async function* readFromFile(
   // reading and hashing it.
   const buffers = [Buffer.allocUnsafeSlow(batchBytes), Buffer.allocUnsafeSlow(batchBytes)] as const;
   try {
-    for (let at = from, batchIndex = 0; at < end; batchIndex += 1) {
+    for (let offset = from, batchIndex = 0; offset < end; batchIndex += 1) {
       const startedAt = performance.now();
       const buffer = buffers[batchIndex % 2 === 0 ? 0 : 1];
-      const { bytesRead } = await file.read(buffer, 0, Math.min(batchBytes, end - at), at);
+      const { bytesRead } = await file.read(buffer, 0, Math.min(batchBytes, end - offset), offset);
       if (bytesRead === 0)
         throw new AppError('ETCD_UNAVAILABLE', {
-          message: `the database file is truncated (${formatBytes(end - at)} missing)`,
+          message: `the database file is truncated (${formatBytes(end - offset)} missing)`,
         });
       const batch = buffer.subarray(0, bytesRead);
       sum.add(batch);
       const throttleMs = Math.min(2 * (performance.now() - startedAt), MAX_THROTTLE_MS);
       yield batch;
-      at += bytesRead;
+      offset += bytesRead;
       if (await hasRecentWrites()) await sleep(throttleMs, undefined, { signal });
     }
   } finally {
@@ -366,10 +366,10 @@ export const createSnapshotResponseParser = (): SnapshotResponseParser => {
       head = EMPTY;
       while (rest.length > 0) {
         if (blobBytes > 0) {
-          const taken = rest.subarray(0, blobBytes);
-          parts.push(taken);
-          blobBytes -= taken.length;
-          rest = rest.subarray(taken.length);
+          const blobPart = rest.subarray(0, blobBytes);
+          parts.push(blobPart);
+          blobBytes -= blobPart.length;
+          rest = rest.subarray(blobPart.length);
         } else if (trailingBytes > 0) {
           const skipped = Math.min(trailingBytes, rest.length);
           trailingBytes -= skipped;
@@ -383,7 +383,7 @@ export const createSnapshotResponseParser = (): SnapshotResponseParser => {
           ({ blobBytes, trailingBytes } = start);
           remaining = start.remaining;
           databaseBytes ??= blobBytes + remaining;
-          rest = rest.subarray(start.at);
+          rest = rest.subarray(start.offset);
         }
       }
       return parts;
@@ -392,7 +392,7 @@ export const createSnapshotResponseParser = (): SnapshotResponseParser => {
 };
 
 type MessageStart = {
-  readonly at: number;
+  readonly offset: number;
   readonly blobBytes: number;
   readonly trailingBytes: number;
   readonly remaining: number;
@@ -406,23 +406,23 @@ const parseMessageStart = (bytes: Buffer): MessageStart | null => {
   if (bytes.length < PREFIX_BYTES) return null;
   const end = PREFIX_BYTES + bytes.readUInt32BE(1);
   if (bytes.length < Math.min(end, HEAD_BYTES)) return null;
-  let at = PREFIX_BYTES;
+  let offset = PREFIX_BYTES;
   let remaining = 0;
   const varint = (): number => {
     let value = 0;
     for (let scale = 1; ; scale *= 0x80) {
-      const byte = bytes[at++] ?? 0;
+      const byte = bytes[offset++] ?? 0;
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) return value;
     }
   };
-  while (at < end) {
+  while (offset < end) {
     const tag = varint();
     const value = varint();
-    if (tag === BLOB_TAG) return { at, blobBytes: value, trailingBytes: end - at - value, remaining };
+    if (tag === BLOB_TAG) return { offset, blobBytes: value, trailingBytes: end - offset - value, remaining };
     if (tag === REMAINING_TAG) remaining = value;
     // All other fields are length-delimited and are not needed.
-    else at += value;
+    else offset += value;
   }
-  return { at: end, blobBytes: 0, trailingBytes: 0, remaining };
+  return { offset: end, blobBytes: 0, trailingBytes: 0, remaining };
 };

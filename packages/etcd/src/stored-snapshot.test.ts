@@ -39,11 +39,11 @@ const noKeys: FileKeyDecryptor = {
 
 let directory: string;
 let file: string;
-let at: string;
+let tempPath: string;
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'quorate-stored-'));
   file = join(directory, 'a.db');
-  at = join(directory, 'etcd.plain.db');
+  tempPath = join(directory, 'etcd.plain.db');
 });
 afterEach(() => rm(directory, { recursive: true, force: true }));
 const flipBit = async (position: number): Promise<void> => {
@@ -132,7 +132,7 @@ describe('withPlainSnapshot', () => {
 
   it('uses the original file if it is not encoded', async () => {
     await writeFile(file, plain);
-    expect((await withPlainSnapshot(fakeDecodeDeps, { file, at, signal }, use)).path).toBe(file);
+    expect((await withPlainSnapshot(fakeDecodeDeps, { file, tempPath, signal }, use)).path).toBe(file);
     expect((await stat(file)).size).toBe(plain.length);
   });
 
@@ -141,9 +141,9 @@ describe('withPlainSnapshot', () => {
     async (encoding) => {
       await writeFile(file, await encodeToBuffer(plain, encoding));
       // Simulate a file left behind by a killed process.
-      await writeFile(at, 'half');
-      const used = await withPlainSnapshot(fakeDecodeDeps, { file, at, signal }, use);
-      expect([used.path, used.mode, used.content.equals(plain)]).toEqual([at, 0o600, true]);
+      await writeFile(tempPath, 'half');
+      const used = await withPlainSnapshot(fakeDecodeDeps, { file, tempPath, signal }, use);
+      expect([used.path, used.mode, used.content.equals(plain)]).toEqual([tempPath, 0o600, true]);
       expect(await readdir(directory)).toEqual(['a.db']);
     },
   );
@@ -151,21 +151,21 @@ describe('withPlainSnapshot', () => {
   it('removes the temporary file if decoding or the callback fails', async () => {
     await writeFile(file, await encodeToBuffer(plain, ENCRYPTED));
     await expect(
-      withPlainSnapshot(fakeDecodeDeps, { file, at, signal }, () => Promise.reject(new Error('no'))),
+      withPlainSnapshot(fakeDecodeDeps, { file, tempPath, signal }, () => Promise.reject(new Error('no'))),
     ).rejects.toThrow('no');
     await expect(
-      withPlainSnapshot({ ...fakeDecodeDeps, keys: otherKeys }, { file, at, signal }, use),
+      withPlainSnapshot({ ...fakeDecodeDeps, keys: otherKeys }, { file, tempPath, signal }, use),
     ).rejects.toMatchObject({ code: 'SNAPSHOT_KEY_UNKNOWN' });
     await flipBit(-1);
-    await expect(withPlainSnapshot(fakeDecodeDeps, { file, at, signal }, use)).rejects.toMatchObject({
+    await expect(withPlainSnapshot(fakeDecodeDeps, { file, tempPath, signal }, use)).rejects.toMatchObject({
       code: 'SNAPSHOT_CORRUPT',
     });
     await writeFile(file, await encodeToBuffer(plain.subarray(0, -100), ENCRYPTED));
-    await expect(withPlainSnapshot(fakeDecodeDeps, { file, at, signal }, use)).rejects.toMatchObject({
+    await expect(withPlainSnapshot(fakeDecodeDeps, { file, tempPath, signal }, use)).rejects.toMatchObject({
       code: 'SNAPSHOT_CORRUPT',
     });
     await expect(
-      withPlainSnapshot(fakeDecodeDeps, { file, at, signal: AbortSignal.abort(new Error('enough')) }, use),
+      withPlainSnapshot(fakeDecodeDeps, { file, tempPath, signal: AbortSignal.abort(new Error('enough')) }, use),
     ).rejects.toThrow('enough');
     expect(await readdir(directory)).toEqual(['a.db']);
   });
@@ -179,7 +179,7 @@ describe('withPlainSnapshot', () => {
         checkedDirs.push(path);
         return 160 * 1024 * 1024 + 2 * plain.length - 100;
       };
-      await expect(withPlainSnapshot({ keys, freeBytes }, { file, at, signal }, use)).rejects.toMatchObject({
+      await expect(withPlainSnapshot({ keys, freeBytes }, { file, tempPath, signal }, use)).rejects.toMatchObject({
         code: 'NO_SPACE',
       });
       expect([checkedDirs, await readdir(directory)]).toEqual([[directory], ['a.db']]);
@@ -242,9 +242,9 @@ describe('inspectSnapshotFile', () => {
 
   it.each([0, 1, 4_096, 1_048_575, 1_048_576, content.length - 1, content.length, snapshot.length - 1])(
     'detects a modified byte at offset %i',
-    async (at) => {
+    async (offset) => {
       const changed = Buffer.from(snapshot);
-      changed[at] = (changed[at] ?? 0) ^ 1;
+      changed[offset] = (changed[offset] ?? 0) ^ 1;
       await writeFile(file, changed);
       expect((await inspectSnapshotFile(file, signal)).problem).toContain('the file is corrupt');
     },

@@ -101,26 +101,26 @@ const formatFooterProblem = ({ sizeBytes }: SnapshotDigest): string =>
   `the decoded content (${formatBytes(sizeBytes)}) is not a complete etcd snapshot, because it does not end with a matching SHA-256 checksum`;
 
 /**
- * Calls `use` with the path of a plain snapshot. An encoded file is decoded to the path `at`, which is removed
+ * Calls `use` with the path of a plain snapshot. An encoded file is decoded to `tempPath`, which is removed
  * afterwards.
  * @throws AppError `SNAPSHOT_CORRUPT`, `SNAPSHOT_KEY_UNKNOWN`, `CLUSTER_KEY_MISSING`, or `NO_SPACE` before anything is
  *   written. Errors from `use` are passed through.
  */
 export const withPlainSnapshot = async <T>(
   { keys, freeBytes }: SnapshotDecodeDeps,
-  { file, at, signal }: { readonly file: string; readonly at: string; readonly signal: AbortSignal },
+  { file, tempPath, signal }: { readonly file: string; readonly tempPath: string; readonly signal: AbortSignal },
   use: (plain: string) => Promise<T>,
 ): Promise<T> => {
   const form = await readSnapshotFormat(file);
   if (form.kind === 'plain') return use(file);
-  await requireFreeSpace(dirname(at), { file, freeBytes, plainBytes: await estimatePlainBytes(file, form) });
+  await requireFreeSpace(dirname(tempPath), { file, freeBytes, plainBytes: await estimatePlainBytes(file, form) });
   // A killed process may have left this file behind.
-  await rm(at, { force: true });
+  await rm(tempPath, { force: true });
   try {
-    await writePlainSnapshot({ file, to: at, form, keys }, signal);
-    return await use(at);
+    await writePlainSnapshot({ file, to: tempPath, form, keys }, signal);
+    return await use(tempPath);
   } finally {
-    await rm(at, { force: true });
+    await rm(tempPath, { force: true });
   }
 };
 
@@ -133,7 +133,7 @@ export const restoreStoredSnapshot = (
   target: RestoreTarget,
   signal: AbortSignal,
 ): Promise<void> =>
-  withPlainSnapshot(deps, { file: target.file, at: tempPlainSnapshotPath(target.dataDir), signal }, (file) =>
+  withPlainSnapshot(deps, { file: target.file, tempPath: tempPlainSnapshotPath(target.dataDir), signal }, (file) =>
     // The checksum of a decoded file was already verified during decoding.
     restoreSnapshot(
       deps.etcdutl,
@@ -306,13 +306,13 @@ type FileRange = {
 
 const hashRange = async (hash: Hash, { handle, from, to, signal }: FileRange): Promise<void> => {
   const block = Buffer.allocUnsafe(BLOCK_BYTES);
-  for (let at = from; at < to; ) {
+  for (let offset = from; offset < to; ) {
     signal.throwIfAborted();
-    const { bytesRead } = await handle.read(block, 0, Math.min(BLOCK_BYTES, to - at), at);
+    const { bytesRead } = await handle.read(block, 0, Math.min(BLOCK_BYTES, to - offset), offset);
     // The file was truncated during the read, so the checksum will not match.
     if (bytesRead === 0) return;
     hash.update(block.subarray(0, bytesRead));
-    at += bytesRead;
+    offset += bytesRead;
   }
 };
 

@@ -111,7 +111,9 @@ const walkFrames = (bytes: Buffer) => {
     last = offset;
     offset = start + length + padding;
   }
-  const relevantOffsets = [...others, previousEntry, entry, state].filter((at) => at >= 0).sort((a, b) => a - b);
+  const relevantOffsets = [...others, previousEntry, entry, state]
+    .filter((offset) => offset >= 0)
+    .sort((a, b) => a - b);
   return { offset, end, last, beforeLast, relevantOffsets };
 };
 

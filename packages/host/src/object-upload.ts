@@ -102,10 +102,10 @@ const createStreamReader = (chunks: AsyncIterator<Uint8Array>, sizeBytes: number
     while (length < buffer.length) {
       const chunk = rest.length > 0 ? { value: rest, done: false } : await chunks.next();
       if (chunk.done === true) break;
-      const taken = chunk.value.subarray(0, buffer.length - length);
-      buffer.set(taken, length);
-      rest = chunk.value.subarray(taken.length);
-      length += taken.length;
+      const slice = chunk.value.subarray(0, buffer.length - length);
+      buffer.set(slice, length);
+      rest = chunk.value.subarray(slice.length);
+      length += slice.length;
     }
     totalBytes += length;
     return buffer.subarray(0, length);

@@ -74,9 +74,9 @@ export const readFormerCas = async (certFile: string): Promise<readonly string[]
 
 /** Adds fingerprints to the list of former CAs. Fingerprints that are already listed are skipped. */
 export const addFormerCas = async (certFile: string, fingerprints: readonly string[]): Promise<void> => {
-  const known = await readFormerCas(certFile);
-  const added = fingerprints.filter((fingerprint) => !known.includes(fingerprint));
-  if (added.length > 0) await writeFileAtomic(formerFile(certFile), `${[...known, ...added].join('\n')}\n`);
+  const listed = await readFormerCas(certFile);
+  const added = fingerprints.filter((fingerprint) => !listed.includes(fingerprint));
+  if (added.length > 0) await writeFileAtomic(formerFile(certFile), `${[...listed, ...added].join('\n')}\n`);
 };
 
 /** Calls `identifyPeer` with each CA in a PEM bundle, and returns the first identity found, or null. */

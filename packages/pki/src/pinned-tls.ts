@@ -1,9 +1,11 @@
 /**
- * Establishes trust between a joining host and a cluster that the host knows only by its CA fingerprint.
+ * Establishes TLS trust in a cluster that the caller knows only by its CA fingerprint. Joining replicas, node agents,
+ * the CLI and a replica that adopts another host all use it.
  *
- * `fetchPinnedCa` performs a TLS handshake and inspects the presented chain. It sends no secrets, so none can reach the
- * wrong host. If the server has another CA, only the pinned fingerprint is sent. All later requests use
- * `pinnedTlsOptions`, which trusts only the verified CA.
+ * `fetchPinnedCa` performs a TLS handshake and looks for the pinned CA in the presented chain. It sends no secrets, so
+ * none can reach the wrong host. If the chain does not contain the pinned CA, it asks the server whether that CA was
+ * rotated, and this request reveals only the fingerprint. All later requests use `pinnedTlsOptions`, which trusts only
+ * the verified CA.
  */
 
 import type { X509Certificate } from 'node:crypto';
@@ -241,8 +243,8 @@ const unreachableError = (request: PinRequest, reason: SocketFailure | 'wrong-po
 const SUCCESSOR_QUERY_TIMEOUT_MS = 2_000;
 
 /**
- * Asks a server that presented another CA whether the pinned CA was rotated. Only the pinned fingerprint is sent. The
- * response is unauthenticated, so it is used only in the error message. Never throws.
+ * Asks a server whose chain does not contain the pinned CA whether that CA was rotated. Only the pinned fingerprint is
+ * sent. The response is unauthenticated, so it is used only in the error message. Never throws.
  *
  * @returns The fingerprint of the successor CA, or null if the server names none.
  */

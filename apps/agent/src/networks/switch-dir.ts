@@ -33,13 +33,13 @@ export const writeForSwitch = (path: string, text: string): void => {
  * that QEMU has not created yet is skipped.
  */
 export const linkSockets = (dir: string, plugs: readonly Linkable[]): void => {
-  const wanted = plugs.flatMap((plug) =>
+  const desiredLinks = plugs.flatMap((plug) =>
     Object.values(plug.sockets).map((socket) => ({ socket, link: join(dir, socketLinkPath(plug, socket)) })),
   );
-  const links = new Set(wanted.map(({ link }) => link));
+  const links = new Set(desiredLinks.map(({ link }) => link));
   const ports = join(dir, SWITCH_FILES.ports);
   for (const name of readdirSync(ports)) if (!links.has(join(ports, name))) rmSync(join(ports, name));
-  for (const { socket, link } of wanted) linkSocket(socket, link);
+  for (const { socket, link } of desiredLinks) linkSocket(socket, link);
 };
 
 const linkSocket = (socket: string, link: string): void => {

@@ -95,16 +95,16 @@ export const createTapManager = ({ dir, searchPath }: Pick<AgentContext, 'dir' |
       await runBatch(lines, signal);
     },
     /**
-     * Removes this node's TAP devices that are not in `wanted`, and reattaches those whose bridge was recreated.
+     * Removes this node's TAP devices that are not in `desiredTaps`, and reattaches those whose bridge was recreated.
      * Returns their traffic counters from the guest's point of view.
      */
-    reconcile: async (wanted: readonly Tap[], signal: AbortSignal) => {
+    reconcile: async (desiredTaps: readonly Tap[], signal: AbortSignal) => {
       const links = await listLinks(signal);
       const nodeTaps = links.filter(
         ({ ifname, linkinfo }) => ifname.startsWith(prefix) && linkinfo?.info_kind === 'tun',
       );
       const lines = nodeTaps.flatMap(({ ifname, master }) => {
-        const tap = wanted.find(({ name }) => name === ifname);
+        const tap = desiredTaps.find(({ name }) => name === ifname);
         if (tap === undefined) return [`link delete dev ${ifname}`];
         const bridge = links.find((link) => link.ifname === tap.bridge && isBridge(link));
         return master === undefined && bridge !== undefined ? attachCommands(ifname, bridge) : [];

@@ -130,10 +130,10 @@ const registerPoolCalls = ({ handle, serve }: PoolContext, { getDriver, tool }: 
   });
   // A "trial" is a probe that tests whether nodes share a pool. Each node creates and locks a probe file for as long as
   // its stream is open. The `witness` call then reports which probe files this node sees, and whether they are locked.
-  const probeFilePrefix = (trial: string): string => `.quorate-trial-${trial}-`;
-  serve(poolStreams.trial, async ({ pool, trial, part }, signal) => {
+  const probeFilePrefix = (probeId: string): string => `.quorate-trial-${probeId}-`;
+  serve(poolStreams.trial, async ({ pool, trial: probeId, part: nodeIndex }, signal) => {
     const driver = getDriver(pool);
-    const name = probeFilePrefix(trial) + part;
+    const name = probeFilePrefix(probeId) + nodeIndex;
     const closed = new AbortController();
     const probeSignal = AbortSignal.any([signal, closed.signal]);
     await driver.create(name, (path) =>
@@ -152,21 +152,21 @@ const registerPoolCalls = ({ handle, serve }: PoolContext, { getDriver, tool }: 
     void Promise.all([untilAborted(probeSignal), removed]).then(() => output.end());
     return stream;
   });
-  handle(poolCalls.witness, async ({ pool, trial }, { signal }) => {
+  handle(poolCalls.witness, async ({ pool, trial: probeId }, { signal }) => {
     const driver = getDriver(pool);
-    const seen = [];
-    for (const name of (await driver.names()).filter((entry) => entry.startsWith(probeFilePrefix(trial)))) {
+    const probeFiles = [];
+    for (const name of (await driver.names()).filter((entry) => entry.startsWith(probeFilePrefix(probeId)))) {
       if ((await driver.describe(name))?.format !== 'qcow2')
         throw new AppError('POOL_UNUSABLE', {
           message: `this node cannot read files that another node wrote to storage pool ${pool.name}`,
           hint: 'Run Quorate with the same user ID (UID) on all nodes that share the pool.',
         });
-      seen.push({
-        part: Number(name.slice(probeFilePrefix(trial).length)),
+      probeFiles.push({
+        part: Number(name.slice(probeFilePrefix(probeId).length)),
         isLocked: await tool.isLocked({ path: driver.getPath(name), format: 'qcow2' }, signal),
       });
     }
-    return { seen };
+    return { seen: probeFiles };
   });
 };
 

@@ -39,12 +39,12 @@ import { connectSocket, listenSocket } from '@quorate/qemu/sockets';
 import type { z } from 'zod';
 import type { AgentContext, CallContext } from '../context';
 import type { VmContext } from './deps';
+import { queryMachineType } from './disk-operations';
 import { releaseReservedSpace, reserveSpace, withPoolFullError } from './full-pool';
 import type { ManagedVm } from './managed-vm';
 import { acquireClaim, launch, requireQemu, stop } from './power';
 import type { LocalVmRecord } from './record';
 import { loadSavedMemory, openMemoryWriter } from './saved-memory';
-import { queryMachineType } from './snapshots';
 import type { VmTable } from './table';
 
 const VERDICT_POLL_MS = 3_000;

@@ -21,7 +21,7 @@ import { releaseRunResources } from './active-run';
 import type { VmContext } from './deps';
 import { isPoolFull, poolFullError } from './full-pool';
 import type { ManagedVm } from './managed-vm';
-import { startSampling } from './sampling';
+import { startSampling } from './periodic-tasks';
 
 const LAUNCH_TIMEOUT_MS = 60_000;
 /**

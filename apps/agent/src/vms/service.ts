@@ -13,11 +13,11 @@ import type { Qmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
 import type { AgentContext, CallContext } from '../context';
 import type { VmContext, VmDeps } from './deps';
+import { createSnapshot, deleteSnapshot, resizeDisk, revertToSnapshot } from './disk-operations';
 import { ManagedVm } from './managed-vm';
 import { pollMigrationVerdict, registerMigrationCalls, settleMigration } from './migration';
 import { pause, reattach, reset, restartAfterReboot, resume, start, stop } from './power';
 import { openRecordStore } from './record';
-import { createSnapshot, deleteSnapshot, resizeDisk, revertToSnapshot } from './snapshots';
 import { createVmTable, type Fenced, type MaybeFenced, type VmTable } from './table';
 
 type ServiceContext = Pick<

@@ -13,7 +13,8 @@ import {
   UnmuteInputSchema,
 } from '@quorate/core/api/alerts';
 import { AppError } from '@quorate/core/errors/app-error';
-import { type HealthCheckCode, type Severity, SeveritySchema } from '@quorate/core/health/health-check';
+import type { HealthCheckCode } from '@quorate/core/health/codes';
+import { type Severity, SeveritySchema } from '@quorate/core/health/health-check';
 import { formatTime } from '@quorate/core/text/format';
 import { Option } from 'commander';
 import type { Session } from '../session';

@@ -21,11 +21,14 @@ type Metric = {
  * printed as well, so the table is readable without the sparkline.
  */
 export const formatMetrics = ({ replica, stepSeconds, quotaBytes, points }: MetricsOutput, last: number): string => {
-  const shown = points.slice(-last);
-  const newest = shown.at(-1);
+  const recentPoints = points.slice(-last);
+  const newest = recentPoints.at(-1);
   if (newest === undefined) return `${sanitizeLine(replica)} has not collected any metrics yet.\n`;
-  const head = `${sanitizeLine(replica)}: ${formatSeconds(shown.length * stepSeconds)} ending at ${formatTime(newest.at)}, in ${stepSeconds} s steps\n`;
-  const rows = defineMetrics(stepSeconds, quotaBytes).map((metric) => ({ metric, values: shown.map(metric.getValue) }));
+  const head = `${sanitizeLine(replica)}: ${formatSeconds(recentPoints.length * stepSeconds)} ending at ${formatTime(newest.at)}, in ${stepSeconds} s steps\n`;
+  const rows = defineMetrics(stepSeconds, quotaBytes).map((metric) => ({
+    metric,
+    values: recentPoints.map(metric.getValue),
+  }));
   const list = formatTable(
     [
       { title: 'METRIC', cell: ({ metric }) => metric.title },

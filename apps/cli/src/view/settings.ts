@@ -16,15 +16,15 @@ export const formatSettings = (output: SettingsOutput, includeDefaults: boolean)
     ['timers', `heartbeat ${timers.heartbeatMs} ms, election ${timers.electionMs} ms`],
     ['started', formatTime(output.startedAt)],
   ]);
-  const shown = output.settings.filter((setting) => includeDefaults || !setting.isDefault);
-  if (shown.length === 0) return head;
+  const visibleSettings = output.settings.filter((setting) => includeDefaults || !setting.isDefault);
+  if (visibleSettings.length === 0) return head;
   const list = formatTable<Setting>(
     [
       { title: 'KEY', cell: (setting) => setting.key },
       { title: 'VALUE', cell: (setting) => setting.value ?? '(not set)' },
       { title: 'DEFAULT', cell: (setting) => (setting.isDefault ? 'yes' : 'no') },
     ],
-    shown,
+    visibleSettings,
   );
   return `${head}\n${list}`;
 };

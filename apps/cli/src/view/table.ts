@@ -61,9 +61,9 @@ export const formatTable = <T>(
 
 /** Formats one aligned "name value" line per pair. Pairs with a null value are omitted. */
 export const formatKeyValues = (lines: readonly (readonly [string, string | null])[]): string => {
-  const shown = lines.filter(([, value]) => value !== null);
-  const width = Math.max(0, ...shown.map(([name]) => name.length));
-  return shown.map(([name, value]) => `${name.padEnd(width)}  ${sanitizeLine(value ?? '')}\n`).join('');
+  const visibleLines = lines.filter(([, value]) => value !== null);
+  const width = Math.max(0, ...visibleLines.map(([name]) => name.length));
+  return visibleLines.map(([name, value]) => `${name.padEnd(width)}  ${sanitizeLine(value ?? '')}\n`).join('');
 };
 
 /**

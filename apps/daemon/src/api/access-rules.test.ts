@@ -54,7 +54,7 @@ describe('procedure declarations', () => {
     ).toEqual([]);
   });
 
-  it('accept the session cookie only for refreshing or ending the session', () => {
+  it('accept the session cookie only for refreshing the session or signing out', () => {
     expect(procedures.filter(({ meta }) => meta.acceptsCookie === true).map(({ procedure }) => procedure)).toEqual([
       'session.refresh',
       'session.end',

@@ -7,7 +7,7 @@ import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { Health } from '../modules/cluster/health/check-health';
+import type { Readiness } from '../modules/cluster/health/readiness';
 import type { ApiServices } from '../platform/rpc/services';
 
 /** The schema of the response body of all health endpoints. */
@@ -30,21 +30,21 @@ type HealthRoute = {
   readonly responses: Readonly<Record<string, string>>;
   /** The HTTP status to return if the check fails. */
   readonly failureStatus: number;
-  readonly evaluate: (health: Health) => Verdict;
+  readonly evaluate: (health: Readiness) => Verdict;
 };
 
 /** Returns the warning of a ready replica, or null. A ready replica has a `reason` only if it is slow. */
-const getSlowWarning = (health: Health): string | null => (health.ready ? health.reason : null);
-const evaluateReady = (health: Health): Verdict => ({
+const getSlowWarning = (health: Readiness): string | null => (health.ready ? health.reason : null);
+const evaluateReady = (health: Readiness): Verdict => ({
   ok: health.ready,
   reason: health.ready ? health.reason : (health.reason ?? 'not ready'),
 });
-const evaluateQuorum = (health: Health): Verdict => ({
+const evaluateQuorum = (health: Readiness): Verdict => ({
   ok: health.hasQuorum,
   reason: health.hasQuorum ? getSlowWarning(health) : (health.reason ?? 'no quorum'),
 });
 /** Passes only if this replica is the leader and is ready, so that a leader that cannot serve gets no traffic. */
-const evaluateLeader = (health: Health): Verdict => {
+const evaluateLeader = (health: Readiness): Verdict => {
   if (!health.isLeader)
     return {
       ok: false,
@@ -157,7 +157,7 @@ export const registerHealthRoutes = (
   deps: { readonly health: () => ApiServices['health'] | null; readonly closing?: AbortSignal },
 ): void => {
   const sharedCheck = createSharedCheck(deps.health);
-  const check = async (): Promise<Health> =>
+  const check = async (): Promise<Readiness> =>
     deps.closing?.aborted ? { ...NOT_READY, reason: 'this replica is stopping' } : sharedCheck();
   const config = { isHealthCheck: true, rateLimit: false } as const;
   // HAProxy sends its checks with OPTIONS by default.
@@ -211,10 +211,10 @@ const parseFailureStatus = (request: FastifyRequest): number | null => {
  * find no free slot share the next check, never a running one, so every response is based on a check that started after
  * the request arrived.
  */
-const createSharedCheck = (getHealthService: () => ApiServices['health'] | null): (() => Promise<Health>) => {
+const createSharedCheck = (getHealthService: () => ApiServices['health'] | null): (() => Promise<Readiness>) => {
   let running = 0;
-  let waiting: ((check: Promise<Health>) => void)[] = [];
-  const start = async (): Promise<Health> => {
+  let waiting: ((check: Promise<Readiness>) => void)[] = [];
+  const start = async (): Promise<Readiness> => {
     running += 1;
     try {
       return await checkOnce(getHealthService());
@@ -233,7 +233,7 @@ const createSharedCheck = (getHealthService: () => ApiServices['health'] | null)
   return () => (running < MAX_CONCURRENT_CHECKS ? start() : new Promise((resolve) => waiting.push(resolve)));
 };
 
-const checkOnce = async (health: ApiServices['health'] | null): Promise<Health> => {
+const checkOnce = async (health: ApiServices['health'] | null): Promise<Readiness> => {
   if (health === null) return { ...NOT_READY, reason: 'this replica is starting' };
   const signal = withTimeout(undefined, HEALTH_TIMEOUT_MS);
   return raceAbort(health.check(signal), signal);

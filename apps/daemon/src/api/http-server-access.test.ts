@@ -187,7 +187,7 @@ describe('session cookie', () => {
     }
   });
 
-  it('is accepted only for refreshing and ending its session', async () => {
+  it('is accepted only for refreshing its session and signing out', async () => {
     const { url, services } = await serve();
     const cookie = { cookie: `quorate-session=${COOKIE}` };
     expect((await post(`${url}/v1/session/refresh`, cookie, { more: 1 })).status).toBe(400);

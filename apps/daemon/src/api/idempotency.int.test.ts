@@ -203,12 +203,12 @@ describe('a single-write mutation', () => {
       services: ({ tokens }) => ({
         tokens: {
           ...tokens,
-          revoke: async (id, change) => {
-            const revoked = await tokens.revoke(id, change);
+          revoke: async (id, mutation) => {
+            const revoked = await tokens.revoke(id, mutation);
             if (isFirst)
               await setUp.services.tokens.revoke(id, {
-                ...change,
-                idempotency: { ...change.idempotency, deferTxn: undefined },
+                ...mutation,
+                idempotency: { ...mutation.idempotency, deferTxn: undefined },
               });
             isFirst = false;
             return revoked;

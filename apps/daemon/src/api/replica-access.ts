@@ -195,9 +195,9 @@ const describeMismatch = (
 };
 
 const revokedError = (name: string, atMs: number): AppError => {
-  const at = new Date(atMs).toISOString();
+  const timestamp = new Date(atMs).toISOString();
   return new AppError('CERTIFICATE_REVOKED', {
-    message: `the certificate of ${name} was revoked at ${formatTime(at)}, when the replica was removed from the cluster`,
-    data: { memberName: name, endedAt: at },
+    message: `the certificate of ${name} was revoked at ${formatTime(timestamp)}, when the replica was removed from the cluster`,
+    data: { memberName: name, endedAt: timestamp },
   });
 };

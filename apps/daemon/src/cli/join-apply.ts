@@ -140,7 +140,7 @@ const followProgress = async (
 ): Promise<Progress> => {
   const { daemon, deadline, print } = options;
   // A process that restarts in place may still report the steps of its previous run.
-  let shown = daemon === 'process' ? plan.formerLogLines : 0;
+  let printedLineCount = daemon === 'process' ? plan.formerLogLines : 0;
   let lastStep = 'starting';
   let pid: number | null = null;
   let hasJoined = false;
@@ -150,9 +150,9 @@ const followProgress = async (
     if (state !== null) {
       lastResponseAt = performance.now();
       pid = state.pid;
-      if (state.log.length < shown) shown = 0;
-      for (const line of state.log.slice(shown)) print(`  ${line}`);
-      shown = state.log.length;
+      if (state.log.length < printedLineCount) printedLineCount = 0;
+      for (const line of state.log.slice(printedLineCount)) print(`  ${line}`);
+      printedLineCount = state.log.length;
       lastStep = state.log.at(-1) ?? lastStep;
       hasJoined ||= state.stage === 'joining';
       if (state.stage === 'serving' && state.log.includes(JOINED_STEPS.standby)) return { role: 'standby', lastStep };

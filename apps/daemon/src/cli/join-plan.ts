@@ -13,7 +13,7 @@ import { ensureDataDir } from '@quorate/kit/data-dir';
 import { readEnvironment } from '@quorate/kit/environment';
 import type { ReplicaPaths } from '../config/paths';
 import { resolveHost, toJoinHost } from '../main/host';
-import { requireNoClusterMembership } from '../main/local-data';
+import { requireNoClusterMembership } from '../main/protect-local-data';
 import {
   type JoinerState,
   loadJoinKey,
@@ -25,8 +25,8 @@ import { runPreflight } from '../modules/cluster/join/preflight';
 import { openSession } from '../modules/cluster/join/request-admission';
 import { describeJoiner, releaseReservation } from '../modules/cluster/join/run-join';
 import { planJoinConfig } from './join-config';
-import { resolveEarlierJoin } from './join-earlier';
 import type { JoinOptions, Ticket } from './join-options';
+import { resolveEarlierJoin } from './join-unfinished';
 import { readLocalState } from './local-daemon';
 
 const DEFAULT_TIMEOUT_MS = 30_000;
@@ -152,16 +152,16 @@ const CHECKS_TIMEOUT_MS = 60_000;
 
 /** Runs the preflight checks on this host and on the cluster. Throws the cluster's error if it rejects the request. */
 const checkJoin = async (input: JoinCheckInput): Promise<readonly JoinCheck[]> => {
-  const { config, paths, state, ticket, timeoutMs: patienceMs } = input;
+  const { config, paths, state, ticket, timeoutMs } = input;
   await ensureDataDir(paths.dataDir);
   await writeJoinerState(paths.dataDir, { ...state, replaceLocalData: true });
-  const signal = AbortSignal.timeout(patienceMs + CHECKS_TIMEOUT_MS);
+  const signal = AbortSignal.timeout(timeoutMs + CHECKS_TIMEOUT_MS);
   // Each connection attempt adds a listener to the signal, and Node.js would print a confusing warning about their
   // number.
   setMaxListeners(0, signal);
   const resolved = await resolveHost(config, { paths, searchPath: readEnvironment().PATH ?? '', peers: [] }, signal);
   const host = toJoinHost(config, paths, resolved);
-  const session = await openSession({ clock: systemClock }, { ...ticket, timeoutMs: patienceMs }, signal);
+  const session = await openSession({ clock: systemClock }, { ...ticket, timeoutMs }, signal);
   try {
     const joiner = describeJoiner(host, state, await loadJoinKey(paths.dataDir, session.caCertPem));
     return (

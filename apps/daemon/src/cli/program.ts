@@ -18,7 +18,7 @@ import { Command, CommanderError } from 'commander';
 import { stringify } from 'yaml';
 import { resolvePaths } from '../config/paths';
 import { redactConfig } from '../config/redact-config';
-import type { ReleaseOutcome } from '../main/release-address';
+import type { ReleaseOutcome } from '../main/release-virtual-ip';
 import type { AgentOptions } from './agent';
 import { backupVerifyCommand } from './backup-verify';
 import { caCommand } from './ca';
@@ -282,7 +282,7 @@ const RELEASE_MESSAGES: Readonly<Record<ReleaseOutcome, string>> = {
 const releaseVirtualIp = async (options: ConfigOptions): Promise<void> => {
   const { config } = await loadConfigFromOptions(options);
   if (config.virtual_ip === undefined) return;
-  const { releaseAddress } = await import('../main/release-address');
+  const { releaseAddress } = await import('../main/release-virtual-ip');
   const outcome = await releaseAddress({
     config,
     paths: resolvePaths(config),

@@ -11,14 +11,14 @@ import { saveCaKey } from '@quorate/pki/ca-files';
 import { auditRecoveryAtStartup, findRecoveryOfGeneration } from '../modules/backup/recovery/service';
 import { finalizeRestoreAtStartup, isRestoredInPlace, markRestoreDone } from '../modules/backup/restore/service';
 import { isLocalFailure } from '../modules/cluster/join/failed-join';
-import { type FollowDeps, fetchCaKey, fetchClusterKey, followJoin } from '../modules/cluster/join/follow';
 import { readJoinerState, removeJoinerState, writeJoinerState } from '../modules/cluster/join/joiner-state';
+import { type FollowDeps, fetchCaKey, fetchClusterKey, followJoin } from '../modules/cluster/join/wait-for-promotion';
 import { writeLocalReplicaRecord } from '../modules/cluster/membership/local-replica-record';
 import { writeIdentity } from '../modules/cluster/supervisor/identity';
 import { startSuspensionService } from '../modules/cluster/suspension/service';
 import { settleUndoneRecovery } from '../modules/compute/recovery/undone-recovery-effects';
 import { recordPushedJoinSuccess } from './pushed-join-options';
-import { loadClusterKey, reconcileLocalCa, saveReceivedClusterKey } from './reconcile-keys';
+import { reconcileLocalCa, resolveClusterKey, saveReceivedClusterKey } from './reconcile-keys';
 import type { ReplicaContext } from './replica-context';
 import type { ServeDeps } from './serve-deps';
 import { createStartupRetry } from './startup-retry';
@@ -65,7 +65,7 @@ export const completeStartup = async (deps: ServeDeps): Promise<void> => {
       subject: context.ca().clusterId,
       detail: `Created by replica ${context.self().name}`,
     });
-  await loadClusterKey(
+  await resolveClusterKey(
     context,
     (keyId, callSignal) => fetchClusterKey(createFollowDeps(deps, []), keyId, callSignal),
     signal,

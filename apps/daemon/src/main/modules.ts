@@ -21,7 +21,7 @@ import { startPlatform } from '../platform/module';
 import type { ApiServices } from '../platform/rpc/services';
 import { type Host, toJoinHost } from './host';
 import type { ListenerHandlers } from './listeners';
-import { requireNoClusterMembership } from './local-data';
+import { requireNoClusterMembership } from './protect-local-data';
 import { validateRecord } from './records';
 import { createHostReport, createRecoverDeps, probeMember, readLastRecovery } from './recover-host';
 import type { ReplicaContext } from './replica-context';

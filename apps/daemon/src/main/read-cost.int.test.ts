@@ -200,7 +200,7 @@ describe('many snapshots', () => {
     const member = { name: 'n1', isReachable: true, isLeader: true };
     const readSnapshots = createSnapshotReader({
       store: createBackupsStore(server.client),
-      view: () => ({ clusterId: 'c1', generation: 1 }),
+      getLineage: () => ({ clusterId: 'c1', generation: 1 }),
       replicas: () => [member],
     });
     expect(await readSnapshots(signal)).toBe(await readSnapshots(signal));

@@ -48,7 +48,7 @@ export const saveReceivedClusterKey = async (file: string, text: string): Promis
  *
  * @throws AppError `CLUSTER_KEY_DIVERGED` if the local key differs from the one recorded in etcd.
  */
-export const loadClusterKey = async (
+export const resolveClusterKey = async (
   context: ReplicaContext,
   fetch: ReconcileClusterKeyDeps['fetch'],
   signal: AbortSignal,

@@ -1,5 +1,5 @@
 import { createAddressBook } from '../modules/cluster/addresses/address-book';
-import type { ClusterFacts } from '../modules/cluster/health/facts';
+import type { ClusterFacts } from '../modules/cluster/health/cluster-facts';
 
 type ReportedState = {
   memberId: string;

@@ -49,7 +49,7 @@ import { isUnchangedSinceCleanShutdown, recordCleanShutdown } from './etcd-data-
 import { type Host, resolveHost, toInstallPaths, toJoinRequest } from './host';
 import { arePortsFree, type ListenerHandlers, openAdminSocket, openListeners } from './listeners';
 import type { startLocalAgent } from './local-agent';
-import { createLocalPort } from './local-port';
+import { createLocalPort } from './local-endpoints';
 import { prepareBoot } from './prepare-boot';
 import { applyPushedJoin } from './pushed-join-options';
 import { resumeRecovery } from './recover-host';

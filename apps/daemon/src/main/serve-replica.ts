@@ -16,7 +16,7 @@ import { stopEtcdForDataSwitch } from '../modules/backup/restore/service';
 import { startAddressesService } from '../modules/cluster/addresses/service';
 import { recordRenewalEvent } from '../modules/cluster/certificates/certificates';
 import { watchRevocations } from '../modules/cluster/certificates/revocations-store';
-import { disconnectFormerMembers } from '../modules/cluster/membership/former-members';
+import { disconnectFormerMembers } from '../modules/cluster/membership/disconnect-removed-members';
 import { publishCertificateSerials, writeLocalReplicaRecord } from '../modules/cluster/membership/local-replica-record';
 import { watchDepartures } from '../modules/cluster/membership/service';
 import type { EtcdSupervisor } from '../modules/cluster/supervisor/etcd-supervisor';

@@ -1,7 +1,7 @@
 import type { JoinCheck } from '@quorate/core/join/saga';
 import type { Tone } from '../ui/tone';
 import { TONE_STYLES } from '../ui/tone';
-import { CHECK_LABELS, sortChecks } from './check-labels';
+import { JOIN_CHECK_LABELS, sortJoinChecks } from './join-check-labels';
 import { TextWithTimes } from './text-with-times';
 
 type CheckListProps = {
@@ -23,7 +23,7 @@ const VERDICT_STYLES = {
  */
 export const CheckList = ({ label, checks }: CheckListProps) => (
   <ul aria-label={label} className="grid grid-cols-1 gap-x-6 lg:grid-cols-2 wide:grid-cols-3">
-    {sortChecks(checks).map((check) => {
+    {sortJoinChecks(checks).map((check) => {
       const { tone, label: verdictLabel } = VERDICT_STYLES[check.verdict];
       const { icon: Icon, text } = TONE_STYLES[tone];
       return (
@@ -36,7 +36,7 @@ export const CheckList = ({ label, checks }: CheckListProps) => (
             <span className="flex flex-wrap items-baseline justify-between gap-x-3">
               <span className={`font-medium ${check.verdict === 'pass' ? '' : text}`}>
                 <span className="sr-only">{verdictLabel}: </span>
-                {CHECK_LABELS[check.id]}
+                {JOIN_CHECK_LABELS[check.id]}
               </span>
               <span className="text-xs text-faint">checked by the {SIDE_LABELS[check.side]}</span>
             </span>

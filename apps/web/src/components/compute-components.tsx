@@ -10,7 +10,7 @@ import { LoaderCircle } from 'lucide-react';
 import { type ReactNode, useEffect, useEffectEvent } from 'react';
 import { useApi } from '../lib/api-context';
 import type { ApiFailure } from '../lib/api-failure';
-import { useComputeChange, useJob, useRefreshCompute } from '../lib/compute-queries';
+import { useComputeMutation, useJob, useRefreshCompute } from '../lib/compute-queries';
 import { capitalizeSentence } from '../lib/format';
 import { Button } from '../ui/button';
 import { Notice } from '../ui/notice';
@@ -123,7 +123,7 @@ export const JobNotice = ({ jobId, title, renderSuccess, hideFailure = false }: 
   const api = useApi();
   const disabledReason = usePageContext().disabledReasonFor('operator');
   const job = useJob(jobId).data;
-  const cancel = useComputeChange({
+  const cancel = useComputeMutation({
     run: (_input: undefined, idempotency) => api.jobs.cancel.mutate({ id: jobId }, idempotency),
   });
   const isFinished = job !== undefined && isJobSettled(job.phase);

@@ -3,8 +3,8 @@
 import type { JoinProgress } from '@quorate/core/join/saga';
 import { CircleCheck, CircleDashed, CircleX, LoaderCircle, type LucideIcon } from 'lucide-react';
 import type { ReactNode } from 'react';
-import { summarizeChecks } from './check-labels';
 import { CheckList } from './check-list';
+import { summarizeJoinChecks } from './join-check-labels';
 import { JoinProgressView } from './join-progress';
 import { type SagaState, type SagaStep, sagaSteps } from './saga-steps';
 
@@ -39,7 +39,7 @@ type CheckDetailsProps = {
 export const CheckDetails = ({ name, checks, isOpen, note }: CheckDetailsProps) => (
   <details open={isOpen ?? checks.some((check) => check.verdict === 'fail')} className="group">
     <summary className="cursor-pointer text-sm font-medium text-soft select-none hover:text-ink">
-      Preflight checks: {summarizeChecks(checks)}
+      Preflight checks: {summarizeJoinChecks(checks)}
     </summary>
     <div className="flex flex-col gap-2 pt-2">
       <CheckList label={`Preflight checks for ${name}`} checks={checks} />

@@ -2,7 +2,7 @@
 
 import { Power } from 'lucide-react';
 import { useApi } from '../lib/api-context';
-import { useChange } from '../lib/use-change';
+import { useApiMutation } from '../lib/use-api-mutation';
 import { ConfirmDialog } from './confirm-dialog';
 
 /** Confirms that a cluster that was suspended as a possible copy should take over from the original cluster. */
@@ -14,7 +14,7 @@ export const TakeOverDialog = ({
   readonly onClose: () => void;
 }) => {
   const { cluster } = useApi();
-  const change = useChange({
+  const mutation = useApiMutation({
     run: (input: Record<string, never>, idempotency) => cluster.takeOver.mutate(input, idempotency),
   });
   return (
@@ -24,10 +24,10 @@ export const TakeOverDialog = ({
       verb="Take over"
       icon={Power}
       disabledReason={disabledReason}
-      busy={change.isPending}
-      failure={change.failure}
+      busy={mutation.isPending}
+      failure={mutation.failure}
       errorTitle="Failed to take over. The cluster is still suspended."
-      onConfirm={() => change.mutate({}, { onSuccess: onClose })}
+      onConfirm={() => mutation.mutate({}, { onSuccess: onClose })}
       onClose={onClose}
     >
       <ul aria-label="What will happen" className="flex list-disc flex-col gap-1 pl-5">

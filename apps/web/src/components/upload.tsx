@@ -8,7 +8,7 @@ import { putFile } from '@quorate/client/put-file';
 import { useEffect, useRef, useState } from 'react';
 import { useApi, useServing } from '../lib/api-context';
 import { sendFile } from '../lib/send-file';
-import { useChange } from '../lib/use-change';
+import { useApiMutation } from '../lib/use-api-mutation';
 import { ProgressBar } from '../ui/progress-bar';
 
 const HASH_CHUNK_BYTES = 4 * 1024 * 1024;
@@ -42,7 +42,7 @@ export const useUpload = (file: File | null, onChange: () => unknown) => {
   }, [url]);
   useEffect(() => () => uploadRef.current.stop.abort(), []);
   const [progress, setProgress] = useState<Progress>({ stage: '', percent: null });
-  const change = useChange({
+  const mutation = useApiMutation({
     run: async (name: string) => {
       if (file === null) return;
       uploadRef.current.stop = new AbortController();
@@ -71,7 +71,7 @@ export const useUpload = (file: File | null, onChange: () => unknown) => {
     },
     onSettled: onChange,
   });
-  return { change, progress };
+  return { mutation, progress };
 };
 
 /** Shows the current stage of an upload with a progress bar. */

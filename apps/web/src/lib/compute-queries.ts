@@ -8,7 +8,7 @@ import { isJobSettled } from '@quorate/core/jobs/phase';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { type Trpc, useTRPC } from './api-context';
 import { derivedQueryKey } from './query-options';
-import { useChange } from './use-change';
+import { useApiMutation } from './use-api-mutation';
 
 export const POLL_MS = 3_000;
 /** The polling interval while a job is operating on the displayed resource. */
@@ -81,6 +81,6 @@ export const useRefreshCompute = (): (() => void) => {
   };
 };
 
-/** Like `useChange`, but refetches all compute queries after the change has succeeded or failed. */
-export const useComputeChange: typeof useChange = (options) =>
-  useChange({ ...options, onSettled: useRefreshCompute() });
+/** Like `useApiMutation`, but refetches all compute queries after the change has succeeded or failed. */
+export const useComputeMutation: typeof useApiMutation = (options) =>
+  useApiMutation({ ...options, onSettled: useRefreshCompute() });

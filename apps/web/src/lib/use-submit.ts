@@ -13,7 +13,7 @@ export type Submit = {
 
 /**
  * Tracks the submission of a form that is shown before sign-in, where there is no query cache. After sign-in, use
- * `useChange`.
+ * `useApiMutation`.
  */
 export const useSubmit = (initialFailure: ApiFailure | null = null): Submit => {
   const [failure, setFailure] = useState(initialFailure);

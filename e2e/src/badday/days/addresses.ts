@@ -40,7 +40,7 @@ const waitForMemberHosts = async (
       throw new Error(`the member lists are ${lists.map((list) => list.join(' ')).join(' | ')}`);
     return true;
   };
-  await waitFor(listsMatch, { ...WAIT, everyMs: 500, what: `the replicas to be listed at ${hosts.join(', ')}` });
+  await waitFor(listsMatch, { ...WAIT, everyMs: 500, description: `the replicas to be listed at ${hosts.join(', ')}` });
 };
 
 /** Returns a copy of `hosts` in which the entries at the indexes in `change` are replaced. */
@@ -78,7 +78,7 @@ export const addresses = defineClusterTopic({
         for (const replica of context.cluster.replicas)
           await waitFor(() => replica.output().includes('waiting for an IP address') && replica.etcdPid() !== null, {
             ...WAIT,
-            what: `${replica.name} to wait for an address`,
+            description: `${replica.name} to wait for an address`,
           });
         const startedAt = performance.now();
         for (const index of ALL) await setAddresses(context, index, `${hosts[index]}/24`);
@@ -98,11 +98,15 @@ export const addresses = defineClusterTopic({
         await setAddresses(context, 1);
         const isMissing = async () =>
           (await cluster.status(replica)).healthChecks.some(({ code }) => code === 'ADDRESS_MISSING');
-        await waitFor(isMissing, { ...WAIT, everyMs: 500, what: `${replica.name} to report the missing address` });
+        await waitFor(isMissing, {
+          ...WAIT,
+          everyMs: 500,
+          description: `${replica.name} to report the missing address`,
+        });
         await waitFor(async () => (await cluster.status(cluster.replica(0))).quorum.reachable === 2, {
           ...WAIT,
           everyMs: 500,
-          what: 'the other replicas to lose contact with the replica',
+          description: 'the other replicas to lose contact with the replica',
         });
         const startedAt = performance.now();
         await setAddresses(context, 1, `${hosts[1]}/24`);
@@ -162,7 +166,7 @@ export const addresses = defineClusterTopic({
         await waitFor(async () => (await listMemberHosts(context, 0))[2] === hosts[1], {
           ...WAIT,
           everyMs: 500,
-          what: `${successor.name} to be listed at its new address`,
+          description: `${successor.name} to be listed at its new address`,
         });
         const written = await context.writes.write(cluster.replica(0));
         if (written.kind !== 'acknowledged')
@@ -278,7 +282,7 @@ export const addresses = defineClusterTopic({
             ?.remedy.includes('quorated address set') ?? false;
         await waitFor(reportsAddressChange, {
           ...WAIT,
-          what: `${replica.name} to report ADDRESS_CHANGED`,
+          description: `${replica.name} to report ADDRESS_CHANGED`,
           everyMs: 500,
         });
         const startedAt = performance.now();
@@ -309,7 +313,7 @@ export const addresses = defineClusterTopic({
         const replica = cluster.replica(0);
         await waitFor(() => /changed from \S+ to https:\/\/\[fd77::21\]:2380/.test(replica.output()), {
           ...WAIT,
-          what: `${replica.name} to take its IPv6 address`,
+          description: `${replica.name} to switch to its IPv6 address`,
         });
         const assignments = [1, 2].map((index) => `${cluster.replica(index).name}=${target[index]}`);
         const runAddressSet = () =>
@@ -317,7 +321,7 @@ export const addresses = defineClusterTopic({
         await waitFor(async () => (await runAddressSet()).code === 0, {
           ...WAIT,
           everyMs: 1_000,
-          what: 'the others to be found',
+          description: '"quorated address set" to reach the other replicas',
         });
         await waitForMemberHosts(
           context,

@@ -28,11 +28,11 @@ const loseAndRecover = async ({ cluster }: ScenarioContext, generation: number):
   if (survivor === undefined) throw new Error('there is no replica');
   await Promise.all(lost.map((replica) => replica.killAll()));
   const canRecover = async () => (await runCliJson(survivor, ['recover', 'status'])).refusal === null;
-  await waitFor(canRecover, { ...WAIT, what: `${survivor.name} to allow a recovery` });
+  await waitFor(canRecover, { ...WAIT, description: `${survivor.name} to allow a recovery` });
   await runCli(survivor, ['recover', 'apply', '--confirm', `${survivor.name}-g${generation}`, '--accept-loss']);
   await waitFor(async () => (await runCliJson(survivor, ['recover', 'status'])).recovery?.outcome === 'done', {
     ...WAIT,
-    what: `${survivor.name} to finish the recovery`,
+    description: `${survivor.name} to finish the recovery`,
   });
   await survivor.waitReady(WAIT);
   for (const replica of lost) replica.start();
@@ -55,7 +55,7 @@ export const administration = defineClusterTopic({
         const survivor = context.cluster.replica(0);
         await waitFor(async () => (await runCliJson(survivor, ['recover', 'status'])).recovery.isPast, {
           ...WAIT,
-          what: 'the first recovery to be marked as past',
+          description: 'the first recovery to be marked as past',
         });
         await loseAndRecover(context, 3);
         return `generation ${(await context.cluster.status(survivor)).generation}, ${ALL.length} voters`;
@@ -74,7 +74,7 @@ export const administration = defineClusterTopic({
         const isStepComplete = ({ isStepComplete }: { readonly isStepComplete: boolean }) => isStepComplete;
         await waitFor(async () => (await rotation().catch(() => null))?.replicas.every(isStepComplete) === true, {
           ...WAIT,
-          what: 'every replica to trust both CAs',
+          description: 'every replica to trust both CAs',
         });
         const { phase, from, to } = await rotation();
         const publishedCount = (await runCli(replica, ['ca', 'bundle'])).match(/BEGIN CERTIFICATE/g)?.length;
@@ -83,7 +83,7 @@ export const administration = defineClusterTopic({
         await runCli(replica, ['ca', 'rotate', 'resume']);
         await waitFor(async () => (await rotation().catch(() => null))?.phase === 'done', {
           ...WAIT,
-          what: 'the CA to be replaced',
+          description: 'the CA to be replaced',
         });
         await replica.waitReady(WAIT);
         const { text } = await replica.call({ path: `/v1/ca/successor?of=${from}` });
@@ -146,9 +146,9 @@ export const administration = defineClusterTopic({
         if (!plan.includes('the schedule often')) throw new Error(`the plan does not list the schedule: ${plan}`);
         const isReported = async () =>
           (await cluster.status(survivor)).healthChecks.some(({ code }) => code === 'JOBS_WITHOUT_WORKER');
-        await waitFor(isReported, { ...WAIT, what: 'JOBS_WITHOUT_WORKER to be reported' });
+        await waitFor(isReported, { ...WAIT, description: 'JOBS_WITHOUT_WORKER to be reported' });
         expectSuccess('quorate schedule set', await setSchedule('--replica', survivor.name));
-        await waitFor(async () => !(await isReported()), { ...WAIT, what: 'JOBS_WITHOUT_WORKER to clear' });
+        await waitFor(async () => !(await isReported()), { ...WAIT, description: 'JOBS_WITHOUT_WORKER to clear' });
         return 'The removal plan listed the schedule. The health check failed until the schedule was changed.';
       },
     },

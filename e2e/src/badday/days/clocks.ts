@@ -32,7 +32,7 @@ const waitForSkewWarning = async (context: ScenarioContext, expectedText: string
   for (const replica of context.cluster.replicas)
     await waitFor(async () => matches(await listSkewWarnings(context, replica)), {
       ...WAIT,
-      what: `${replica.name} to report ${expectedText ?? 'no clock skew'}`,
+      description: `${replica.name} to report ${expectedText ?? 'no clock skew'}`,
     });
 };
 
@@ -71,7 +71,7 @@ const waitForScheduleRun = async (replica: Replica, name: string): Promise<void>
       const tickMs = Date.parse((await showSchedule(replica, name)).last?.at ?? '');
       return tickMs > since && tickMs <= Date.now() + 1_000;
     },
-    { ...WAIT, what: `schedule ${name} to run at the current time` },
+    { ...WAIT, description: `schedule ${name} to run at the current time` },
   );
 };
 
@@ -106,7 +106,7 @@ const topic = defineClusterTopic({
         const created = await cluster.createJoinToken(first, { ttl: '5m' });
         const listedToken = (await cluster.tokens(ahead)).find(({ id }) => id === created.token.id);
         if (listedToken?.state !== 'active')
-          throw new Error(`a token of five minutes is ${listedToken?.state} at ${ahead.name}`);
+          throw new Error(`a five-minute token is ${listedToken?.state} on ${ahead.name}`);
         await waitForScheduleRun(first, 'steady');
         for (const replica of [first, ahead]) await assertHourly(replica, 'hourly');
         clock.set('+0');
@@ -138,7 +138,7 @@ const topic = defineClusterTopic({
             async () => (await listSkewWarnings(context, first)).some((title) => title.includes(expectedText)),
             {
               ...WAIT,
-              what: `${first.name} to report ${expectedText}`,
+              description: `${first.name} to report ${expectedText}`,
             },
           );
           await waitForScheduleRun(first, 'steady-2');
@@ -159,7 +159,7 @@ const topic = defineClusterTopic({
       execute: async (context) => {
         const late = context.cluster.replica(2);
         const clock = await restartWithClock(late, '-500d');
-        await waitFor(() => late.etcdPid() !== null, { ...WAIT, what: `etcd of ${late.name}` });
+        await waitFor(() => late.etcdPid() !== null, { ...WAIT, description: `etcd on ${late.name} to start` });
         const pid = late.pid();
         clock.set('+0');
         const startedAt = performance.now();
@@ -185,7 +185,7 @@ const topic = defineClusterTopic({
         joiner.start({ env: clock.env });
         await waitFor(() => joiner.output().includes('JOIN_CLOCK_SKEW'), {
           ...WAIT,
-          what: 'the joining replica to report JOIN_CLOCK_SKEW',
+          description: 'the joining replica to report JOIN_CLOCK_SKEW',
         });
         clock.set('+0');
         await joiner.waitReady({ timeoutMs: 120_000 });

@@ -81,7 +81,10 @@ const waitForHealthCheck = async (
     description = found === undefined ? '' : `${found.title} (${found.evidence})`;
     return found !== undefined;
   };
-  await waitFor(isReported, { ...WAIT, what: `${expected.code} ${expected.text ?? ''} at ${replica.name}` });
+  await waitFor(isReported, {
+    ...WAIT,
+    description: `${replica.name} to report ${expected.code} ${expected.text ?? ''}`,
+  });
   return description;
 };
 
@@ -140,9 +143,9 @@ export const disks = defineClusterTopic({
       execute: async ({ cluster, whileWriting }) => {
         let slowestMs = 0;
         const codes = new Set<string>();
-        for (const at of [0, 1, 2]) {
-          const replica = cluster.replica(at);
-          const { outcomes } = await whileWriting([at, (at + 1) % 3], async () => {
+        for (const replicaIndex of [0, 1, 2]) {
+          const replica = cluster.replica(replicaIndex);
+          const { outcomes } = await whileWriting([replicaIndex, (replicaIndex + 1) % 3], async () => {
             await replica.stop();
           });
           slowestMs = Math.max(slowestMs, ...outcomes.map(({ durationMs }) => durationMs));
@@ -153,7 +156,7 @@ export const disks = defineClusterTopic({
         const unexpectedCodes = [...codes].filter((code) => code !== 'STOPPING');
         if (unexpectedCodes.length > 0 || slowestMs > 3_000)
           throw new Error(
-            `refused with ${unexpectedCodes.join(', ')}; the slowest write took ${Math.round(slowestMs)} ms`,
+            `writes were rejected with ${unexpectedCodes.join(', ')}; the slowest write took ${Math.round(slowestMs)} ms`,
           );
         return `All rejected writes had the code STOPPING. The slowest write took ${Math.round(slowestMs)} ms.`;
       },
@@ -176,7 +179,7 @@ export const disks = defineClusterTopic({
             await enqueueLargeJob(context, first);
             return (await listHealthChecks(context, first)).some(({ code }) => code === 'MEMBER_UNREACHABLE');
           };
-          await waitFor(hasEtcdExited, { ...WAIT, what: 'etcd to exit because the disk is full', everyMs: 5 });
+          await waitFor(hasEtcdExited, { ...WAIT, description: 'etcd to exit because the disk is full', everyMs: 5 });
           const after = await waitForHealthCheck(context, first, { code: 'MEMBER_UNREACHABLE', text: 'disk is full' });
           rmSync(fillerPath(replica));
           await context.cluster.waitVoters(first, ALL, WAIT.timeoutMs);
@@ -196,7 +199,7 @@ export const disks = defineClusterTopic({
           replica.start();
           await waitFor(() => replica.output().includes('disk'), {
             ...WAIT,
-            what: 'the replica to report the full disk',
+            description: 'the replica to report the full disk',
           });
           const reason = /"chain":\["([^"]*disk[^"]*)/.exec(replica.output())?.[1] ?? 'named in its log';
           rmSync(fillerPath(replica));
@@ -217,7 +220,7 @@ export const disks = defineClusterTopic({
           replica.start();
           await waitFor(() => replica.output().includes('read-only'), {
             ...WAIT,
-            what: 'the replica to report that the file system is read-only',
+            description: 'the replica to report that the file system is read-only',
           });
           await runOrThrow('mount', '-o', `remount,rw,${TMPFS_SIZE}`, replica.dataDir);
           await replica.waitReady(WAIT);
@@ -255,7 +258,7 @@ export const disks = defineClusterTopic({
         const replica = cluster.replica(2);
         await rollBack(
           [replica],
-          (at) => path.join(at.dataDir, 'etcd'),
+          ({ dataDir }) => path.join(dataDir, 'etcd'),
           async () => {
             // The Raft index is recorded every five seconds, and only up to entries that are known to be on disk.
             const until = performance.now() + 16_000;
@@ -270,10 +273,10 @@ export const disks = defineClusterTopic({
         replica.start();
         await waitFor(() => replica.output().includes('was reverted to an older state'), {
           ...WAIT,
-          what: 'the replica to detect the outdated data',
+          description: 'the replica to detect the outdated data',
         });
         const approve = async () => (await first.quorate(['cluster', 'rejoin', 'approve', replica.name])).code === 0;
-        await waitFor(approve, { ...WAIT, what: 'the rejoin request', everyMs: 500 });
+        await waitFor(approve, { ...WAIT, description: 'the rejoin request', everyMs: 500 });
         await cluster.waitVoters(first, ALL, WAIT.timeoutMs);
         return (
           /Raft log ends at index \d+, but previously reached index \d+/.exec(replica.output())?.[0] ??

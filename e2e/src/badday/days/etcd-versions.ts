@@ -14,7 +14,7 @@ const etcd = createEtcdInstallation(testDir('badday-etcd'));
 const waitForEtcdRejection = (replica: Replica) =>
   waitFor(() => replica.output().includes('ETCD_CHANGE_REFUSED'), {
     ...WAIT,
-    what: `${replica.name} to report ETCD_CHANGE_REFUSED`,
+    description: `${replica.name} to report ETCD_CHANGE_REFUSED`,
   });
 const powerCycle = async ({ cluster }: ScenarioContext): Promise<void> => {
   await Promise.all(cluster.replicas.map((replica) => replica.killAll()));
@@ -53,13 +53,13 @@ export const etcdVersions = defineClusterTopic({
         // etcd 3.5 can read the data until the cluster has migrated it to the 3.6 format, which takes a few seconds.
         const isIncompatible = async () =>
           (await context.cluster.status(replica)).healthChecks.some(({ code }) => code === 'ETCD_BINARY_INCOMPATIBLE');
-        await waitFor(isIncompatible, { ...WAIT, what: 'the health check ETCD_BINARY_INCOMPATIBLE' });
+        await waitFor(isIncompatible, { ...WAIT, description: 'the health check ETCD_BINARY_INCOMPATIBLE' });
         await replica.stop();
         replica.start();
         await waitForEtcdRejection(replica);
         for (let count = 0; count < 20; count += 1) {
           const { kind } = await context.writes.write(context.cluster.replica(count % 2));
-          if (kind !== 'acknowledged') throw new Error(`a write through the others was ${kind}`);
+          if (kind !== 'acknowledged') throw new Error(`a write through the other replicas was ${kind}`);
         }
         etcd.install('3.6');
         await context.settle();

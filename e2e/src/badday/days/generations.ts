@@ -25,7 +25,7 @@ const takeSnapshot = async ({ cluster }: ScenarioContext): Promise<string> => {
   });
   expectSuccess('quorate backup create', result);
   const name = /quorate-[\w-]+\.db/.exec(result.stdout)?.[0];
-  if (name === undefined) throw new Error(`no snapshot is named in ${result.stdout}`);
+  if (name === undefined) throw new Error(`the output contains no snapshot name: ${result.stdout}`);
   return path.join(BACKUPS, name);
 };
 
@@ -53,7 +53,7 @@ export const generations = defineClusterTopic({
         await replica.stop();
         const rejected = await restoreOnThirdReplica(context);
         if (rejected.code === 0 || !rejected.stderr.includes('quorated join --invite'))
-          throw new Error(`not refused: ${rejected.stdout}${rejected.stderr}`);
+          throw new Error(`the restore was not rejected: ${rejected.stdout}${rejected.stderr}`);
         replica.start();
         await replica.waitReady(WAIT);
         return `The restore failed with exit status ${rejected.code}. After a restart, the replica resumed as a voter.`;
@@ -75,7 +75,7 @@ export const generations = defineClusterTopic({
         expectSuccess('quorated restore --drill', await restoreOnThirdReplica(context, '--drill'));
         restored.start();
         await restored.waitReady(WAIT);
-        const waitOptions = { ...WAIT, what: 'both sides to report GENERATIONS_DIVERGED' };
+        const waitOptions = { ...WAIT, description: 'both sides to report GENERATIONS_DIVERGED' };
         await waitFor(
           async () =>
             (await hasHealthCheck(context, first, 'GENERATIONS_DIVERGED')) &&
@@ -92,7 +92,7 @@ export const generations = defineClusterTopic({
           throw new Error(`a write after the restarts was ${JSON.stringify(written)}`);
         await waitFor(async () => (await cluster.status(first)).quorum.reachable === 2, {
           ...WAIT,
-          what: `${first.name} to reach ${second.name} again`,
+          description: `${first.name} to reach ${second.name} again`,
         });
         await cluster.remove(first, restored.name);
         await restored.stop();
@@ -133,7 +133,7 @@ export const generations = defineClusterTopic({
         for (const replica of lost)
           await waitFor(() => replica.output().includes('GENERATION_FENCED'), {
             ...WAIT,
-            what: `${replica.name} to report GENERATION_FENCED`,
+            description: `${replica.name} to report GENERATION_FENCED`,
           });
         const startedEtcd = lost.filter((replica) => replica.log().some((line) => line['from'] === 'etcd'));
         if (startedEtcd.length > 0)
@@ -142,7 +142,7 @@ export const generations = defineClusterTopic({
           const approve = () => survivor.quorate(['cluster', 'rejoin', 'approve', replica.name]);
           await waitFor(async () => (await approve()).code === 0, {
             ...WAIT,
-            what: `${replica.name} to request a rejoin`,
+            description: `${replica.name} to request a rejoin`,
             everyMs: 500,
           });
         }

@@ -21,7 +21,7 @@ const replicaIndex = ({ cluster }: ScenarioContext, target: Replica): number => 
 const waitForRetryLog = (target: Replica, code: string) =>
   waitFor(() => target.log().some((line) => line['code'] === code && line['retryInMs'] !== undefined), {
     ...WAIT,
-    what: `${target.name} to wait because of ${code}`,
+    description: `${target.name} to wait because of ${code}`,
   });
 
 /**
@@ -80,7 +80,7 @@ export const processes = defineClusterTopic({
           process.kill(before, 'SIGKILL');
           await waitFor(() => replica.etcdPid() !== null && replica.etcdPid() !== before, {
             ...WAIT,
-            what: `a new etcd of ${replica.name}`,
+            description: `${replica.name} to start a new etcd process`,
           });
           await context.settle();
         }
@@ -142,10 +142,13 @@ export const processes = defineClusterTopic({
         const { replicas } = context.cluster;
         // Run a job on each replica first, because a replica that has run a job keeps polling for more.
         for (const target of replicas)
-          expectSuccess('a snapshot', await target.quorate(['backup', 'create', '--replica', target.name, '--wait']));
+          expectSuccess(
+            'quorate backup create',
+            await target.quorate(['backup', 'create', '--replica', target.name, '--wait']),
+          );
         const isIdle = async () =>
           !/queued|running/.test((await context.cluster.replica(0).quorate(['job', 'list'])).stdout);
-        await waitFor(isIdle, { ...WAIT, everyMs: 1_000, what: 'the snapshots to be verified' });
+        await waitFor(isIdle, { ...WAIT, everyMs: 1_000, description: 'the snapshots to be verified' });
         const sequentialMs: number[] = [];
         for (const target of replicas) sequentialMs.push(await shutDown(target));
         for (const target of replicas) target.start();

@@ -23,7 +23,7 @@ const waitUntilHealthy = (hosts: Hosts) =>
   waitFor(async () => (await Promise.all(hosts.map(status))).every((text) => text.includes('3 of 3')), {
     timeoutMs: WAIT_MS,
     everyMs: 1_000,
-    what: 'every host to report three voters',
+    description: 'every host to report three voters',
   });
 
 const scenarios: readonly HostScenario[] = [
@@ -53,7 +53,7 @@ const scenarios: readonly HostScenario[] = [
       await waitUntilHealthy(hosts);
       const listed = await first.runOrThrow('quorate cluster join-token list');
       if (!listed.includes('before-the-cut'))
-        throw new Error(`a join token that was acknowledged is gone: ${joinToken}\n${listed}`);
+        throw new Error(`an acknowledged join token was lost: ${joinToken}\n${listed}`);
       return 'All three voters resumed. A join token that was created just before the power failure still exists.';
     },
   },
@@ -68,13 +68,13 @@ const scenarios: readonly HostScenario[] = [
       await late.boot({ cable: false });
       await waitFor(async () => (await late.run('systemctl is-active quorated')).stdout.trim() !== 'failed', {
         timeoutMs: 10_000,
-        what: 'the unit to start',
+        description: 'the unit to start',
       });
       await late.run('sleep 8');
       await late.plugIn();
       await waitUntilHealthy(hosts);
       const members = await hosts[0].runOrThrow('quorate cluster member list');
-      if (members.includes('127.0.0.1')) throw new Error(`it announced a loopback address:\n${members}`);
+      if (members.includes('127.0.0.1')) throw new Error(`the replica advertised a loopback address:\n${members}`);
       return 'The replica resumed as a voter with the address that was assigned late.';
     },
   },
@@ -94,7 +94,7 @@ const scenarios: readonly HostScenario[] = [
       await waitFor(async () => (await status(hosts[0])).includes('BACKUP_FAILING'), {
         timeoutMs: WAIT_MS,
         everyMs: 1_000,
-        what: 'the health check BACKUP_FAILING',
+        description: 'the health check BACKUP_FAILING',
       });
       return 'All three voters started, and the health check BACKUP_FAILING was reported.';
     },
@@ -111,7 +111,7 @@ const scenarios: readonly HostScenario[] = [
       const errors = await first.runOrThrow('journalctl -u quorated -p err -o cat --no-pager');
       const lines = errors.split('\n').filter((line) => line.startsWith('{'));
       if (!errors.includes('etcd exited unexpectedly') || lines.some((line) => !line.includes('"level":"error"')))
-        throw new Error(`found: ${errors.slice(0, 500)}`);
+        throw new Error(`the journal has unexpected error entries: ${errors.slice(0, 500)}`);
       return `The journal returned ${lines.length} lines, all at the error level.`;
     },
   },
@@ -123,7 +123,8 @@ const scenarios: readonly HostScenario[] = [
  */
 const install = async ({ hosts }: SystemdHosts): Promise<Hosts> => {
   const [first, second, third] = hosts;
-  if (first === undefined || second === undefined || third === undefined) throw new Error('three hosts are needed');
+  if (first === undefined || second === undefined || third === undefined)
+    throw new Error('this scenario requires three hosts');
   for (const host of [first, second]) await host.runOrThrow(INSTALL);
   await first.runOrThrow('systemctl start quorated', { timeoutMs: WAIT_MS });
   const createJoinToken = async () =>

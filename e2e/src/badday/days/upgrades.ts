@@ -35,7 +35,7 @@ const waitForUpgradeEnd = ({ cluster }: ScenarioContext): Promise<UpgradeStatus>
       );
       return statuses.find((status) => status?.state === 'done' || status?.state === 'stopped') ?? null;
     },
-    { timeoutMs: 180_000, everyMs: 500, what: 'the upgrade to finish or stop' },
+    { timeoutMs: 180_000, everyMs: 500, description: 'the upgrade to finish or stop' },
   );
 
 const formatVersions = ({ replicas }: UpgradeStatus): string =>
@@ -81,7 +81,10 @@ export const upgrades = defineClusterTopic({
         await victim.waitReady({ timeoutMs: 60_000 });
         await context.settle();
         await startUpgrade(context, path.join(dir, 'etcd'));
-        await waitFor(() => !victim.isRunning(), { timeoutMs: 120_000, what: `${victim.name} to die at ${FAILPOINT}` });
+        await waitFor(() => !victim.isRunning(), {
+          timeoutMs: 120_000,
+          description: `${victim.name} to crash at ${FAILPOINT}`,
+        });
         victim.start();
         const status = await waitForUpgradeEnd(context);
         if (status.state !== 'done' || status.replicas.some(({ etcd }) => etcd !== version))

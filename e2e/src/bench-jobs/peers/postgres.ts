@@ -82,7 +82,7 @@ export const startPostgres = async ({ isReplicated }: { isReplicated: boolean })
   try {
     await waitFor(() => queryReturns(PRIMARY ?? '', 'select 1', '1'), {
       timeoutMs: 30_000,
-      what: 'PostgreSQL to answer',
+      description: 'PostgreSQL to respond',
     });
     if (isReplicated) {
       run(bin, 'pg_basebackup', [
@@ -105,7 +105,7 @@ export const startPostgres = async ({ isReplicated }: { isReplicated: boolean })
       sql(PRIMARY ?? '', 'select pg_reload_conf()');
       const isSync = () =>
         queryReturns(PRIMARY ?? '', "select count(*) from pg_stat_replication where sync_state = 'sync'", '1');
-      await waitFor(isSync, { timeoutMs: 30_000, what: 'the standby to be synchronous' });
+      await waitFor(isSync, { timeoutMs: 30_000, description: 'the standby to be synchronous' });
     }
   } catch (error) {
     await group.killAll();

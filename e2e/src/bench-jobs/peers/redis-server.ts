@@ -32,7 +32,7 @@ export const startRedis = async (fsync: 'always' | 'everysec'): Promise<Server> 
   };
   const command = ['redis-server', ...Object.entries(flags).flatMap(([name, value]) => [`--${name}`, String(value)])];
   group.start({ command, env: childEnv(), logFile: benchJobsDir('data', 'redis.log'), deathSignal: 'SIGKILL' });
-  await waitFor(() => acceptsConnections(HOST, PORT), { timeoutMs: 10_000, what: 'Redis to listen' });
+  await waitFor(() => acceptsConnections(HOST, PORT), { timeoutMs: 10_000, description: 'Redis to listen' });
   return { target: { host: HOST, port: PORT }, close: group.killAll };
 };
 

@@ -4,9 +4,9 @@
 import { describe, expect, it } from 'vitest';
 import { type Member, MemberSchema } from '../cluster/member';
 import { reportQuorum, toQuorumMember } from '../cluster/quorum';
-import { buildHealthCheck } from '../health/catalog';
 import { exampleFacts } from '../health/example-facts';
 import type { HealthCheck } from '../health/health-check';
+import { buildHealthCheck } from '../health/message-catalog';
 import { type Channel, getPendingNotification, isQuiet } from './channel';
 import {
   applyStep,

@@ -3,7 +3,8 @@ import { z } from 'zod';
 import { DisplayNameSchema } from '../access/user-name';
 import { ChannelKindSchema, ChannelSchema, QuietHoursSchema } from '../alerts/channel';
 import { DurationSchema } from '../config/duration';
-import { HealthCheckCodeSchema, HealthCheckSchema, SeveritySchema } from '../health/health-check';
+import { HealthCheckCodeSchema } from '../health/codes';
+import { HealthCheckSchema, SeveritySchema } from '../health/health-check';
 
 export const CHANNELS_MAX = 32;
 export const MUTES_MAX = 200;

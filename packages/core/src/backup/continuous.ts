@@ -99,10 +99,10 @@ export const createObsoleteSegmentFilter = (
   snapshots: readonly { readonly generation: number; readonly revision: bigint }[],
   currentGeneration: number,
 ) => {
-  const newestFirst = snapshots.toSorted((one, other) => Number(other.revision - one.revision));
+  const newestFirst = snapshots.toSorted((a, b) => Number(b.revision - a.revision));
   return ({ generation, last }: Segment): boolean => {
     const oldestKept = newestFirst
-      .filter((one) => one.generation === generation)
+      .filter((snapshot) => snapshot.generation === generation)
       .slice(0, BASES_KEPT)
       .at(-1);
     return oldestKept === undefined ? generation < currentGeneration : last <= oldestKept.revision;

@@ -92,7 +92,7 @@ describe('mergeCopies', () => {
   it('uses the best verification state and the latest currentAt of all copies', () => {
     const mergeWithVerifications = (...verifications: (Verification | null)[]) =>
       mergeCopies(
-        verifications.map((one, at) => makeEntry(`n${at}`, { verification: one, currentAtMs: T0 + at })),
+        verifications.map((verification, index) => makeEntry(`n${index}`, { verification, currentAtMs: T0 + index })),
         view,
       )[0];
     expect(mergeWithVerifications(null, verification(T0, 'failed'))?.state).toBe('not-yet');
@@ -159,7 +159,7 @@ describe('copies on removed replicas', () => {
       now,
     );
     expect([newer?.state, newer?.copies[0]?.isReplicaRemoved, older?.state]).toEqual(['not-yet', true, 'verified']);
-    const snapshots = [newer, older].flatMap((one) => one ?? []);
+    const snapshots = [newer, older].flatMap((entry) => entry ?? []);
     expect(computeBackupStatus([], snapshots, T0 + 10 * HOUR)).toMatchObject({
       newestVerifiedAgeMs: 10 * HOUR,
       newestOffHostAgeMs: null,
@@ -185,21 +185,23 @@ describe('copies on removed replicas', () => {
 
 describe('summarizeBackupRedundancy', () => {
   const verified = { verification: verification(T0 + HOUR) };
-  const at = (...entries: CatalogEntry[]) => mergeCopies(entries, view);
+  const mergeEntries = (...entries: CatalogEntry[]) => mergeCopies(entries, view);
 
   it('treats a snapshot as safe if it is verified on two replicas, in an object store, or on a separate disk', () => {
-    expect(summarizeBackupRedundancy([], at(makeEntry('n1', verified), makeEntry('n2', verified))).newestSafeAtMs).toBe(
-      T0,
-    );
-    expect(summarizeBackupRedundancy([], at(makeEntry('s3:b', verified))).newestSafeAtMs).toBe(T0);
     expect(
-      summarizeBackupRedundancy([{ ...state('n1', true, HOUR), isOnDataDisk: false }], at(makeEntry('n1', verified)))
-        .newestSafeAtMs,
+      summarizeBackupRedundancy([], mergeEntries(makeEntry('n1', verified), makeEntry('n2', verified))).newestSafeAtMs,
+    ).toBe(T0);
+    expect(summarizeBackupRedundancy([], mergeEntries(makeEntry('s3:b', verified))).newestSafeAtMs).toBe(T0);
+    expect(
+      summarizeBackupRedundancy(
+        [{ ...state('n1', true, HOUR), isOnDataDisk: false }],
+        mergeEntries(makeEntry('n1', verified)),
+      ).newestSafeAtMs,
     ).toBe(T0);
     expect(
       summarizeBackupRedundancy(
         [{ ...state('n1', true, HOUR), isOnDataDisk: true }],
-        at(makeEntry('n1', verified), makeEntry('n2')),
+        mergeEntries(makeEntry('n1', verified), makeEntry('n2')),
       ),
     ).toMatchObject({
       newestSafeAtMs: null,
@@ -258,12 +260,12 @@ describe('computeBackupStatus', () => {
     const failure = { atMs: T0, code: 'OBJECT_STORE_DENIED', message: 'no' };
     const offSite = { place: 's3:b', lastSuccessAtMs: null, lastFailure: failure, failuresInRow: 3 };
     const ping = { lastSuccessAtMs: T0, lastFailure: null, failuresInRow: 0, toldAtMs: T0 };
-    const [one, other] = computeBackupStatus(
+    const [first, other] = computeBackupStatus(
       [{ ...state('n1', true, HOUR), offSite, ping }, state('n2', true, HOUR)],
       [],
       now,
     ).replicas;
-    expect(one).toMatchObject({
+    expect(first).toMatchObject({
       offSite: { place: 's3:b', lastSuccessAt: null, lastFailure: { code: 'OBJECT_STORE_DENIED' } },
       ping: { lastSuccessAt: '2026-06-06T03:15:00.000Z', lastFailure: null },
     });

@@ -9,7 +9,7 @@ const LOCATION = formatBucketLocation({ endpoint: 'https://s3.example.com', buck
 /** A time after the creation of all snapshots in these tests. */
 const nowMs = Date.UTC(2026, 5, 7);
 const retention = { newest: 3, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
-const nameAtHour = (at: number): string => formatSnapshotName(Date.UTC(2026, 5, 6) + at * 3_600_000);
+const nameAtHour = (hour: number): string => formatSnapshotName(Date.UTC(2026, 5, 6) + hour * 3_600_000);
 
 const makeCopy = (
   replica: string,

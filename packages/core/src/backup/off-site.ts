@@ -11,15 +11,15 @@ import { planPrune, type Retention } from './retention';
 /** The reachable replicas that are configured for a bucket, in order of preference. */
 export type RankedUploaders = readonly { readonly replica: string; readonly isFailing: boolean }[];
 
-/** Ranks the reachable replicas that are configured for the bucket of `place`: failing replicas last, then by name. */
+/** Ranks the reachable replicas that use the bucket of `location`: failing replicas last, then by name. */
 export const rankUploaders = (
-  place: string,
+  location: string,
   states: readonly BackupState[],
   isReachable: (replica: string) => boolean,
 ): RankedUploaders =>
   states
     .filter(
-      ({ replica, offSite }) => offSite !== undefined && isSameBucket(offSite.place, place) && isReachable(replica),
+      ({ replica, offSite }) => offSite !== undefined && isSameBucket(offSite.place, location) && isReachable(replica),
     )
     .map(({ replica, offSite }) => ({ replica, isFailing: (offSite?.failuresInRow ?? 0) > 0 }))
     .toSorted((a, b) => Number(a.isFailing) - Number(b.isFailing) || (a.replica < b.replica ? -1 : 1));
@@ -28,11 +28,11 @@ export const rankUploaders = (
  * Returns the highest retention of all replicas that use the bucket, so that one replica never deletes a snapshot that
  * another replica would upload again.
  */
-export const sharedRetention = (place: string, states: readonly BackupState[]): Retention => {
+export const sharedRetention = (location: string, states: readonly BackupState[]): Retention => {
   const all = states
-    .filter(({ offSite }) => offSite !== undefined && isSameBucket(offSite.place, place))
+    .filter(({ offSite }) => offSite !== undefined && isSameBucket(offSite.place, location))
     .map(({ policy }) => policy.retention);
-  const maxOfTier = (tier: keyof Retention): number => Math.max(0, ...all.map((one) => one[tier]));
+  const maxOfTier = (tier: keyof Retention): number => Math.max(0, ...all.map((retention) => retention[tier]));
   return {
     newest: maxOfTier('newest'),
     hourly: maxOfTier('hourly'),
@@ -59,9 +59,9 @@ type UploadPlanInput = {
  */
 export const planUploads = (
   snapshots: readonly Snapshot[],
-  { self, place, uploaders, retention, unwanted, nowMs }: UploadPlanInput,
+  { self, place: location, uploaders, retention, unwanted, nowMs }: UploadPlanInput,
 ): readonly Upload[] => {
-  const uploaded = new Set(listNamesInLocation(snapshots, place));
+  const uploaded = new Set(listNamesInLocation(snapshots, location));
   const missing = snapshots.filter(
     ({ name, isOfThisCluster }) => isOfThisCluster && !uploaded.has(name) && !unwanted.has(name),
   );
@@ -76,10 +76,10 @@ export const planUploads = (
     ),
   );
   // If two files have the same name, keep the first, which has the better verification state.
-  const uniqueByName = [...new Map(assigned.toReversed().map((one) => [one.name, one])).values()];
+  const uniqueByName = [...new Map(assigned.toReversed().map((upload) => [upload.name, upload])).values()];
   return uniqueByName
     .filter(({ name }) => !prunable.has(name))
-    .toSorted((one, other) => (one.name < other.name ? 1 : -1))
+    .toSorted((a, b) => (a.name < b.name ? 1 : -1))
     .map(({ name, sha256, sizeBytes }) => ({ name, sha256, sizeBytes }));
 };
 
@@ -88,7 +88,9 @@ export const planUploads = (
  */
 const chooseUploader = ({ copies }: Snapshot, uploaders: RankedUploaders): string | undefined => {
   const candidates = uploaders.flatMap(({ replica, isFailing }) => {
-    const copy = copies.find((one) => one.replica === replica && one.verification.state === 'verified');
+    const copy = copies.find(
+      (candidate) => candidate.replica === replica && candidate.verification.state === 'verified',
+    );
     return copy === undefined ? [] : [{ replica, isFirst: !isFailing && copy.copiedFrom === null }];
   });
   return (candidates.find(({ isFirst }) => isFirst) ?? candidates[0])?.replica;
@@ -97,15 +99,15 @@ const chooseUploader = ({ copies }: Snapshot, uploaders: RankedUploaders): strin
 /** Returns the names to delete from the object store, oldest first. The newest verified snapshot is always kept. */
 export const planOffSitePrune = (
   snapshots: readonly Snapshot[],
-  { place, retention, nowMs }: Pick<UploadPlanInput, 'place' | 'retention' | 'nowMs'>,
+  { place: location, retention, nowMs }: Pick<UploadPlanInput, 'place' | 'retention' | 'nowMs'>,
 ): readonly string[] => {
   const newest = findNewestVerified(snapshots, nowMs);
-  return planPrune([...new Set(listNamesInLocation(snapshots, place))], retention, {
+  return planPrune([...new Set(listNamesInLocation(snapshots, location))], retention, {
     nowMs,
     held: new Set(newest === undefined ? [] : [newest.name]),
   });
 };
 
 /** Returns the names of the snapshots that have a copy in the given location. */
-const listNamesInLocation = (snapshots: readonly Snapshot[], place: string): readonly string[] =>
-  snapshots.filter(({ copies }) => copies.some(({ replica }) => replica === place)).map(({ name }) => name);
+const listNamesInLocation = (snapshots: readonly Snapshot[], location: string): readonly string[] =>
+  snapshots.filter(({ copies }) => copies.some(({ replica }) => replica === location)).map(({ name }) => name);

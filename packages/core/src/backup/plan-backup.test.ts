@@ -64,7 +64,7 @@ describe('with one backup for the whole cluster', () => {
 
   it.each<[string, Partial<BackupPlanInput>]>([
     ['is not a member', { replicas: replicas.filter(({ name }) => name !== 'n2') }],
-    ['is unreachable', { replicas: replicas.map((one) => ({ ...one, isReachable: one.name !== 'n2' })) }],
+    ['is unreachable', { replicas: replicas.map((replica) => ({ ...replica, isReachable: replica.name !== 'n2' })) }],
     ['has backups disabled', { states: [makeState('n2', {}, { enabled: false }), makeState('n1')] }],
     ['creates per-replica backups', { states: [makeState('n2', {}, { each: true }), makeState('n1')] }],
     ['failed the last time', { states: [makeState('n2', failed(HOUR)), makeState('n1')] }],

@@ -42,9 +42,7 @@ export const planCopies = (
   });
   if (candidates.length === 0) return [];
   // Only one file of each name can be stored. Keep the first, which has the better verification state.
-  const uniqueByName = [...new Map(candidates.toReversed().map((one) => [one.name, one])).values()];
+  const uniqueByName = [...new Map(candidates.toReversed().map((candidate) => [candidate.name, candidate])).values()];
   const prunable = new Set(planPrune([...present, ...uniqueByName.map(({ name }) => name)], retention, { nowMs }));
-  return uniqueByName
-    .filter(({ name }) => !prunable.has(name))
-    .toSorted((one, other) => (one.name < other.name ? 1 : -1));
+  return uniqueByName.filter(({ name }) => !prunable.has(name)).toSorted((a, b) => (a.name < b.name ? 1 : -1));
 };

@@ -58,7 +58,7 @@ describe('planCopies', () => {
 
   it('selects no more than retention keeps, counting the local snapshots', () => {
     const all = [1, 2, 3, 4].map((second) => snapshot(second, { n1: {} }));
-    expect(planCopies(all, makeInput({ retention: makeRetention(2) })).map((one) => one.name)).toEqual([
+    expect(planCopies(all, makeInput({ retention: makeRetention(2) })).map((copy) => copy.name)).toEqual([
       name(4),
       name(3),
     ]);

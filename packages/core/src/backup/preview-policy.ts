@@ -44,11 +44,13 @@ const previewDeletions = ({ nowMs, states, entries, view }: PreviewInput): Polic
         );
   });
   const locations = new Set(states.flatMap(({ offSite }) => (offSite === undefined ? [] : [offSite.place])));
-  const offSite = [...locations].flatMap((place) =>
-    planOffSitePrune(snapshots, { place, retention: sharedRetention(place, states), nowMs }).map((name) => ({
-      name,
-      place,
-    })),
+  const offSite = [...locations].flatMap((location) =>
+    planOffSitePrune(snapshots, { place: location, retention: sharedRetention(location, states), nowMs }).map(
+      (name) => ({
+        name,
+        place: location,
+      }),
+    ),
   );
   const deletions = [...onDisks, ...offSite];
   return [...new Set(deletions.map(({ name }) => name))].toSorted().map((name) => {

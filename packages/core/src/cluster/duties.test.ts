@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { buildHealthCheck } from '../health/catalog';
 import { exampleFacts } from '../health/example-facts';
+import { buildHealthCheck } from '../health/message-catalog';
 import {
   COOL_DOWN_MS,
   type LeaderView,

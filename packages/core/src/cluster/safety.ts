@@ -5,7 +5,8 @@
 
 import { z } from 'zod';
 import type { Safety } from '../api/member-operations';
-import type { HealthCheck, HealthCheckCode } from '../health/health-check';
+import type { HealthCheckCode } from '../health/codes';
+import type { HealthCheck } from '../health/health-check';
 import { pluralize } from '../text/format';
 import type { Member } from './member';
 import { reportQuorum, toQuorumMember } from './quorum';

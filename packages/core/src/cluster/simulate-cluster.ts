@@ -69,9 +69,9 @@ const parseLink = (members: readonly QuorumMember[], link: string): LinkPair => 
 const requireMember = (members: readonly QuorumMember[], idOrName: string): QuorumMember => {
   const found = lookUpMember(members, idOrName);
   if (!found) {
-    const known = members.map(({ id, name }) => (name === '' ? id : name)).join(', ');
+    const memberNames = members.map(({ id, name }) => (name === '' ? id : name)).join(', ');
     throw new AppError('MEMBER_NOT_FOUND', {
-      message: `no member has the ID or name "${idOrName}"; the members are ${known}`,
+      message: `no member has the ID or name "${idOrName}"; the members are ${memberNames}`,
       data: { idOrName },
     });
   }

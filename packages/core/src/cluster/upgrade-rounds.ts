@@ -98,7 +98,7 @@ const planEtcdUpgrade = (hosts: readonly HostVersions[]): RoundPlan => {
       requiredSeries.length === 0 ||
       (best !== undefined && isRecommendedEtcd(best));
     if (best === undefined || !isUsable) {
-      const wanted =
+      const intermediateVersion =
         series === BUGGY_MEMBERSHIP_SERIES
           ? `${recommendedEtcd.version} or a newer ${series} release`
           : `${series} (any release)`;
@@ -106,7 +106,7 @@ const planEtcdUpgrade = (hosts: readonly HostVersions[]): RoundPlan => {
         rounds,
         missing: [
           ...missing,
-          `Upgrading from ${lowest} to ${target} requires an intermediate upgrade to etcd ${wanted}. Install that version on every host, and pass its path with --etcd.`,
+          `Upgrading from ${lowest} to ${target} requires an intermediate upgrade to etcd ${intermediateVersion}. Install that version on every host, and pass its path with --etcd.`,
         ],
       };
     }

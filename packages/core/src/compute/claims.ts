@@ -36,8 +36,8 @@ export const claimTimes = (ttlSeconds: number): { readonly holdsMs: number; read
   return { holdsMs: ttlSeconds * 1_000 - Math.max(2_000, sixthMs), renewEveryMs: sixthMs };
 };
 
-/** The limit on automatic restarts: at most `most` restarts of a VM within `withinMs`. */
-export const RESTART_LIMIT = { most: 5, withinMs: 600_000 } as const;
+/** The limit on automatic restarts: at most `maxRestarts` restarts of a VM within `withinMs`. */
+export const RESTART_LIMIT = { maxRestarts: 5, withinMs: 600_000 } as const;
 /**
  * The delay before a restart is this value times 1, 4, 9 and 16. In total, that is longer than a file server keeps the
  * locks of a dead client.
@@ -92,6 +92,6 @@ export const decideRestart = ({
   )
     return 'drop';
   if (state === 'silent' || (state !== 'lost' && state !== 'absent' && hasProcess(state))) return 'wait';
-  if (restartsMs.length >= RESTART_LIMIT.most) return 'give-up';
+  if (restartsMs.length >= RESTART_LIMIT.maxRestarts) return 'give-up';
   return nowMs < (restartsMs.at(-1) ?? 0) + RESTART_DELAY_MS * restartsMs.length ** 2 ? 'wait' : 'start';
 };

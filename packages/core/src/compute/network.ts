@@ -110,8 +110,10 @@ export const findForwardConflict = (
   const duplicate = ports.find((port, index) => ports.indexOf(port) !== index);
   if (duplicate !== undefined) return `port ${duplicate} is forwarded twice`;
   for (const other of others) {
-    const taken = other.node === node ? listPorts(other.nics).find((port) => ports.includes(port)) : undefined;
-    if (taken !== undefined) return `port ${taken} on node ${node} is already forwarded to VM ${other.name}`;
+    const conflictingPort =
+      other.node === node ? listPorts(other.nics).find((port) => ports.includes(port)) : undefined;
+    if (conflictingPort !== undefined)
+      return `port ${conflictingPort} on node ${node} is already forwarded to VM ${other.name}`;
   }
   return null;
 };

@@ -1,4 +1,4 @@
-/** The messages of the health checks about a replica's IP address and the virtual IP. Part of `catalog.ts`. */
+/** The messages of the health checks about a replica's IP address and the virtual IP. Part of `message-catalog.ts`. */
 
 import { formatList } from './format-list';
 import type { HealthCheck } from './health-check';

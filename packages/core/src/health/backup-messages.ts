@@ -1,4 +1,4 @@
-/** The messages of the health checks about cluster backups and the recovery kit. Part of `catalog.ts`. */
+/** The messages of the health checks about cluster backups and the recovery kit. Part of `message-catalog.ts`. */
 import type { Retention } from '../backup/retention';
 import { formatDuration } from '../config/duration';
 import type { KitProblem } from '../recovery/kit';

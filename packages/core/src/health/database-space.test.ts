@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { getStartupQuota, hasRoomForJobs } from './database-space';
+import { getStartupQuota, hasSpaceForJobs } from './database-space';
 
 describe('database space', () => {
   it.each([
@@ -8,7 +8,7 @@ describe('database space', () => {
     ['with many free pages', { sizeBytes: 950, inUseBytes: 300 }, 10, true],
     ['with many free pages in a file near the quota', { sizeBytes: 965, inUseBytes: 300 }, 10, false],
   ])('decides whether a database %s accepts new jobs', (_, space, wantedBytes, expected) => {
-    expect(hasRoomForJobs({ ...space, quotaBytes: 1_000 }, wantedBytes)).toBe(expected);
+    expect(hasSpaceForJobs({ ...space, quotaBytes: 1_000 }, wantedBytes)).toBe(expected);
   });
 
   it('starts etcd with enough quota for deletions, however full the database is', () => {

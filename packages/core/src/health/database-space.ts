@@ -10,10 +10,13 @@ const MAX_FILE_SIZE_RATIO = 0.97;
 
 export type DatabaseSpace = { readonly sizeBytes: number; readonly inUseBytes: number; readonly quotaBytes: number };
 
-/** Returns true if `wantedBytes` of new jobs fit within the limits for both the used space and the file size. */
-export const hasRoomForJobs = ({ sizeBytes, inUseBytes, quotaBytes }: DatabaseSpace, wantedBytes: number): boolean =>
-  inUseBytes + wantedBytes <= MAX_IN_USE_RATIO * quotaBytes &&
-  sizeBytes + wantedBytes <= MAX_FILE_SIZE_RATIO * quotaBytes;
+/** Returns true if `requestedBytes` of new jobs fit within the limits for both the used space and the file size. */
+export const hasSpaceForJobs = (
+  { sizeBytes, inUseBytes, quotaBytes }: DatabaseSpace,
+  requestedBytes: number,
+): boolean =>
+  inUseBytes + requestedBytes <= MAX_IN_USE_RATIO * quotaBytes &&
+  sizeBytes + requestedBytes <= MAX_FILE_SIZE_RATIO * quotaBytes;
 
 /**
  * The reserve at startup, as a fraction of the quota. It is enough for several thousand deletions or cancellations with

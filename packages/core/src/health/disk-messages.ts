@@ -1,4 +1,4 @@
-/** The messages of the health checks about disks and file permissions. Part of `catalog.ts`. */
+/** The messages of the health checks about disks and file permissions. Part of `message-catalog.ts`. */
 import { formatBytes, pluralize } from '../text/format';
 import { type Disk, evaluateDisk } from './disk';
 import type { HealthCheck } from './health-check';
@@ -24,12 +24,12 @@ const MAX_FILES_NAMED = 3;
 export const diskMessages = {
   FILE_PERMISSIONS_UNSAFE: ({ name, problems }) => {
     const named = problems.slice(0, MAX_FILES_NAMED);
-    const more = problems.length > named.length ? `; and ${problems.length - named.length} more` : '';
+    const overflowSuffix = problems.length > named.length ? `; and ${problems.length - named.length} more` : '';
     return {
       severity: 'warning',
       title: `Other users on ${name} can access keys or data.`,
       why: 'A user who can read these files can steal credentials. A user who can change them can take over the cluster.',
-      evidence: named.map(({ path, problem }) => `${path} ${problem}`).join('; ') + more,
+      evidence: named.map(({ path, problem }) => `${path} ${problem}`).join('; ') + overflowSuffix,
       remedy: `Run as root on ${name}: "${named.map(({ command }) => command).join(' && ')}". No restart is needed.`,
       subject: name,
     };

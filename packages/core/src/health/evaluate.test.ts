@@ -3,11 +3,12 @@ import type { Member } from '../cluster/member';
 import { reportQuorum } from '../cluster/quorum';
 import type { JoinProgress } from '../join/saga';
 import { NO_BACKUPS } from './backup-health';
-import { buildHealthCheck } from './catalog';
+import { HEALTH_CHECK_CODES } from './codes';
 import { evaluateHealthChecks } from './evaluate';
 import { exampleFacts } from './example-facts';
-import { HEALTH_CHECK_CODES, HealthCheckSchema } from './health-check';
+import { HealthCheckSchema } from './health-check';
 import type { HealthView } from './health-view';
+import { buildHealthCheck } from './message-catalog';
 import { NOT_SUSPENDED } from './suspension-messages';
 
 const NOW = Date.parse('2026-03-01T12:00:00Z');

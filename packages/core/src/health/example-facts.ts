@@ -1,11 +1,11 @@
 /**
  * Example facts for every health check. They are used to generate docs/troubleshooting/README.md and to test the
- * messages in `catalog.ts`.
+ * messages in `message-catalog.ts`.
  */
 
+import type { HealthCheckCode } from './codes';
 import type { Disk } from './disk';
 import type { HealthCheckFacts } from './facts';
-import type { HealthCheckCode } from './health-check';
 
 const disk: Disk = {
   use: 'data',

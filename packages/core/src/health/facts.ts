@@ -1,4 +1,4 @@
-// The values that `evaluate.ts` passes to `catalog.ts` to fill in the messages of a failing health check.
+// The values that the `*-checks.ts` files pass to `message-catalog.ts` to fill in the messages of a failing check.
 import type { Maintenance } from '../cluster/member';
 import type { RestorePhase } from '../restore/operation';
 import type { AddressFacts } from './address-messages';
@@ -26,7 +26,7 @@ export type HealthCheckFacts = AddressFacts &
     /** `other` is the name or URL of a replica that runs another generation of the same cluster. */
     GENERATIONS_DIVERGED: { readonly generation: number; readonly other: string; readonly otherGeneration: number };
     /**
-     * * `reportedError` is the member's own explanation of why its etcd is unavailable, or null if its daemon does not
+     * `reportedError` is the member's own explanation of why its etcd is unavailable, or null if its daemon does not
      * respond.
      */
     MEMBER_UNREACHABLE: {

@@ -1,6 +1,6 @@
 /**
  * The messages of the health checks about work that is waiting for an operator: rejoin requests, jobs without a worker,
- * undeliverable alerts and CA rotations. Part of `catalog.ts`.
+ * undeliverable alerts and CA rotations. Part of `message-catalog.ts`.
  */
 import { type BoundWork, describeBoundWork } from '../jobs/waits-for';
 import type { RejoinReason } from '../join/rejoin';

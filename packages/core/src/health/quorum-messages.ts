@@ -1,4 +1,4 @@
-/** The messages of the health checks about lost quorum and slow replicas. Part of `catalog.ts`. */
+/** The messages of the health checks about lost quorum and slow replicas. Part of `message-catalog.ts`. */
 
 import { formatList } from './format-list';
 import type { HealthCheck } from './health-check';

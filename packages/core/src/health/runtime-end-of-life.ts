@@ -1,8 +1,8 @@
 /** The health check for a replica whose Node.js version is no longer supported. */
 import type { Member } from '../cluster/member';
 import { findMembersWithoutFeature } from '../versions/features';
-import { buildHealthCheck } from './catalog';
 import type { HealthCheck } from './health-check';
+import { buildHealthCheck } from './message-catalog';
 
 /**
  * The end-of-life date (UTC) of each major version of Node.js.

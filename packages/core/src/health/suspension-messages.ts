@@ -1,6 +1,6 @@
 /**
  * The messages of the health checks about clones: a cluster that is suspended because it may be a copy, and two
- * clusters that share a backup location. Part of `catalog.ts`.
+ * clusters that share a backup location. Part of `message-catalog.ts`.
  */
 
 import { formatTimeAgo } from './format-time';

@@ -1,4 +1,4 @@
-/** The messages of the health checks about clocks and the validity of certificates. Part of `catalog.ts`. */
+/** The messages of the health checks about clocks and the validity of certificates. Part of `message-catalog.ts`. */
 import { formatTime, pluralize } from '../text/format';
 import { formatList } from './format-list';
 import type { HealthCheck } from './health-check';

@@ -1,4 +1,4 @@
-/** The messages of the health checks about the versions of etcd, Quorate and Node.js. Part of `catalog.ts`. */
+/** The messages of the health checks about the versions of etcd, Quorate and Node.js. Part of `message-catalog.ts`. */
 
 import { formatList } from './format-list';
 import type { HealthCheck } from './health-check';

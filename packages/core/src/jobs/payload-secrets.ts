@@ -91,9 +91,9 @@ export const splitPayload = (
     hasPlaceholder ||= value === SECRET_PLACEHOLDER;
     return isWorthHiding(value) ? SECRET_PLACEHOLDER : value;
   };
-  const shown = hideWith(hide, job);
-  const secret = Object.entries(job.payload).filter(([name, value]) => shown[name] !== value);
-  return { shown, secret: secret.length === 0 ? null : Object.fromEntries(secret), hasPlaceholder };
+  const redacted = hideWith(hide, job);
+  const secret = Object.entries(job.payload).filter(([name, value]) => redacted[name] !== value);
+  return { shown: redacted, secret: secret.length === 0 ? null : Object.fromEntries(secret), hasPlaceholder };
 };
 
 /** Redacts the payload of a record or request that contains a job. Other objects are returned unchanged. */

@@ -73,12 +73,12 @@ export const evaluateName = ({
   readonly members: readonly ExistingMember[];
 }): JoinCheck => {
   const common = { id: 'name', side: 'cluster' } as const;
-  const taken = members.find((member) => member.name.toLowerCase() === name.toLowerCase());
-  if (!taken) return passCheck({ ...common, detail: `the name ${name} is available` });
+  const conflictingMember = members.find((member) => member.name.toLowerCase() === name.toLowerCase());
+  if (!conflictingMember) return passCheck({ ...common, detail: `the name ${name} is available` });
   return failCheck({
     ...common,
-    detail: `the name ${taken.name} is already used by ${taken.role} ${taken.id}${taken.name === name ? '' : ' (names are case-insensitive)'}`,
-    fix: `Choose a different --name, or remove the old member with "quorate cluster member remove ${taken.id}".`,
+    detail: `the name ${conflictingMember.name} is already used by ${conflictingMember.role} ${conflictingMember.id}${conflictingMember.name === name ? '' : ' (names are case-insensitive)'}`,
+    fix: `Choose a different --name, or remove the old member with "quorate cluster member remove ${conflictingMember.id}".`,
     code: 'JOIN_NAME_TAKEN',
   });
 };
@@ -92,12 +92,14 @@ export const evaluatePeerUrl = ({
   readonly members: readonly ExistingMember[];
 }): JoinCheck => {
   const common = { id: 'peer-url', side: 'cluster' } as const;
-  const taken = members.find((member) => member.peerUrls.some((url) => normalizeUrl(url) === normalizeUrl(peerUrl)));
-  if (!taken) return passCheck({ ...common, detail: `no other member uses ${peerUrl}` });
+  const conflictingMember = members.find((member) =>
+    member.peerUrls.some((url) => normalizeUrl(url) === normalizeUrl(peerUrl)),
+  );
+  if (!conflictingMember) return passCheck({ ...common, detail: `no other member uses ${peerUrl}` });
   return failCheck({
     ...common,
-    detail: `${peerUrl} is already the peer URL of ${taken.role} ${taken.name || taken.id}`,
-    fix: `Set a different etcd.peer_url, or remove the old member with "quorate cluster member remove ${taken.id}".`,
+    detail: `${peerUrl} is already the peer URL of ${conflictingMember.role} ${conflictingMember.name || conflictingMember.id}`,
+    fix: `Set a different etcd.peer_url, or remove the old member with "quorate cluster member remove ${conflictingMember.id}".`,
     code: 'JOIN_PEER_URL_TAKEN',
   });
 };

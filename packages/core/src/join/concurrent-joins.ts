@@ -38,14 +38,16 @@ const REPORT_FRESH_MS = 500;
  * independently, so a member that rejected the second learner would have a different member list than the others.
  */
 export const supportsMultipleLearners = ({ memberIds, seen, joins }: ConcurrentJoinView, joiner: Joiner): boolean => {
-  const known = memberIds.flatMap((id) => {
+  const knownMembers = memberIds.flatMap((id) => {
     const join = joins.find(({ memberId, phase }) => memberId === id && isJoinLive(phase));
     return (
       seen.find((member) => member.id === id && member.etcdVersion !== null) ??
       (join ? toReportedVersion(join.joiner) : [])
     );
   });
-  return known.length === memberIds.length && allSupportMultipleLearners([...known, toReportedVersion(joiner)]);
+  return (
+    knownMembers.length === memberIds.length && allSupportMultipleLearners([...knownMembers, toReportedVersion(joiner)])
+  );
 };
 
 const toReportedVersion = ({ name, versions }: Joiner) => ({ name, etcdVersion: versions.etcd });

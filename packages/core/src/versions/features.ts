@@ -44,8 +44,10 @@ export const findMembersWithoutFeature = <M extends { readonly version: string |
  * @throws AppError `CONFLICT`, with the names of the replicas that are too old.
  */
 export const requireFeature = (feature: Feature, members: readonly Pick<Member, 'name' | 'quorateVersion'>[]): void => {
-  const known = members.flatMap(({ name, quorateVersion: version }) => (version === null ? [] : [{ name, version }]));
-  const old = findMembersWithoutFeature(feature, known).map(({ name, version }) => `${name} runs ${version}`);
+  const knownVersions = members.flatMap(({ name, quorateVersion: version }) =>
+    version === null ? [] : [{ name, version }],
+  );
+  const old = findMembersWithoutFeature(feature, knownVersions).map(({ name, version }) => `${name} runs ${version}`);
   if (old.length === 0) return;
   throw new AppError('CONFLICT', {
     message: `this feature requires Quorate ${features[feature]} on every replica, but ${old.join(', ')}`,

@@ -6,7 +6,7 @@ import { AppError } from '../errors/app-error';
 import { errorTable, isErrorCode } from '../errors/codes';
 import { ProblemSchema, toProblem } from '../errors/problem';
 import { EVENT_TYPES } from '../events/event';
-import { HEALTH_CHECK_CODES } from '../health/health-check';
+import { HEALTH_CHECK_CODES } from '../health/codes';
 import { JoinCheckSchema } from '../join/saga';
 import {
   currentErrorCode,

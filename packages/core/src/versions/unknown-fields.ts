@@ -32,31 +32,33 @@ export const withUnknownFields = (record: unknown, known: unknown = record): unk
   isFields(record) && record[UNKNOWN] !== undefined ? mergeRecursively(record, known) : known;
 
 /** Attaches unknown fields recursively. Returns true if there were any. */
-const attachRecursively = (raw: unknown, known: unknown): boolean => {
-  if (raw === known) return false;
-  if (Array.isArray(raw) && Array.isArray(known))
-    return raw.map((item, index) => attachRecursively(item, known[index])).includes(true);
-  if (!isFields(raw) || !isFields(known)) return false;
+const attachRecursively = (raw: unknown, validated: unknown): boolean => {
+  if (raw === validated) return false;
+  if (Array.isArray(raw) && Array.isArray(validated))
+    return raw.map((item, index) => attachRecursively(item, validated[index])).includes(true);
+  if (!isFields(raw) || !isFields(validated)) return false;
   // This runs for every record that is read, and few have unknown fields, so the object is allocated lazily.
   let unknown: Record<string, unknown> | null = null;
   let hasNestedUnknown = false;
   for (const name in raw) {
     // Schemas always drop this key, and assigning it would set the prototype instead of a field.
     if (name === '__proto__') continue;
-    if (!Object.hasOwn(known, name)) unknown = Object.assign(unknown ?? {}, { [name]: raw[name] });
-    else if (raw[name] !== known[name] && attachRecursively(raw[name], known[name])) hasNestedUnknown = true;
+    if (!Object.hasOwn(validated, name)) unknown = Object.assign(unknown ?? {}, { [name]: raw[name] });
+    else if (raw[name] !== validated[name] && attachRecursively(raw[name], validated[name])) hasNestedUnknown = true;
   }
-  if (unknown !== null) Object.assign(known, { [UNKNOWN]: unknown });
+  if (unknown !== null) Object.assign(validated, { [UNKNOWN]: unknown });
   return hasNestedUnknown || unknown !== null;
 };
 
-const mergeRecursively = (record: unknown, known: unknown): unknown => {
-  if (Array.isArray(record) && Array.isArray(known))
-    return known.map((item, index) => mergeRecursively(record[index], item));
-  if (!isFields(record) || !isFields(known)) return known;
+const mergeRecursively = (record: unknown, validated: unknown): unknown => {
+  if (Array.isArray(record) && Array.isArray(validated))
+    return validated.map((item, index) => mergeRecursively(record[index], item));
+  if (!isFields(record) || !isFields(validated)) return validated;
   return {
     ...record[UNKNOWN],
-    ...Object.fromEntries(Object.entries(known).map(([name, value]) => [name, mergeRecursively(record[name], value)])),
+    ...Object.fromEntries(
+      Object.entries(validated).map(([name, value]) => [name, mergeRecursively(record[name], value)]),
+    ),
   };
 };
 

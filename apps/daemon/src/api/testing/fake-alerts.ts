@@ -1,8 +1,8 @@
 import type { Channel } from '@quorate/core/alerts/channel';
 import type { AlertsOutput, Mute } from '@quorate/core/api/alerts';
 import { AppError } from '@quorate/core/errors/app-error';
-import { buildHealthCheck } from '@quorate/core/health/catalog';
 import { exampleFacts } from '@quorate/core/health/example-facts';
+import { buildHealthCheck } from '@quorate/core/health/message-catalog';
 import type { ApiServices } from '../../platform/rpc/services';
 
 const minutesAgo = (minutes: number): string => new Date(Date.now() - minutes * 60_000).toISOString();

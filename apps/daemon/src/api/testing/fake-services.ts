@@ -7,7 +7,7 @@ import type { JoinToken } from '@quorate/core/api/join-tokens';
 import { previewLeadership } from '@quorate/core/cluster/leadership';
 import type { Member } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { Health } from '../../modules/cluster/health/check-health';
+import type { Readiness } from '../../modules/cluster/health/readiness';
 import type { ApiServices } from '../../platform/rpc/services';
 import { emptyServices } from './empty-services';
 import { type FakeAccess, fakeAccess } from './fake-access';
@@ -149,7 +149,7 @@ export type FakeServices = ApiServices &
     /** Returns the current number of watchers. */
     readonly watchers: () => number;
     /** Sets the result of the health check. An `Error` makes the check throw. */
-    readonly setHealth: (health: Partial<Health> | Error) => void;
+    readonly setHealth: (health: Partial<Readiness> | Error) => void;
   };
 
 type RecordCall = <T>(name: string, args: unknown[], result: T) => T;
@@ -180,7 +180,7 @@ const fakeFeatureServices = (record: RecordCall) =>
     ...fakeUpgrade(record),
   }) satisfies Partial<ApiServices>;
 
-const HEALTHY: Health = { live: true, ready: true, reason: null, isLeader: true, hasQuorum: true };
+const HEALTHY: Readiness = { live: true, ready: true, reason: null, isLeader: true, hasQuorum: true };
 const REMOVAL_RESULT = { before: quorum, after: quorum, revokedCertificates: 3 } as const;
 
 /** Creates the fake membership service. `watch` adds its subscribers to `listeners`. */
@@ -240,7 +240,7 @@ const fakeClusterService = (
 export const fakeServices = (overrides: Partial<ApiServices> = {}): FakeServices => {
   const calls: FakeServices['calls'] = [];
   const listeners = new Set<(status: ClusterStatus) => void>();
-  let health: Health | Error = HEALTHY;
+  let health: Readiness | Error = HEALTHY;
   const record = <T>(name: string, args: unknown[], result: T): T => {
     calls.push({ name, args });
     return result;

@@ -16,12 +16,13 @@ const initAccess = adminProcedure
   .input(InitInputSchema.strict())
   .output(InitOutputSchema)
   .mutation(async ({ ctx, input: { apiToken, ...userInput }, signal }) => {
-    const change = toMutationContext(ctx, signal);
-    const created = await ctx.services.users.init(userInput, change);
+    const mutation = toMutationContext(ctx, signal);
+    const created = await ctx.services.users.init(userInput, mutation);
     ctx.audit.change({ target: created.user.userName, after: created.user });
     return {
       ...created,
-      apiToken: apiToken === undefined ? null : await ctx.services.apiTokens.create({ ...apiToken, ttl: null }, change),
+      apiToken:
+        apiToken === undefined ? null : await ctx.services.apiTokens.create({ ...apiToken, ttl: null }, mutation),
     };
   });
 

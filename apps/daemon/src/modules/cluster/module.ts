@@ -18,12 +18,12 @@ import { defineDefragmentJob } from './database/jobs/maintenance-defragment';
 import { createMaintenanceService } from './database/service';
 import { createDiagnosticsService } from './diagnostics/service';
 import { createDutiesService } from './duties/service';
-import { checkHealth } from './health/check-health';
 import type { startDiskMonitor } from './health/disk-monitor';
 import type { Observer } from './health/observer';
 import { type PendingWorkMonitor, startPendingWorkLoops } from './health/pending-work';
+import { checkReadiness } from './health/readiness';
 import { createJoinService } from './join/service';
-import { reportPeerConnections } from './membership/former-members';
+import { reportPeerConnections } from './membership/disconnect-removed-members';
 import { createMembershipService } from './membership/service';
 import { createClusterView } from './membership/view';
 import { createMetricsService } from './metrics/service';
@@ -38,7 +38,7 @@ type JoinDeps = Parameters<typeof createJoinService>[1];
 type UpgradeDeps = Parameters<typeof createUpgradeService>[1];
 
 export type ClusterContext = ContextOf<
-  | typeof checkHealth
+  | typeof checkReadiness
   | typeof createMetricsService
   | typeof createSettingsService
   | typeof startPendingWorkLoops
@@ -236,7 +236,7 @@ export const startClusterModule = (context: ClusterContext, cluster: ClusterModu
       duties: cluster.duties,
       health: {
         check: (signal: AbortSignal) =>
-          checkHealth(context, { isStopping: deps.isStopping, isActive: active.isActive }, signal),
+          checkReadiness(context, { isStopping: deps.isStopping, isActive: active.isActive }, signal),
       },
       host: join.host,
       metrics: createMetricsService(context, deps.moduleMetrics),

@@ -4,7 +4,7 @@ import { clusterKeyRouter } from './certificates/cluster-key-router';
 import { recoveryKitRouter } from './certificates/recovery-kit-router';
 import { databaseRouter } from './database/router';
 import { diagnosticsRouter } from './diagnostics/router';
-import type { Health } from './health/check-health';
+import type { Readiness } from './health/readiness';
 import { hostRouter } from './join/host-router';
 import { joinTokensRouter } from './join/tokens-router';
 import { clusterRouter } from './membership/router';
@@ -16,7 +16,7 @@ import type { VirtualIpService } from './virtual-ip/service';
 declare module '../../platform/rpc/services' {
   interface ApiServices {
     readonly active: Pick<VirtualIpService, 'fence' | 'trackConnection' | 'requireActive'>;
-    readonly health: { readonly check: (signal: AbortSignal) => Promise<Health> };
+    readonly health: { readonly check: (signal: AbortSignal) => Promise<Readiness> };
   }
 }
 

@@ -90,7 +90,7 @@ const listEntries = async (
   const newest = head?.seq ?? 0;
   const endSeq = input.cursor === undefined ? newest + 1 : Math.min(Number(input.cursor), newest + 1);
   const found: AuditEntry[] = [];
-  const pageEndingAt = (seq: number, nextCursor = cursorBefore(seq, start.firstSeq)) => ({
+  const buildPageDownTo = (seq: number, nextCursor = cursorBefore(seq, start.firstSeq)) => ({
     entries: found,
     nextCursor,
     searched: Math.max(0, endSeq - seq),
@@ -101,7 +101,7 @@ const listEntries = async (
     for (let before = Math.min(endSeq, span.last + 1); before > first; ) {
       if (readCount >= SEARCH_LIMIT) {
         index?.requestBuild(searchTexts);
-        return pageEndingAt(before);
+        return buildPageDownTo(before);
       }
       // Read only `limit` entries first, which fills the page if all of them match.
       const from = Math.max(
@@ -110,14 +110,14 @@ const listEntries = async (
       );
       for (const entry of (await store.search(from, before - from, { searchTexts, signal })).toReversed()) {
         const verdict = matches(entry);
-        if (verdict === 'stop') return pageEndingAt(entry.seq, null);
-        if (verdict === 'yes' && found.push(entry) === input.limit) return pageEndingAt(entry.seq);
+        if (verdict === 'stop') return buildPageDownTo(entry.seq, null);
+        if (verdict === 'yes' && found.push(entry) === input.limit) return buildPageDownTo(entry.seq);
       }
       readCount += before - from;
       before = from;
     }
   }
-  return pageEndingAt(start.firstSeq);
+  return buildPageDownTo(start.firstSeq);
 };
 
 const cursorBefore = (seq: number, firstSeq: number): string | null => (seq > firstSeq ? String(seq) : null);

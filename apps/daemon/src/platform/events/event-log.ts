@@ -64,8 +64,8 @@ export const createEventLog = (deps: EventLogDeps) => {
      */
     list: async (input: ListInput, signal: AbortSignal): Promise<ListEventsOutput> => {
       if (isEmptyFilter(input)) {
-        const { events, more } = await deps.store.page({ limit: input.limit, before: input.cursor }, signal);
-        return { events, nextCursor: more ? (events.at(-1)?.id ?? null) : null };
+        const { events, more: hasMore } = await deps.store.page({ limit: input.limit, before: input.cursor }, signal);
+        return { events, nextCursor: hasMore ? (events.at(-1)?.id ?? null) : null };
       }
       return searchPage(deps, input, signal);
     },
@@ -96,7 +96,7 @@ const searchPage = async (
   let before = input.cursor;
   let readCount = 0;
   for (const within of (await index?.find(searchTexts, signal)) ?? [undefined])
-    for (let more = true; more; ) {
+    for (let hasMore = true; hasMore; ) {
       if (readCount >= SEARCH_LIMITS.all) {
         index?.requestBuild(searchTexts);
         return { events: found, nextCursor: before ?? null };
@@ -107,8 +107,8 @@ const searchPage = async (
       if (last !== undefined) return { events: found, nextCursor: cursorAfter(last, page, within === undefined) };
       if (page.lastId === undefined) break;
       before = page.lastId;
-      more = page.more;
-      readCount += more ? limit : SPAN_COST;
+      hasMore = page.more;
+      readCount += hasMore ? limit : SPAN_COST;
     }
   return { events: found, nextCursor: null };
 };
@@ -117,5 +117,5 @@ const searchPage = async (
  * Returns the cursor after `event`, or null at the end of the log. `isWholeLog` is true if the page was not limited to
  * an index span, so that `more: false` means the end of the log.
  */
-const cursorAfter = (event: QuorateEvent, { events, more }: EventPage, isWholeLog: boolean): string | null =>
-  isWholeLog && !more && event === events.at(-1) ? null : event.id;
+const cursorAfter = (event: QuorateEvent, { events, more: hasMore }: EventPage, isWholeLog: boolean): string | null =>
+  isWholeLog && !hasMore && event === events.at(-1) ? null : event.id;

@@ -71,8 +71,8 @@ type AuditRecord = PlannedEntry & {
 /** The dependencies of the idempotency service. */
 export type IdempotencyDeps = {
   readonly store: IdempotencyStore;
-  /** Appends an audit entry, atomically with the comparisons and writes in `other`. */
-  readonly appendAudit: (record: AuditRecord, other: AppendWith, write: CommitOptions) => Promise<Appended>;
+  /** Appends an audit entry, atomically with the comparisons and writes in `extraOps`. */
+  readonly appendAudit: (record: AuditRecord, extraOps: AppendWith, write: CommitOptions) => Promise<Appended>;
   /** Returns the put of a pending audit entry, for the transaction of the audited change. */
   readonly toPendingAuditPut: (record: AuditRecord) => Op;
   /** Called after a pending audit entry was committed. */

@@ -36,4 +36,4 @@ export const LOCAL_ADMINISTRATOR: Actor = {
 export type Origin = { readonly from: string; readonly agent: string };
 
 /** The context of a mutation, with the full details of the caller. */
-export type ActorChange = MutationContext<Actor>;
+export type ActorMutationContext = MutationContext<Actor>;

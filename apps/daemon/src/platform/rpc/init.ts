@@ -125,7 +125,7 @@ export type ProcedureMeta = {
   readonly record?: 'once' | 'audit-only' | 'never';
   /**
    * Set if the mutation makes all its changes in one transaction, whose first write is a value that no other writer
-   * * produces. The mutation passes that transaction to `idempotency.deferTxn`, if present. The audit entry and the
+   * produces. The mutation passes that transaction to `idempotency.deferTxn`, if present. The audit entry and the
    * response are then added to it, so the call costs one commit instead of three. If that commit conflicts, the
    * mutation runs a second time.
    */

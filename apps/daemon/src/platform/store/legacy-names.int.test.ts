@@ -97,8 +97,8 @@ it('stores the backup rule "per_replica" as "each", including after an update', 
   expect((await readRaw(keys.backupPolicy))[0]?.record.rules).toEqual({ ...others, each: true });
 
   const found = await policies.find(signal);
-  if (found?.row == null) throw new Error('the policy is unreadable');
-  expect(found.row.rules.per_replica).toBe(true);
-  await policies.put({ ...found.row, rules: { ...found.row.rules, per_replica: false } }, found.modRevision, {});
+  if (found?.record == null) throw new Error('the policy is unreadable');
+  expect(found.record.rules.per_replica).toBe(true);
+  await policies.put({ ...found.record, rules: { ...found.record.rules, per_replica: false } }, found.modRevision, {});
   expect((await readRaw(keys.backupPolicy))[0]?.record.rules).toEqual({ ...others, each: false });
 });

@@ -230,7 +230,7 @@ export const readAllWithRevision = async (
   const found: KeyValue[] = [];
   const common = { prefix, limit: pageSize, ...(serializable ? { serializable } : {}) };
   let revision: bigint | undefined;
-  for (let more = true; more; ) {
+  for (let hasMore = true; hasMore; ) {
     const last = found.at(-1)?.key;
     // Appending a zero byte gives the smallest key after `last`.
     const range = {
@@ -241,7 +241,7 @@ export const readAllWithRevision = async (
     const page = await confirmedRead(etcd, () => etcd.range(range, signal ? { signal } : {}));
     revision ??= page.revision;
     for (const kv of page.kvs) found.push(kv);
-    more = page.more && page.kvs.length > 0;
+    hasMore = page.more && page.kvs.length > 0;
   }
   return { kvs: found, revision: revision ?? 0n };
 };

@@ -201,7 +201,7 @@ const createFilters = ({ prefixes, getText = toSearchText }: LogLayout) => {
   const blocksByPrefix = new Map(prefixes.map((prefix) => [prefix, [] as Block[]]));
   let count = 0;
 
-  /** Returns the block that covers the key. Otherwise, extends a neighbor that has room, or inserts a new block. */
+  /** Returns the block that covers the key. Otherwise, extends a neighbor with space, or inserts a new block. */
   const findOrCreateBlock = (blocks: Block[], key: string, maxBlocks: number): Block => {
     const position = partitionPoint(blocks, ({ last }) => last >= key);
     const before = blocks[position - 1];

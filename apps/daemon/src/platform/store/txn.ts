@@ -107,7 +107,7 @@ export const commitUnwitnessed = async (
 
 /**
  * The result of `commitOrDefer`:
- * * - `committed`: the transaction was applied.
+ * - `committed`: the transaction was applied.
  * - `conflict`: a comparison failed, and nothing was written.
  * - `deferred`: the transaction was passed to `deferTxn` and has not been sent. The code that commits it handles a
  *   conflict.

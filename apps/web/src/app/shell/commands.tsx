@@ -25,18 +25,18 @@ export const Commands = ({ members }: { readonly members: readonly Member[] }) =
   const onKey = useEffectEvent((event: KeyboardEvent) => {
     // Use the event's timestamp, because a busy page may handle the event late.
     const command = toKeyCommand(toKeyPress(event), event.timeStamp - prefixPressedAtMs.current < PREFIX_TIMEOUT_MS);
-    prefixPressedAtMs.current = command?.do === 'prefix' ? performance.now() : NEVER;
-    if (command === null || command.do === 'prefix') return;
+    prefixPressedAtMs.current = command?.kind === 'prefix' ? performance.now() : NEVER;
+    if (command === null || command.kind === 'prefix') return;
     // While a dialog of the page is open, ignore all shortcuts except the one for the palette.
     if (
       open === null &&
-      command.do !== 'palette' &&
+      command.kind !== 'palette' &&
       document.querySelector('[role="dialog"]:not([popover]), [role="alertdialog"]')
     )
       return;
     event.preventDefault();
-    if (command.do === 'go') navigate(command.path);
-    else setOpen(command.do);
+    if (command.kind === 'go') navigate(command.path);
+    else setOpen(command.kind);
   });
   useEffect(() => {
     const stop = new AbortController();

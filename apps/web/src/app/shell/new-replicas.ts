@@ -10,8 +10,8 @@ export const findNewReplicas = (
   initial: readonly MemberAddress[],
   current: readonly MemberAddress[],
 ): readonly string[] => {
-  const known = new Set(initial.map((member) => member.publicUrl));
+  const initialUrls = new Set(initial.map((member) => member.publicUrl));
   return current
-    .filter((member) => member.publicUrl !== null && member.name !== '' && !known.has(member.publicUrl))
+    .filter((member) => member.publicUrl !== null && member.name !== '' && !initialUrls.has(member.publicUrl))
     .map((member) => member.name);
 };

@@ -14,10 +14,10 @@ export type KeyPress = Pick<KeyboardEvent, 'key' | 'ctrlKey' | 'metaKey' | 'altK
   readonly isTyping: boolean;
 };
 export type KeyCommand =
-  | { readonly do: 'palette' }
-  | { readonly do: 'help' }
-  | { readonly do: 'prefix' }
-  | { readonly do: 'go'; readonly path: string };
+  | { readonly kind: 'palette' }
+  | { readonly kind: 'help' }
+  | { readonly kind: 'prefix' }
+  | { readonly kind: 'go'; readonly path: string };
 
 /**
  * Returns the command for a key press, or null if the key is not a shortcut. `afterG` is true if the prefix key "g" was
@@ -27,10 +27,10 @@ export const toKeyCommand = (
   { key, ctrlKey, metaKey, altKey, isTyping }: KeyPress,
   afterG: boolean,
 ): KeyCommand | null => {
-  if ((ctrlKey || metaKey) && !altKey && key.toLowerCase() === 'k') return { do: 'palette' };
+  if ((ctrlKey || metaKey) && !altKey && key.toLowerCase() === 'k') return { kind: 'palette' };
   if (isTyping || ctrlKey || metaKey || altKey) return null;
-  if (key === '?') return { do: 'help' };
+  if (key === '?') return { kind: 'help' };
   const route = afterG ? routes.find((candidate) => candidate.key === key) : undefined;
-  if (route !== undefined) return { do: 'go', path: route.path };
-  return key === 'g' ? { do: 'prefix' } : null;
+  if (route !== undefined) return { kind: 'go', path: route.path };
+  return key === 'g' ? { kind: 'prefix' } : null;
 };

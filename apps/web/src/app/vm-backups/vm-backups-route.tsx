@@ -1,6 +1,6 @@
 'use client';
 
-import { BackupsPanel } from '../../features/vms/backups-panel';
+import { VmBackupsPanel } from '../../features/vms/vm-backups-panel';
 import { AppFrame } from '../app-frame';
 
 /** The VM backups page. */
@@ -9,6 +9,6 @@ export const VmBackupsRoute = () => (
     title="VM backups"
     description="Restore, verify and delete the backups of all VMs, including VMs that were deleted."
   >
-    {() => <BackupsPanel vm={null} />}
+    {() => <VmBackupsPanel vm={null} />}
   </AppFrame>
 );

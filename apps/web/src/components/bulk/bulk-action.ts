@@ -1,5 +1,5 @@
 import type { LucideIcon } from 'lucide-react';
-import type { IdempotencyOptions } from '../../lib/use-change';
+import type { IdempotencyOptions } from '../../lib/use-api-mutation';
 
 /**
  * An action on several list items. It makes one API call per item, so each item has its own audit log entry and fails

@@ -28,7 +28,7 @@ export const BulkDialog = <Item,>(props: BulkDialogProps<Item>) => {
   const { action, items, noun, getKey, getName, disabledReason, onClose } = props;
   const { phase, outcomes, start, stop } = useBulkRun(props);
   const actionLabel = `${action.verb} ${formatPlural(items.length, noun)}`;
-  if (phase === 'asking')
+  if (phase === 'confirming')
     return (
       <ConfirmDialog
         title={`${actionLabel}?`}
@@ -115,7 +115,7 @@ const CHECK_OUTCOME_MS = 60_000;
  * the items that succeeded.
  */
 const useBulkRun = <Item,>({ action, items, onSettled }: BulkDialogProps<Item>) => {
-  const [phase, setPhase] = useState<'asking' | 'running' | 'over'>('asking');
+  const [phase, setPhase] = useState<'confirming' | 'running' | 'finished'>('confirming');
   const [outcomes, setOutcomes] = useState<ReadonlyMap<Item, ApiFailure | null>>(new Map());
   /**
    * The idempotency key of each item. A key is kept while the outcome is unknown, so that a retry cannot apply the
@@ -142,7 +142,7 @@ const useBulkRun = <Item,>({ action, items, onSettled }: BulkDialogProps<Item>) 
       items.filter((item) => outcomes.get(item) !== null),
       { run, onEach, signal: abortController.current.signal },
     );
-    setPhase('over');
+    setPhase('finished');
     onSettled();
   };
   return { phase, outcomes, start: () => void start(), stop: () => abortController.current?.abort() };

@@ -23,7 +23,7 @@ type FormDialogProps<Values extends FieldValues, Input> = {
   readonly rule?: AccessRule;
   /** Why the form cannot be submitted yet, or null if it can. */
   readonly incompleteReason?: string | null;
-  readonly change: { readonly isPending: boolean; readonly failure: ApiFailure | null };
+  readonly mutation: { readonly isPending: boolean; readonly failure: ApiFailure | null };
   /** The title of the error message: "Failed to create the VM". */
   readonly errorTitle: string;
   readonly onSubmit: (input: Input) => void;
@@ -41,7 +41,7 @@ export const FormDialog = <Values extends FieldValues, Input>({
   isDanger,
   rule = 'operator',
   incompleteReason = null,
-  change,
+  mutation,
   errorTitle,
   onSubmit,
   onClose,
@@ -58,7 +58,7 @@ export const FormDialog = <Values extends FieldValues, Input>({
         form={formId}
         icon={icon}
         disabledReason={disabledReason}
-        busy={change.isPending}
+        busy={mutation.isPending}
       >
         {verb}
       </Button>
@@ -70,14 +70,14 @@ export const FormDialog = <Values extends FieldValues, Input>({
         form={form}
         id={formId}
         className="flex flex-col gap-3"
-        isBlocked={disabledReason !== null || change.isPending}
+        isBlocked={disabledReason !== null || mutation.isPending}
         onSubmit={onSubmit}
       >
         {children}
       </Form>
-      {change.failure && (
+      {mutation.failure && (
         <div ref={scrollIntoView}>
-          <ComputeFailure failure={change.failure} errorTitle={errorTitle} />
+          <ComputeFailure failure={mutation.failure} errorTitle={errorTitle} />
         </div>
       )}
     </Dialog>

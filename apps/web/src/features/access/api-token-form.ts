@@ -43,7 +43,7 @@ type CreateInput = { name: string; role: Role; scopes?: Scope[]; ttl: string | n
  * Converts the form values to the input of `access.tokens.create`. The password is sent only for a token that never
  * expires.
  */
-export const toCreateInput = ({ name, role, scopes, lifetime, password = '' }: NewApiToken): CreateInput => ({
+export const toCreateTokenInput = ({ name, role, scopes, lifetime, password = '' }: NewApiToken): CreateInput => ({
   name: name.trim(),
   role,
   ...(scopes === null ? {} : { scopes: [...scopes] }),

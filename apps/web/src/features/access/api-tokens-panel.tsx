@@ -12,7 +12,7 @@ import { ListState } from '../../components/list-state';
 import type { PageContext } from '../../components/page-context';
 import { RelativeTime } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { useQueryFlag } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
@@ -129,7 +129,7 @@ type RevokeApiTokenDialogProps = {
 /** Asks for confirmation and then revokes an API token. */
 const RevokeApiTokenDialog = ({ token, disabledReason, onClose }: RevokeApiTokenDialogProps) => {
   const { access } = useApi();
-  const revocation = useChange({
+  const revocation = useApiMutation({
     run: (input: { id: string }, idempotency) => access.tokens.revoke.mutate(input, idempotency),
     onSettled: useInvalidateAccess(),
   });

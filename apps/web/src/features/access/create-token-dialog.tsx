@@ -11,13 +11,13 @@ import { Form } from '../../components/form/form';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useApi } from '../../lib/api-context';
 import { useSessionState } from '../../lib/session/session-context';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { CopyBlock } from '../../ui/copy-block';
 import { Dialog } from '../../ui/dialog';
 import { Notice } from '../../ui/notice';
 import { useInvalidateAccess } from './access-queries';
-import { getEscalationWarnings, type Lifetime, lifetimes, scopeLabels, toCreateInput } from './api-token-form';
+import { getEscalationWarnings, type Lifetime, lifetimes, scopeLabels, toCreateTokenInput } from './api-token-form';
 import { RoleField } from './role-field';
 
 type CreateTokenDialogProps = {
@@ -50,12 +50,12 @@ export const CreateTokenDialog = ({ disabledReason, limit, onClose }: CreateToke
       lifetime: '90d' as Lifetime,
       password: '',
     },
-    toInput: (draft) => toCreateInput({ ...draft, scopes: draft.range === 'all' ? null : draft.scopes }),
+    toInput: (draft) => toCreateTokenInput({ ...draft, scopes: draft.range === 'all' ? null : draft.scopes }),
     messages: { scopes: 'Select at least one scope.' },
   });
   const { role, range, scopes, lifetime } = values;
-  const creation = useChange({
-    run: (input: ReturnType<typeof toCreateInput>, idempotency) => access.tokens.create.mutate(input, idempotency),
+  const creation = useApiMutation({
+    run: (input: ReturnType<typeof toCreateTokenInput>, idempotency) => access.tokens.create.mutate(input, idempotency),
     onSettled: useInvalidateAccess(),
     gcTime: 0,
   });

@@ -11,7 +11,7 @@ import { Form } from '../../components/form/form';
 import { toOptional } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useApi } from '../../lib/api-context';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { useInvalidateAccess } from './access-queries';
@@ -24,7 +24,7 @@ type CreateUserDialogProps = { readonly disabledReason: string | null; readonly 
 export const CreateUserDialog = ({ disabledReason, onClose }: CreateUserDialogProps) => {
   const { access } = useApi();
   const formId = useId();
-  const creation = useChange({
+  const creation = useApiMutation({
     run: (input: { userName: string; displayName?: string; role: Role }, idempotency) =>
       access.users.create.mutate(input, idempotency),
     onSettled: useInvalidateAccess(),

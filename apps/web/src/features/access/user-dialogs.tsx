@@ -7,7 +7,7 @@ import { Ban, KeyRound, LogOut, Trash2 } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { useApi } from '../../lib/api-context';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Checkbox } from '../../ui/checkbox';
 import { Notice } from '../../ui/notice';
 import { useInvalidateAccess } from './access-queries';
@@ -33,7 +33,7 @@ const SelfWarning = ({ isSelf, text }: { readonly isSelf: boolean; readonly text
 export const ResetPasswordDialog = ({ user, disabledReason, isSelf, onClose }: UserDialogProps) => {
   const { access } = useApi();
   const [disableTwoFactor, setDisableTwoFactor] = useState(false);
-  const reset = useChange({
+  const reset = useApiMutation({
     run: (input: { id: string; disableTwoFactor: boolean }, idempotency) =>
       access.users.resetPassword.mutate(input, idempotency),
     onSettled: useInvalidateAccess(),
@@ -90,7 +90,7 @@ export const ResetPasswordDialog = ({ user, disabledReason, isSelf, onClose }: U
 /** Asks for confirmation and then disables a user. */
 export const DisableUserDialog = ({ user, disabledReason, isSelf, onClose }: UserDialogProps) => {
   const { access } = useApi();
-  const disable = useChange({
+  const disable = useApiMutation({
     run: (input: { id: string; isDisabled: boolean; ifMatch: string }, idempotency) =>
       access.users.update.mutate(input, idempotency),
     onSettled: useInvalidateAccess(),
@@ -130,7 +130,7 @@ export const RemoveUserDialog = ({
   onRemoved,
 }: UserDialogProps & { readonly onRemoved: () => void }) => {
   const { access } = useApi();
-  const removal = useChange({
+  const removal = useApiMutation({
     run: (input: { id: string; ifMatch: string }, idempotency) => access.users.remove.mutate(input, idempotency),
     onSettled: useInvalidateAccess(),
   });

@@ -8,7 +8,7 @@ import { FailureNotice } from '../../components/failure-notice';
 import { RelativeTime } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { formatPlural } from '../../lib/format';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Drawer } from '../../ui/drawer';
 import { Fact } from '../../ui/fact';
@@ -85,11 +85,11 @@ const UserActions = ({ user, disabledReason, lastAdminReason, isSelf, onRemoved 
   const [openDialog, setOpenDialog] = useState<DialogKind | null>(null);
   const sessions = useInfiniteQuery(sessionsQuery(trpc, true));
   const userSessions = sessions.data?.pages.flatMap((page) => page.sessions).filter(({ userId }) => userId === user.id);
-  const unlock = useChange({
+  const unlock = useApiMutation({
     run: (input: { id: string }, idempotency) => api.access.users.unlock.mutate(input, idempotency),
     onSettled,
   });
-  const enable = useChange({
+  const enable = useApiMutation({
     run: (input: { id: string; isDisabled: boolean; ifMatch: string }, idempotency) =>
       api.access.users.update.mutate(input, idempotency),
     onSettled,

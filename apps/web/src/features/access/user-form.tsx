@@ -10,7 +10,7 @@ import { FormText } from '../../components/form/fields';
 import { Form } from '../../components/form/form';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useApi } from '../../lib/api-context';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { useInvalidateAccess } from './access-queries';
 import { EditConflictNotice } from './edit-conflict-notice';
@@ -35,7 +35,7 @@ type UserFormProps = {
 export const UserForm = ({ user, disabledReason, lastAdminReason }: UserFormProps) => {
   const { access } = useApi();
   const [base, setBase] = useState(user);
-  const update = useChange({
+  const update = useApiMutation({
     run: (input: Partial<UserEdit> & { id: string; ifMatch: string }, idempotency) =>
       access.users.update.mutate(input, idempotency),
     onSettled: useInvalidateAccess(),

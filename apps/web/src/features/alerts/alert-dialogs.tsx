@@ -5,7 +5,7 @@
 import type { Channel, ChannelKind } from '@quorate/core/alerts/channel';
 import type { Alert } from '@quorate/core/api/alerts';
 import { MuteInputSchema, PutChannelInputSchema } from '@quorate/core/api/alerts';
-import type { HealthCheckCode } from '@quorate/core/health/health-check';
+import type { HealthCheckCode } from '@quorate/core/health/codes';
 import { BellOff, Trash2 } from 'lucide-react';
 import { useId } from 'react';
 import { useFormContext } from 'react-hook-form';
@@ -18,7 +18,7 @@ import { toList, toOptional } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
 import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { CopyBlock } from '../../ui/copy-block';
 import { Dialog } from '../../ui/dialog';
@@ -73,24 +73,24 @@ const toChannelInput = ({ name, kind, url, secret, from, to, severity, hasQuietH
 });
 
 /**
- * Creates an alert channel, or edits the channel `edited`. If the server generates a signing secret, the dialog shows
+ * Creates an alert channel, or edits the channel `existing`. If the server generates a signing secret, the dialog shows
  * the secret once.
  */
 export const ChannelDialog = ({
-  edited,
+  existing,
   existingNames,
   onClose,
-}: DialogProps & { readonly edited: Channel | null; readonly existingNames: readonly string[] }) => {
+}: DialogProps & { readonly existing: Channel | null; readonly existingNames: readonly string[] }) => {
   const api = useApi();
   const formId = useId();
-  const getSavedOrigin = (kind: ChannelKind): string | null => (edited?.kind === kind ? edited.origin : null);
+  const getSavedOrigin = (kind: ChannelKind): string | null => (existing?.kind === kind ? existing.origin : null);
   const {
     form,
     control,
     values: draft,
   } = useApiForm({
     schema: PutChannelInputSchema,
-    defaultValues: toDraft(edited),
+    defaultValues: toDraft(existing),
     toInput: toChannelInput,
     fields: { quiet: 'quiet.to', 'quiet.from': 'quiet.from', 'quiet.timeZone': 'quiet.timeZone' },
     check: ({ kind, url, to }) => ({
@@ -98,12 +98,12 @@ export const ChannelDialog = ({
       to: kind === 'mail' && toList(to).length === 0 ? 'Enter at least one email address.' : null,
     }),
   });
-  const put = useChange({
+  const put = useApiMutation({
     run: (input: ReturnType<typeof toChannelInput>, idempotency) => api.alerts.putChannel.mutate(input, idempotency),
     onSuccess: ({ secret }) => secret === null && onClose(),
     onSettled: useInvalidateAlerts(),
   });
-  const isTaken = edited === null && put.isIdle && existingNames.includes(draft.name.trim());
+  const isTaken = existing === null && put.isIdle && existingNames.includes(draft.name.trim());
   const disabledReason =
     usePageContext().disabledReasonFor('admin') ?? (isTaken ? 'A channel with this name already exists.' : null);
   if (put.data?.secret)
@@ -122,7 +122,7 @@ export const ChannelDialog = ({
     <Dialog
       open
       onClose={onClose}
-      title={edited === null ? 'Create alert channel' : `Edit ${edited.name}`}
+      title={existing === null ? 'Create alert channel' : `Edit ${existing.name}`}
       description="The URL and the secret are stored encrypted and cannot be displayed again."
       footer={
         <>
@@ -140,7 +140,7 @@ export const ChannelDialog = ({
         isBlocked={disabledReason !== null || put.isPending}
         onSubmit={(input) => put.mutate(input)}
       >
-        {edited === null && (
+        {existing === null && (
           <FormText
             control={control}
             name="name"
@@ -235,7 +235,7 @@ const FilterFields = () => {
 /** Confirms deleting an alert channel. */
 export const DeleteChannelDialog = ({ name, onClose }: DialogProps & { readonly name: string }) => {
   const api = useApi();
-  const change = useChange({
+  const mutation = useApiMutation({
     run: (_input: undefined, idempotency) => api.alerts.deleteChannel.mutate({ name }, idempotency),
     onSuccess: onClose,
     onSettled: useInvalidateAlerts(),
@@ -247,10 +247,10 @@ export const DeleteChannelDialog = ({ name, onClose }: DialogProps & { readonly 
       verb="Delete channel"
       icon={Trash2}
       disabledReason={usePageContext().disabledReasonFor('admin')}
-      busy={change.isPending}
-      failure={change.failure}
+      busy={mutation.isPending}
+      failure={mutation.failure}
       errorTitle="Failed to delete the channel"
-      onConfirm={() => change.mutate(undefined)}
+      onConfirm={() => mutation.mutate(undefined)}
       onClose={onClose}
     >
       <p>
@@ -276,7 +276,7 @@ export const MuteDialog = ({ alert: { code, subject, title }, onClose }: DialogP
       reason: toOptional(reason),
     }),
   });
-  const change = useChange({
+  const mutation = useApiMutation({
     run: (input: z.input<typeof MuteInputSchema>, idempotency) => api.alerts.mute.mutate(input, idempotency),
     onSuccess: onClose,
     onSettled: useInvalidateAlerts(),
@@ -289,10 +289,10 @@ export const MuteDialog = ({ alert: { code, subject, title }, onClose }: DialogP
       icon={BellOff}
       variant="primary"
       disabledReason={usePageContext().disabledReasonFor('operator')}
-      busy={change.isPending}
-      failure={change.failure}
+      busy={mutation.isPending}
+      failure={mutation.failure}
       errorTitle="Failed to mute the alert"
-      onConfirm={form.handleSubmit((input) => change.mutate(input))}
+      onConfirm={form.handleSubmit((input) => mutation.mutate(input))}
       onClose={onClose}
     >
       <p>

@@ -2,7 +2,7 @@
 
 import type { Channel } from '@quorate/core/alerts/channel';
 import type { AlertsOutput, Mute } from '@quorate/core/api/alerts';
-import type { HealthCheckCode } from '@quorate/core/health/health-check';
+import type { HealthCheckCode } from '@quorate/core/health/codes';
 import { useQuery } from '@tanstack/react-query';
 import { BellOff, BellPlus, CircleCheck } from 'lucide-react';
 import type { ReactNode } from 'react';
@@ -14,7 +14,7 @@ import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { capitalize, formatList } from '../../lib/format';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { useOpenDialog } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
@@ -118,7 +118,7 @@ export const AlertsPage = () => {
       )}
       {openDialog?.action === 'set' && (
         <channelDialog.Component
-          edited={openDialog.channel}
+          existing={openDialog.channel}
           existingNames={channels.map(({ name }) => name)}
           onClose={close}
         />
@@ -159,7 +159,7 @@ const ChannelItem = ({
   const api = useApi();
   const { disabledReasonFor } = usePageContext();
   const { name, kind, origin, to, severity, quiet, failure } = channel;
-  const test = useChange({
+  const test = useApiMutation({
     run: (_input: undefined, idempotency) => api.alerts.testChannel.mutate({ name }, idempotency),
     onSettled: useInvalidateAlerts(),
   });
@@ -271,7 +271,7 @@ const MuteItem = ({ mute: { code, subject, until, reason, by } }: { readonly mut
   const api = useApi();
   const { disabledReasonFor } = usePageContext();
   const label = subject === null ? code : `${code} (${subject})`;
-  const unmute = useChange({
+  const unmute = useApiMutation({
     run: (_input: undefined, idempotency) =>
       api.alerts.unmute.mutate(
         { code: code as HealthCheckCode, ...(subject === null ? {} : { subject }) },

@@ -26,8 +26,8 @@ export const NO_AUDIT_FILTER = {
 export const readAuditFilter = (query: Pick<URLSearchParams, 'get'>): AuditFilter => {
   const text = (name: string, maxLength: number) => query.get(name)?.slice(0, maxLength) || undefined;
   const time = (name: string) => {
-    const at = Date.parse(query.get(name) ?? '');
-    return Number.isNaN(at) ? undefined : new Date(at).toISOString();
+    const time = Date.parse(query.get(name) ?? '');
+    return Number.isNaN(time) ? undefined : new Date(time).toISOString();
   };
   return {
     actor: text('actor', 80),
@@ -49,13 +49,13 @@ const FIELD_TIME = /^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}/;
 /** Converts an ISO 8601 time to the value of a `datetime-local` input in the given zone, such as "2026-03-01T12:00". */
 export const toFieldTime = (iso: string | undefined, zone: TimeZone): string => {
   if (iso === undefined) return '';
-  const at = new Date(iso);
-  const shiftMs = zone === 'utc' ? 0 : at.getTimezoneOffset() * 60_000;
-  return new Date(at.getTime() - shiftMs).toISOString().slice(0, 16);
+  const time = new Date(iso);
+  const shiftMs = zone === 'utc' ? 0 : time.getTimezoneOffset() * 60_000;
+  return new Date(time.getTime() - shiftMs).toISOString().slice(0, 16);
 };
 
 /** Converts the value of a `datetime-local` input to ISO 8601. Returns null if the value is empty or incomplete. */
 export const fromFieldTime = (text: string, zone: TimeZone): string | null => {
-  const at = FIELD_TIME.test(text) ? Date.parse(zone === 'utc' ? `${text}Z` : text) : Number.NaN;
-  return Number.isNaN(at) ? null : new Date(at).toISOString();
+  const time = FIELD_TIME.test(text) ? Date.parse(zone === 'utc' ? `${text}Z` : text) : Number.NaN;
+  return Number.isNaN(time) ? null : new Date(time).toISOString();
 };

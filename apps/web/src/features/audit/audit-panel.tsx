@@ -7,7 +7,7 @@ import { useApi, useTRPC } from '../../lib/api-context';
 import { type ApiFailure, toApiFailure } from '../../lib/api-failure';
 import { formatCount } from '../../lib/format';
 import { saveFile } from '../../lib/save-file';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
@@ -27,7 +27,9 @@ export const AuditPanel = () => {
   const filter = useMemo(() => readAuditFilter(new URLSearchParams(search)), [search]);
   const query = useInfiniteQuery(auditQuery(trpc, filter));
   const [exportFailure, setExportFailure] = useState<ApiFailure | null>(null);
-  const verify = useChange({ run: (_: undefined, idempotency) => api.audit.verify.mutate(undefined, idempotency) });
+  const verify = useApiMutation({
+    run: (_: undefined, idempotency) => api.audit.verify.mutate(undefined, idempotency),
+  });
 
   const entries = query.data?.pages.flatMap((page) => page.entries) ?? [];
   const searched = query.data?.pages.reduce((sum, page) => sum + page.searched, 0) ?? 0;

@@ -2,12 +2,12 @@ import type { VerifyAuditOutput } from '@quorate/core/api/audit';
 import { FailureNotice } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
 import type { ApiFailure } from '../../lib/api-failure';
-import type { Change } from '../../lib/use-change';
+import type { ApiMutation } from '../../lib/use-api-mutation';
 import { Notice } from '../../ui/notice';
 import { describeVerification } from './describe-verification';
 
 type AuditReportsProps = {
-  readonly verify: Change<undefined, VerifyAuditOutput>;
+  readonly verify: ApiMutation<undefined, VerifyAuditOutput>;
   readonly exportFailure: ApiFailure | null;
 };
 

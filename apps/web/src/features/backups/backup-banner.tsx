@@ -13,14 +13,14 @@ import { navigate } from '../../lib/navigate';
 import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
-import type { BackupVerdict } from './evaluate-backups';
+import type { BackupVerdict } from './backup-verdict';
 import type { Rules } from './policy-draft';
 import { TakeSnapshotButton } from './take-snapshot-button';
 import { useSetPolicy } from './use-set-policy';
 
 /** Shows the overall problem with backups and what to do about it. Renders nothing if backups are healthy. */
 export const BackupBanner = ({ verdict }: { readonly verdict: BackupVerdict }) => {
-  if (verdict.kind === 'fine') return null;
+  if (verdict.kind === 'healthy') return null;
   return (
     <Notice tone={verdict.tone} title={verdict.title}>
       {verdict.sentences.map((sentence) => (
@@ -84,7 +84,7 @@ type SetRulesButtonProps = {
 /** A button that applies `ruleChanges` to the cluster-wide backup policy. */
 const SetRulesButton = ({ ruleChanges, icon, disabledReason = null, children }: SetRulesButtonProps) => {
   const { disabledReasonFor } = usePageContext();
-  const { policy, change, set } = useSetPolicy();
+  const { policy, mutation, set } = useSetPolicy();
   const reason =
     disabledReasonFor('admin') ?? disabledReason ?? (policy === null ? 'The backup policy is still loading.' : null);
   return (
@@ -93,12 +93,12 @@ const SetRulesButton = ({ ruleChanges, icon, disabledReason = null, children }: 
         variant="primary"
         {...(icon === undefined ? {} : { icon })}
         disabledReason={reason}
-        busy={change.isPending}
+        busy={mutation.isPending}
         onClick={() => set(ruleChanges)}
       >
         {children}
       </Button>
-      {change.failure && <FailureNotice failure={change.failure} errorTitle="Failed to update the backup policy" />}
+      {mutation.failure && <FailureNotice failure={mutation.failure} errorTitle="Failed to update the backup policy" />}
     </div>
   );
 };

@@ -15,10 +15,10 @@ import { Skeleton } from '../../ui/skeleton';
 import { BackupBanner, BackupHealthNotices } from './backup-banner';
 import { backupStatusQuery } from './backup-queries';
 import { BackupTiles } from './backup-tiles';
+import { getBackupVerdict } from './backup-verdict';
 import { CoverageCalendar } from './coverage-calendar';
-import { evaluateBackups } from './evaluate-backups';
 import { OperationsPanel } from './operations-panel';
-import { ContinuousPanel, ReplicasPanel } from './replicas-panel';
+import { ContinuousPanel, ReplicaBackupsPanel } from './replica-backups-panel';
 import { readSnapshotFilter } from './snapshot-filter';
 import { SnapshotListPanel } from './snapshot-list-panel';
 import { useSnapshots } from './use-snapshots';
@@ -62,7 +62,7 @@ export const BackupsPanel = () => {
             <policyPanel.Component />
           </Suspense>
           {status?.continuous && <ContinuousPanel copy={status.continuous} />}
-          {status && <ReplicasPanel replicas={status.replicas} />}
+          {status && <ReplicaBackupsPanel replicas={status.replicas} />}
         </div>
       </div>
       <BackupsDialogs snapshots={snapshots} onMessage={setMessage} />
@@ -95,7 +95,7 @@ const BackupsHeader = ({ status, error }: BackupsHeaderProps) => {
   return (
     <>
       <ReadFailure error={error} subject="The backup status" hasStaleData={status !== null} />
-      {status && <BackupBanner verdict={evaluateBackups(status)} />}
+      {status && <BackupBanner verdict={getBackupVerdict(status)} />}
       {status && <BackupHealthNotices replicas={status.replicas} />}
       <BackupTiles status={status} replicaCount={replicaCount} />
     </>

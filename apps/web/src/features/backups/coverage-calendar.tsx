@@ -153,7 +153,7 @@ const DayButton = ({ day, dayIndex, isCurrent, isSelected, onFocus, onKeyDown, o
 
 const legend = [
   { state: 'verified', label: 'verified' },
-  { state: 'taken', label: 'not verified' },
+  { state: 'unverified', label: 'not verified' },
   { state: 'failed', label: 'failed' },
   { state: 'none', label: 'no backup' },
 ] as const;

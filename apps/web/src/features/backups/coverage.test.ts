@@ -48,13 +48,13 @@ describe('computeCoverage', () => {
       ],
       NOW,
     );
-    expect(findDay(coverage, '2026-11-20')).toEqual({ day: '2026-11-20', state: 'verified', taken: 3 });
+    expect(findDay(coverage, '2026-11-20')).toEqual({ day: '2026-11-20', state: 'verified', backupCount: 3 });
     expect(
       findDay(computeCoverage([createSnapshot('2026-11-20T18:00:00.000Z', 'failed')], NOW), '2026-11-20')?.state,
     ).toBe('failed');
     expect(
       findDay(computeCoverage([createSnapshot('2026-11-20T18:00:00.000Z', 'not-yet')], NOW), '2026-11-20')?.state,
-    ).toBe('taken');
+    ).toBe('unverified');
   });
 
   it('covers the following days on which the data did not change', () => {
@@ -67,7 +67,7 @@ describe('computeCoverage', () => {
         (day) => findDay(coverage, day)?.state,
       ),
     ).toEqual(['none', 'verified', 'verified', 'verified', 'none']);
-    expect(describeDay({ day: '2026-11-18', state: 'verified', taken: 0 })).toBe(
+    expect(describeDay({ day: '2026-11-18', state: 'verified', backupCount: 0 })).toBe(
       '2026-11-18: verified, no changes since the previous backup',
     );
   });
@@ -100,8 +100,10 @@ describe('calendar text', () => {
   });
 
   it('describes a day by its state and number of backups', () => {
-    expect(describeDay({ day: '2026-11-20', state: 'taken', taken: 1 })).toBe('2026-11-20: not verified, 1 backup');
-    expect(describeDay({ day: '2026-11-20', state: 'none', taken: 0 })).toBe('2026-11-20: no backup');
+    expect(describeDay({ day: '2026-11-20', state: 'unverified', backupCount: 1 })).toBe(
+      '2026-11-20: not verified, 1 backup',
+    );
+    expect(describeDay({ day: '2026-11-20', state: 'none', backupCount: 0 })).toBe('2026-11-20: no backup');
   });
 
   it('labels the first week of each month, except for a month with only one week shown', () => {

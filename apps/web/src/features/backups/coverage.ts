@@ -8,14 +8,14 @@ import { formatPlural } from '../../lib/format';
 export const COVERAGE_WEEKS = 12;
 const DAY_MS = 86_400_000;
 
-/** The best backup that covers a day. `taken` means that a backup exists but is not verified yet. */
-export type DayState = 'verified' | 'taken' | 'failed' | 'none' | 'future';
+/** The best backup that covers a day. `unverified` means that a backup exists but is not verified yet. */
+export type DayState = 'verified' | 'unverified' | 'failed' | 'none' | 'future';
 export type CoverageDay = {
   /** The date, for example "2026-11-21". */
   readonly day: string;
   readonly state: DayState;
   /** The number of backups that were created on this day. */
-  readonly taken: number;
+  readonly backupCount: number;
 };
 export type Coverage = {
   /** The weeks, oldest first. Each week has seven days. */ readonly weeks: readonly (readonly CoverageDay[])[];
@@ -32,10 +32,10 @@ const getWeekStart = (ms: number): number => {
 /** Returns the start of the calendar's first day in Unix milliseconds. */
 export const coverageStart = (nowMs: number): number => getWeekStart(nowMs) - (COVERAGE_WEEKS - 1) * 7 * DAY_MS;
 
-const stateRank: Record<DayState, number> = { future: 0, none: 0, failed: 1, taken: 2, verified: 3 };
+const stateRank: Record<DayState, number> = { future: 0, none: 0, failed: 1, unverified: 2, verified: 3 };
 const dayStateBySnapshotState = {
   verified: 'verified',
-  'not-yet': 'taken',
+  'not-yet': 'unverified',
   failed: 'failed',
 } as const satisfies Record<Snapshot['state'], DayState>;
 
@@ -51,16 +51,25 @@ export const computeCoverage = (snapshots: readonly CoverageSnapshot[], nowMs: n
     const from = Date.parse(takenAt);
     countsByDay.set(formatDay(from), (countsByDay.get(formatDay(from)) ?? 0) + 1);
     const until = Math.min(nowMs, Math.max(from, Date.parse(currentAt)));
-    for (let at = Math.max(start, Math.floor(from / DAY_MS) * DAY_MS); at <= until; at += DAY_MS) {
+    for (
+      let dayStartMs = Math.max(start, Math.floor(from / DAY_MS) * DAY_MS);
+      dayStartMs <= until;
+      dayStartMs += DAY_MS
+    ) {
       const dayState = dayStateBySnapshotState[state];
-      if (stateRank[dayState] > stateRank[states.get(formatDay(at)) ?? 'none']) states.set(formatDay(at), dayState);
+      if (stateRank[dayState] > stateRank[states.get(formatDay(dayStartMs)) ?? 'none'])
+        states.set(formatDay(dayStartMs), dayState);
     }
   }
   const weeks = Array.from({ length: COVERAGE_WEEKS }, (_, week) =>
     Array.from({ length: 7 }, (_, weekday): CoverageDay => {
       const atMs = start + (week * 7 + weekday) * DAY_MS;
       const day = formatDay(atMs);
-      return { day, state: atMs > nowMs ? 'future' : (states.get(day) ?? 'none'), taken: countsByDay.get(day) ?? 0 };
+      return {
+        day,
+        state: atMs > nowMs ? 'future' : (states.get(day) ?? 'none'),
+        backupCount: countsByDay.get(day) ?? 0,
+      };
     }),
   );
   return { weeks };
@@ -68,16 +77,16 @@ export const computeCoverage = (snapshots: readonly CoverageSnapshot[], nowMs: n
 
 export const dayStateLabels = {
   verified: 'verified',
-  taken: 'not verified',
+  unverified: 'not verified',
   failed: 'verification failed',
   none: 'no backup',
   future: 'in the future',
 } as const satisfies Record<DayState, string>;
 
 /** Describes a day, for example "2026-11-21: verified, 4 backups". */
-export const describeDay = ({ day, state, taken }: CoverageDay): string => {
+export const describeDay = ({ day, state, backupCount }: CoverageDay): string => {
   const summary = `${day}: ${dayStateLabels[state]}`;
-  if (taken > 0) return `${summary}, ${formatPlural(taken, 'backup')}`;
+  if (backupCount > 0) return `${summary}, ${formatPlural(backupCount, 'backup')}`;
   if (state === 'none' || state === 'future') return summary;
   return `${summary}, no changes since the previous backup`;
 };
@@ -88,7 +97,7 @@ export const describeCoverage = ({ weeks }: Coverage): string => {
   const count = (state: DayState): number => days.filter((entry) => entry.state === state).length;
   const parts = [
     `${count('verified')} with a verified backup`,
-    ...(count('taken') > 0 ? [`${count('taken')} with an unverified backup`] : []),
+    ...(count('unverified') > 0 ? [`${count('unverified')} with an unverified backup`] : []),
     ...(count('failed') > 0 ? [`${count('failed')} with a backup that failed verification`] : []),
     `${count('none')} without a backup`,
   ];
@@ -130,7 +139,7 @@ const MONTHS = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', '
  * which only the last week is shown has no label, because the label would not fit.
  */
 export const monthLabel = (weeks: Coverage['weeks'], index: number): string => {
-  const getMonth = (at: number): string | undefined => weeks[at]?.[0]?.day.slice(5, 7);
+  const getMonth = (weekIndex: number): string | undefined => weeks[weekIndex]?.[0]?.day.slice(5, 7);
   const month = getMonth(index);
   const isFirst = index === 0 ? getMonth(1) === month : getMonth(index - 1) !== month;
   return isFirst && month !== undefined ? (MONTHS[Number(month) - 1] ?? '') : '';

@@ -18,7 +18,7 @@ export const DayMark = ({ state }: { readonly state: Exclude<DayState, 'future'>
         />
       </>
     )}
-    {state === 'taken' && (
+    {state === 'unverified' && (
       <>
         <rect
           x="1"

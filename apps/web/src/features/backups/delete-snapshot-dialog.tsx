@@ -8,7 +8,7 @@ import { useNow } from '../../components/clock';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { formatList } from '../../lib/format';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { invalidateBackups } from './backup-queries';
 import { describeDeletion } from './describe-deletion';
 
@@ -35,7 +35,7 @@ export const DeleteSnapshotDialog = ({
   // The plan is computed only when the dialog opens, so that the confirmation text cannot change while the user types
   // it.
   const [plan] = useState(() => describeDeletion(snapshot, allSnapshots, nowMs));
-  const change = useChange({
+  const mutation = useApiMutation({
     run: (input: { readonly name: string; readonly force: boolean }, idempotency) =>
       backups.remove.mutate(input, idempotency),
     onSuccess: () => invalidateBackups(queryClient, trpc),
@@ -51,11 +51,11 @@ export const DeleteSnapshotDialog = ({
       verb="Delete"
       icon={Trash2}
       disabledReason={disabledReason}
-      busy={change.isPending}
-      failure={change.failure}
+      busy={mutation.isPending}
+      failure={mutation.failure}
       errorTitle="Failed to delete the backup"
       onConfirm={() =>
-        change.mutate(
+        mutation.mutate(
           { name: snapshot.name, force: plan.force },
           { onSuccess: ({ waiting: offlineReplicas }) => onDone(formatSuccessMessage(offlineReplicas)) },
         )

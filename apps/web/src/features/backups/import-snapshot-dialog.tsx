@@ -8,7 +8,7 @@ import { usePageContext } from '../../components/page-context';
 import { useApi, useServing, useTRPC } from '../../lib/api-context';
 import { formatBytes } from '../../lib/format';
 import { sendFile } from '../../lib/send-file';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { FileField } from '../../ui/file-field';
@@ -35,7 +35,7 @@ export const ImportSnapshotDialog = ({ onClose, onDone }: ImportSnapshotDialogPr
   const [file, setFile] = useState<File | null>(null);
   const [percent, setPercent] = useState<number | null>(null);
   const [abortController] = useState(() => new AbortController());
-  const change = useChange({
+  const mutation = useApiMutation({
     run: async (input: { readonly name: string }, idempotency) => {
       if (file === null) return;
       setPercent(0);
@@ -69,8 +69,8 @@ export const ImportSnapshotDialog = ({ onClose, onDone }: ImportSnapshotDialogPr
             variant="primary"
             icon={Upload}
             disabledReason={disabledReasonFor('admin') ?? (name === null ? 'Select a file first.' : null)}
-            busy={change.isPending}
-            onClick={() => name !== null && change.mutate({ name }, { onSuccess: () => onDone(name) })}
+            busy={mutation.isPending}
+            onClick={() => name !== null && mutation.mutate({ name }, { onSuccess: () => onDone(name) })}
           >
             Import
           </Button>
@@ -83,7 +83,7 @@ export const ImportSnapshotDialog = ({ onClose, onDone }: ImportSnapshotDialogPr
         onFile={(selectedFile) => {
           setFile(selectedFile);
           setPercent(null);
-          change.reset();
+          mutation.reset();
         }}
       />
       {file && (
@@ -92,8 +92,8 @@ export const ImportSnapshotDialog = ({ onClose, onDone }: ImportSnapshotDialogPr
           <code className="font-mono text-xs wrap-anywhere">{name}</code>
         </p>
       )}
-      {change.isPending && <ProgressBar label="Import progress" percent={percent} />}
-      {change.failure && <FailureNotice failure={change.failure} errorTitle="Failed to import the backup" />}
+      {mutation.isPending && <ProgressBar label="Import progress" percent={percent} />}
+      {mutation.failure && <FailureNotice failure={mutation.failure} errorTitle="Failed to import the backup" />}
     </Dialog>
   );
 };

@@ -82,7 +82,7 @@ export const PolicyForm = ({ current, onClose, onDone }: PolicyFormProps) => {
   const destinationChange = getDestinationChange(place, base.place);
   const isDirty = !parsedDraft.ok || !isSameRules(base.rules, edited) || Object.keys(destinationChange).length > 0;
   const preview = useQuery({ ...policyPreviewQuery(trpc, api, edited), enabled: parsedDraft.ok });
-  const { change: saveMutation } = useSetPolicy();
+  const { mutation: saveMutation } = useSetPolicy();
   const resetToCurrent = (): void => {
     setBase(current);
     form.reset(toPolicyValues(current));

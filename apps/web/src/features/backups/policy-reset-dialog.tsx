@@ -6,7 +6,7 @@ import { ConfirmDialog } from '../../components/confirm-dialog';
 import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { PolicyPreview } from './policy-preview';
 import { backupPolicyQuery, invalidatePolicy, policyPreviewQuery } from './policy-queries';
 
@@ -24,7 +24,7 @@ export const PolicyResetDialog = ({ onClose, onDone }: PolicyResetDialogProps) =
   const preview = useQuery(policyPreviewQuery(trpc, api, null));
   // The ETag is optional, so that a policy that cannot be read can still be deleted.
   const etag = useQuery(backupPolicyQuery(trpc)).data?.policy.etag;
-  const change = useChange({
+  const mutation = useApiMutation({
     run: (input: { readonly ifMatch?: string }, idempotency) => api.backups.policy.reset.mutate(input, idempotency),
     onSettled: () => invalidatePolicy(queryClient, trpc),
   });
@@ -36,11 +36,11 @@ export const PolicyResetDialog = ({ onClose, onDone }: PolicyResetDialogProps) =
       icon={FileText}
       variant={(preview.data?.removed.length ?? 0) > 0 ? 'danger' : 'primary'}
       disabledReason={disabledReasonFor('admin') ?? (preview.data ? null : 'The preview is still loading.')}
-      busy={change.isPending}
-      failure={change.failure ?? (preview.error && toApiFailure(preview.error))}
-      errorTitle={change.failure ? 'Failed to reset the backup policy' : 'Failed to preview the changes'}
+      busy={mutation.isPending}
+      failure={mutation.failure ?? (preview.error && toApiFailure(preview.error))}
+      errorTitle={mutation.failure ? 'Failed to reset the backup policy' : 'Failed to preview the changes'}
       onConfirm={() =>
-        change.mutate(etag === undefined ? {} : { ifMatch: etag }, {
+        mutation.mutate(etag === undefined ? {} : { ifMatch: etag }, {
           onSuccess: () => onDone('The backup policy was reset. Each replica now uses its own configuration file.'),
         })
       }

@@ -4,7 +4,7 @@ import { TimeText } from '../../components/time-text';
 import { StatusLabel } from '../../ui/status-label';
 import { TONE_STYLES } from '../../ui/tone';
 import { formatElapsed } from './format-elapsed';
-import { checkLabels, outcomeStyles, type SnapshotCheck, stateStyles } from './snapshot-labels';
+import { checkLabels, checkOutcomeStyles, type SnapshotCheck, stateStyles } from './snapshot-labels';
 
 type Copy = Snapshot['copies'][number];
 
@@ -53,7 +53,7 @@ const Verification = ({ copy: { replica, verification } }: { readonly copy: Copy
 const SnapshotChecks = ({ label, checks }: { readonly label: string; readonly checks: readonly SnapshotCheck[] }) => (
   <ol aria-label={label} className="flex flex-col divide-y divide-line border-t border-line">
     {checks.map(({ check, outcome, detail }) => {
-      const outcomeStyle = outcomeStyles[outcome];
+      const outcomeStyle = checkOutcomeStyles[outcome];
       const { icon: Icon, text } = TONE_STYLES[outcomeStyle.tone];
       return (
         <li key={check} className="flex items-start gap-2.5 py-1.5">

@@ -11,7 +11,7 @@ import { PageLink } from '../../components/page-link';
 import { useApi, useServing, useTRPC } from '../../lib/api-context';
 import { navigate } from '../../lib/navigate';
 import { downloadUrl } from '../../lib/save-file';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { CopyBlock } from '../../ui/copy-block';
 import { backupStatusQuery, operationsKey } from './backup-queries';
@@ -159,7 +159,7 @@ const VerifyButton = ({ snapshot, onJobStarted }: VerifyButtonProps) => {
   const { disabledReasonFor } = usePageContext();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  const change = useChange({
+  const mutation = useApiMutation({
     run: (input: { readonly name: string }, idempotency) => backups.verify.mutate(input, idempotency),
     onSuccess: ({ jobId }) => {
       void queryClient.invalidateQueries({ queryKey: operationsKey(trpc) });
@@ -171,14 +171,14 @@ const VerifyButton = ({ snapshot, onJobStarted }: VerifyButtonProps) => {
       <Button
         icon={ShieldCheck}
         disabledReason={disabledReasonFor('operator')}
-        busy={change.isPending}
-        onClick={() => change.mutate({ name: snapshot.name })}
+        busy={mutation.isPending}
+        onClick={() => mutation.mutate({ name: snapshot.name })}
       >
         Verify
       </Button>
-      {change.failure && (
+      {mutation.failure && (
         <div className="order-last basis-full">
-          <FailureNotice failure={change.failure} errorTitle="Failed to start the verification" />
+          <FailureNotice failure={mutation.failure} errorTitle="Failed to start the verification" />
         </div>
       )}
     </>
@@ -198,7 +198,7 @@ const DownloadButton = ({
 }) => {
   const { backups } = useApi();
   const serving = useServing();
-  const change = useChange({
+  const mutation = useApiMutation({
     run: (input: { readonly name: string }, idempotency) => backups.download.mutate(input, idempotency),
     onSuccess: ({ file }) => downloadUrl(snapshot.name, serving.url + file),
   });
@@ -207,14 +207,14 @@ const DownloadButton = ({
       <Button
         icon={Download}
         disabledReason={disabledReason ?? getDownloadDisabledReason(snapshot)}
-        busy={change.isPending}
-        onClick={() => change.mutate({ name: snapshot.name })}
+        busy={mutation.isPending}
+        onClick={() => mutation.mutate({ name: snapshot.name })}
       >
         Download
       </Button>
-      {change.failure && (
+      {mutation.failure && (
         <div className="order-last basis-full">
-          <FailureNotice failure={change.failure} errorTitle="Failed to download the file" />
+          <FailureNotice failure={mutation.failure} errorTitle="Failed to download the file" />
         </div>
       )}
     </>

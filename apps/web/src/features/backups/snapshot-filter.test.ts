@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { isFiltered, matchesFilter, readSnapshotFilter } from './snapshot-filter';
+import { hasSnapshotFilter, matchesFilter, readSnapshotFilter } from './snapshot-filter';
 import { createSnapshot } from './testing/snapshots';
 
 const read = (query: string) => readSnapshotFilter(new URLSearchParams(query));
@@ -8,8 +8,8 @@ describe('readSnapshotFilter', () => {
   it('reads the state and day and ignores invalid values', () => {
     expect(read('state=not-yet&day=2026-11-21')).toEqual({ state: 'not-yet', day: '2026-11-21' });
     expect(read('state=lost&day=yesterday&name=x')).toEqual({});
-    expect(isFiltered(read('state=failed'))).toBe(true);
-    expect(isFiltered(read('name=x'))).toBe(false);
+    expect(hasSnapshotFilter(read('state=failed'))).toBe(true);
+    expect(hasSnapshotFilter(read('name=x'))).toBe(false);
   });
 });
 

@@ -11,7 +11,7 @@ export type SnapshotFilter = {
 };
 
 /** The URL changes that clear the filter and the search. */
-export const NO_FILTER: QueryChanges = { state: null, day: null, search: null };
+export const NO_SNAPSHOT_FILTER: QueryChanges = { state: null, day: null, search: null };
 
 /** Reads the filter from the query string. Invalid values are ignored. */
 export const readSnapshotFilter = (query: Pick<URLSearchParams, 'get'>): SnapshotFilter => {
@@ -21,7 +21,7 @@ export const readSnapshotFilter = (query: Pick<URLSearchParams, 'get'>): Snapsho
 };
 
 /** Returns true if any filter is set. */
-export const isFiltered = (filter: SnapshotFilter): boolean => Object.keys(filter).length > 0;
+export const hasSnapshotFilter = (filter: SnapshotFilter): boolean => Object.keys(filter).length > 0;
 
 /**
  * Returns true if the backup matches the filter. A backup matches a day if it was created on that day or was still up

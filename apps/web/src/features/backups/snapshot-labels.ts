@@ -34,7 +34,7 @@ export const checkLabels = {
   records: 'Record format',
 } as const satisfies Record<SnapshotCheck['check'], string>;
 
-export const outcomeStyles = {
+export const checkOutcomeStyles = {
   passed: { tone: 'ok', label: 'Passed' },
   failed: { tone: 'critical', label: 'Failed' },
   skipped: { tone: 'neutral', label: 'Skipped' },

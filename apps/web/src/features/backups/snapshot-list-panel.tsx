@@ -18,7 +18,7 @@ import { Segmented } from '../../ui/segmented';
 import { Skeleton } from '../../ui/skeleton';
 import { VirtualList } from '../../ui/virtual-list';
 import { invalidateBackups } from './backup-queries';
-import { isFiltered, matchesFilter, NO_FILTER, type SnapshotFilter } from './snapshot-filter';
+import { hasSnapshotFilter, matchesFilter, NO_SNAPSHOT_FILTER, type SnapshotFilter } from './snapshot-filter';
 import { SNAPSHOT_STATES, stateStyles } from './snapshot-labels';
 import { SnapshotRow } from './snapshot-row';
 import { type Snapshots, useSnapshots } from './use-snapshots';
@@ -45,8 +45,8 @@ export const SnapshotListPanel = ({ filter, onFilter, onOpen }: SnapshotListPane
     [...new Map(matchingSnapshots.map((snapshot) => [snapshot.name, snapshot])).values()],
     ({ name }) => name,
   );
-  const hasFilter = isFiltered(filter) || search !== '';
-  const note = isFiltered(filter)
+  const hasFilter = hasSnapshotFilter(filter) || search !== '';
+  const note = hasSnapshotFilter(filter)
     ? `${matchingSnapshots.length}${list.isComplete ? '' : ' or more'} of ${list.count}${filter.day ? `, created on ${filter.day}` : ''}`
     : list.count;
   return (
@@ -54,7 +54,7 @@ export const SnapshotListPanel = ({ filter, onFilter, onOpen }: SnapshotListPane
       title="Backups"
       flush
       note={list.count && note}
-      actions={hasFilter && <ClearButton onClear={() => onFilter(NO_FILTER)} />}
+      actions={hasFilter && <ClearButton onClear={() => onFilter(NO_SNAPSHOT_FILTER)} />}
     >
       <ListSearch itemsName="backups" placeholder="Name, date, trigger or replica">
         <div className="max-w-full overflow-x-auto">

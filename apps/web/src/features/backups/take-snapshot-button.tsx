@@ -5,7 +5,7 @@ import { Camera } from 'lucide-react';
 import { FailureNotice } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { operationsKey } from './backup-queries';
@@ -22,7 +22,7 @@ type TakeSnapshotButtonProps = {
  */
 export const TakeSnapshotButton = ({ replica, variant = 'secondary', size = 'normal' }: TakeSnapshotButtonProps) => {
   const { disabledReasonFor } = usePageContext();
-  const change = useTakeSnapshot();
+  const mutation = useTakeSnapshot();
   return (
     <>
       <Button
@@ -30,15 +30,15 @@ export const TakeSnapshotButton = ({ replica, variant = 'secondary', size = 'nor
         size={size}
         icon={Camera}
         disabledReason={disabledReasonFor('operator')}
-        busy={change.isPending}
-        onClick={() => change.mutate({ replica })}
+        busy={mutation.isPending}
+        onClick={() => mutation.mutate({ replica })}
         aria-label={replica === null ? undefined : `Create backup on ${replica}`}
       >
         {replica === null ? 'Create backup' : 'Back up now'}
       </Button>
-      {change.failure && (
+      {mutation.failure && (
         <div className="basis-full">
-          <FailureNotice failure={change.failure} errorTitle="Failed to start the backup" />
+          <FailureNotice failure={mutation.failure} errorTitle="Failed to start the backup" />
         </div>
       )}
     </>
@@ -51,7 +51,7 @@ export const useTakeSnapshot = () => {
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const [, updateSearchParams] = useQueryParams();
-  return useChange({
+  return useApiMutation({
     run: (input: { readonly replica: string | null }, idempotency) => backups.create.mutate(input, idempotency),
     onSuccess: ({ jobId }) => {
       updateSearchParams({ job: jobId, take: null });

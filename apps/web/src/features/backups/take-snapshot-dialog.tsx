@@ -9,7 +9,7 @@ import { useTakeSnapshot } from './take-snapshot-button';
 /** Asks for confirmation when the user follows a `?take=1` link, because opening a URL must never change anything. */
 export const TakeSnapshotDialog = () => {
   const [, updateSearchParams] = useQueryParams();
-  const change = useTakeSnapshot();
+  const mutation = useTakeSnapshot();
   return (
     <ConfirmDialog
       title="Create a cluster backup?"
@@ -18,10 +18,10 @@ export const TakeSnapshotDialog = () => {
       icon={Camera}
       variant="primary"
       disabledReason={usePageContext().disabledReasonFor('operator')}
-      busy={change.isPending}
-      failure={change.failure}
+      busy={mutation.isPending}
+      failure={mutation.failure}
       errorTitle="Failed to start the backup"
-      onConfirm={() => change.mutate({ replica: null })}
+      onConfirm={() => mutation.mutate({ replica: null })}
       onClose={() => updateSearchParams({ take: null })}
     >
       <p>

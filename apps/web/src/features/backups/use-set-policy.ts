@@ -1,6 +1,6 @@
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import type { DestinationChange, Rules } from './policy-draft';
 import { backupPolicyQuery, invalidatePolicy } from './policy-queries';
 
@@ -13,17 +13,17 @@ export const useSetPolicy = () => {
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const policy = useQuery(backupPolicyQuery(trpc)).data?.policy ?? null;
-  const change = useChange({
+  const mutation = useApiMutation({
     run: (input: Rules & DestinationChange & { readonly ifMatch: string }, idempotency) =>
       api.backups.policy.set.mutate(input, idempotency),
     onSettled: () => invalidatePolicy(queryClient, trpc),
   });
   return {
     policy,
-    change,
+    mutation,
     /** Applies `ruleChanges` on top of the current policy. Does nothing while the policy is loading. */
     set: (ruleChanges: Partial<Rules>): void => {
-      if (policy !== null) change.mutate({ ...policy.rules, ...ruleChanges, ifMatch: policy.etag });
+      if (policy !== null) mutation.mutate({ ...policy.rules, ...ruleChanges, ifMatch: policy.etag });
     },
   };
 };

@@ -41,7 +41,7 @@ describe('search for the latest backup that contains a record', () => {
       { name: C, outcome: 'not-there' },
     ];
     const exhausted = withResponse(withStart(idleSearch, A), { found: null, searched, nextName: null });
-    expect(exhausted.phase).toBe('over');
+    expect(exhausted.phase).toBe('exhausted');
     expect(describeSearch(exhausted)).toBe(
       'The record was not found in 1 searched backup. 2 backups could not be searched on this replica.',
     );

@@ -6,8 +6,8 @@ import type { LastSeenOutput } from '@quorate/core/api/browse';
 import type { ApiFailure } from '../../lib/api-failure';
 
 export type RecordSearch = {
-  /** `stopped` means that the user stopped the search. `over` means that no older backup is left. */
-  readonly phase: 'idle' | 'searching' | 'found' | 'stopped' | 'over' | 'failed';
+  /** `stopped` means that the user stopped the search. `exhausted` means that no older backup is left. */
+  readonly phase: 'idle' | 'searching' | 'found' | 'stopped' | 'exhausted' | 'failed';
   readonly searched: LastSeenOutput['searched'];
   readonly found: LastSeenOutput['found'];
   /** The next backup to search, or null if there is none. */
@@ -29,7 +29,7 @@ export const withStart = (search: RecordSearch, nextName: string): RecordSearch 
 /** Applies the response for one backup. A response that arrives after the search was stopped is ignored. */
 export const withResponse = (search: RecordSearch, response: LastSeenOutput): RecordSearch => {
   if (search.phase !== 'searching') return search;
-  const phase = response.found !== null ? 'found' : response.nextName === null ? 'over' : 'searching';
+  const phase = response.found !== null ? 'found' : response.nextName === null ? 'exhausted' : 'searching';
   return {
     ...search,
     phase,
@@ -62,7 +62,7 @@ export const describeSearch = ({ phase, searched, found, nextName }: RecordSearc
     skipped === 0 ? '' : ` ${skipped} ${skipped === 1 ? 'backup' : 'backups'} could not be searched on this replica.`;
   if (phase === 'searching') return `Searching ${nextName ?? 'the next backup'}…`;
   if (phase === 'found') return `The latest backup that contains this record is ${found?.name ?? ''}.${skippedNote}`;
-  if (phase === 'over')
+  if (phase === 'exhausted')
     return `The record was not found in ${searchedCount} searched ${searchedCount === 1 ? 'backup' : 'backups'}.${skippedNote}`;
   if (phase === 'stopped')
     return `Search stopped after ${searched.length} ${searched.length === 1 ? 'backup' : 'backups'}.`;

@@ -6,7 +6,7 @@ import { useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { CopyButton } from '../../ui/copy-button';
 import { Notice } from '../../ui/notice';
@@ -73,7 +73,7 @@ type RevealSecretsButtonProps = {
 const RevealSecretsButton = ({ snapshot, path, onRevealed }: RevealSecretsButtonProps) => {
   const { browse } = useApi();
   const { disabledReasonFor } = usePageContext();
-  const change = useChange({
+  const mutation = useApiMutation({
     run: (input: { readonly name: string; readonly path: string }, idempotency) =>
       browse.reveal.mutate(input, idempotency),
     onSuccess: ({ record }) => onRevealed(record),
@@ -87,14 +87,14 @@ const RevealSecretsButton = ({ snapshot, path, onRevealed }: RevealSecretsButton
           size="small"
           icon={Eye}
           disabledReason={disabledReasonFor('admin')}
-          busy={change.isPending}
-          onClick={() => change.mutate({ name: snapshot, path })}
+          busy={mutation.isPending}
+          onClick={() => mutation.mutate({ name: snapshot, path })}
         >
           Reveal secrets
         </Button>
         <span className="text-xs text-faint">Revealing secrets is recorded in the audit log.</span>
       </div>
-      {change.failure && <FailureNotice failure={change.failure} errorTitle="Failed to reveal the secrets" />}
+      {mutation.failure && <FailureNotice failure={mutation.failure} errorTitle="Failed to reveal the secrets" />}
     </div>
   );
 };

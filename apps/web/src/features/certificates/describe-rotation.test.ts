@@ -10,9 +10,13 @@ const states = (steps: readonly { readonly state: string }[]) => steps.map(({ st
 
 describe('rotation steps and badges', () => {
   it('marks each step as completed, current or upcoming', () => {
-    expect(states(listCaRotationSteps({ phase: 'trust-both', now: 'n2 restarts' }))).toEqual(['now', 'next', 'next']);
-    expect(states(listCaRotationSteps({ phase: 'drop-old', now: 'n2 restarts' }))).toEqual(['done', 'done', 'now']);
-    expect(states(listKeyRotationSteps({ phase: 'use', now: 'waits for n2' }))).toEqual(['done', 'now', 'next']);
+    expect(states(listCaRotationSteps({ phase: 'trust-both', now: 'n2 restarts' }))).toEqual([
+      'current',
+      'next',
+      'next',
+    ]);
+    expect(states(listCaRotationSteps({ phase: 'drop-old', now: 'n2 restarts' }))).toEqual(['done', 'done', 'current']);
+    expect(states(listKeyRotationSteps({ phase: 'use', now: 'waits for n2' }))).toEqual(['done', 'current', 'next']);
   });
 
   it('lists no steps for a rotation that is finished or rolling back', () => {

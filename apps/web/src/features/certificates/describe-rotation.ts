@@ -5,8 +5,8 @@ import type { CaRotationStatus } from '@quorate/core/api/ca-rotation';
 import type { KeyRotationStatus } from '@quorate/core/api/key-rotation';
 import type { Tone } from '../../ui/tone';
 
-/** A step of a rotation, which is completed (`done`), in progress (`now`) or upcoming (`next`). */
-export type RotationStep = { readonly text: string; readonly state: 'done' | 'now' | 'next' };
+/** A step of a rotation, which is completed (`done`), in progress (`current`) or upcoming (`next`). */
+export type RotationStep = { readonly text: string; readonly state: 'done' | 'current' | 'next' };
 type Badge = { readonly tone: Tone; readonly label: string };
 
 const CA_STEPS = [
@@ -27,7 +27,7 @@ const toSteps = (
   const currentIndex = steps.findIndex((step) => step.phase === phase);
   return steps.map(({ text }, index) => {
     if (currentIndex === -1 || index < currentIndex) return { text, state: 'done' };
-    return { text, state: index === currentIndex ? 'now' : 'next' };
+    return { text, state: index === currentIndex ? 'current' : 'next' };
   });
 };
 

@@ -11,7 +11,7 @@ import { useApiForm } from '../../components/form/use-api-form';
 import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { saveFile } from '../../lib/save-file';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { CopyBlock } from '../../ui/copy-block';
 import { Dialog } from '../../ui/dialog';
@@ -38,7 +38,7 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
     toInput: (draft) => ({ passphrase: draft.passphrase, ...(hasPassword ? { password: draft.password } : {}) }),
   });
   const { passphrase, again: confirmation } = values;
-  const change = useChange({
+  const mutation = useApiMutation({
     run: (input: { readonly passphrase: string; readonly password?: string }, idempotency) =>
       api.recoveryKit.create.mutate(input, idempotency),
     onSuccess: ({ fileName, kit }) => {
@@ -48,7 +48,7 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
   });
   const errors = validatePassphrase(passphrase, confirmation);
   const isReady = passphrase !== '' && passphrase === confirmation && errors.passphraseError === null;
-  if (change.data)
+  if (mutation.data)
     return (
       <Dialog
         open
@@ -66,11 +66,11 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
           Test the kit now on a host where quorated is installed. This command prompts for the passphrase and shows
           which cluster the kit belongs to:
         </p>
-        <CopyBlock label="Test command" text={`quorated recovery-kit open ${change.data.fileName}`} />
+        <CopyBlock label="Test command" text={`quorated recovery-kit open ${mutation.data.fileName}`} />
         <p>If all replicas are lost, run this command on a new host:</p>
         <CopyBlock
           label="Restore command"
-          text={`sudo quorated restore --from BACKUP_FILE --kit ${change.data.fileName}`}
+          text={`sudo quorated restore --from BACKUP_FILE --kit ${mutation.data.fileName}`}
         />
       </Dialog>
     );
@@ -89,7 +89,7 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
             form={formId}
             variant="primary"
             icon={Download}
-            busy={change.isPending}
+            busy={mutation.isPending}
             disabledReason={
               disabledReasonFor('admin') ??
               (isReady ? null : 'Enter and confirm a passphrase of at least 12 characters.')
@@ -100,13 +100,13 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
         </>
       }
     >
-      {change.failure && <FailureNotice failure={change.failure} errorTitle="Failed to create the recovery kit" />}
+      {mutation.failure && <FailureNotice failure={mutation.failure} errorTitle="Failed to create the recovery kit" />}
       <Form
         form={form}
         id={formId}
         className="flex flex-col gap-4"
-        isBlocked={!isReady || change.isPending}
-        onSubmit={(input) => change.mutate(input)}
+        isBlocked={!isReady || mutation.isPending}
+        onSubmit={(input) => mutation.mutate(input)}
       >
         <FormText
           control={control}

@@ -6,7 +6,7 @@ import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Checkbox } from '../../ui/checkbox';
 
 type RotationDialogProps = {
@@ -26,7 +26,7 @@ export const RotationDialog = ({ target, fingerprint, replicas, onClose }: Rotat
   const trpc = useTRPC();
   const isCa = target === 'ca';
   const [shouldPause, setShouldPause] = useState(false);
-  const change = useChange({
+  const mutation = useApiMutation({
     run: async (_: undefined, idempotency) => {
       if (isCa) await api.ca.start.mutate({ confirm: fingerprint, hold: shouldPause }, idempotency);
       else await api.clusterKey.start.mutate(undefined, idempotency);
@@ -44,10 +44,10 @@ export const RotationDialog = ({ target, fingerprint, replicas, onClose }: Rotat
       icon={RefreshCw}
       variant="primary"
       disabledReason={disabledReasonFor('admin')}
-      busy={change.isPending}
-      failure={change.failure}
+      busy={mutation.isPending}
+      failure={mutation.failure}
       errorTitle={isCa ? 'Failed to start the CA rotation' : 'Failed to start the cluster key rotation'}
-      onConfirm={() => change.mutate(undefined)}
+      onConfirm={() => mutation.mutate(undefined)}
       onClose={onClose}
     >
       {isCa ? <CaRotationEffects replicas={replicas} /> : <KeyRotationEffects />}

@@ -11,7 +11,7 @@ import { TimeText } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { capitalize } from '../../lib/format';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
@@ -144,11 +144,11 @@ const RotationSection = ({ name, badge, rotation, steps, action, children }: Rot
           <li
             key={text}
             className={state === 'next' ? 'text-faint' : state === 'done' ? 'text-soft' : 'font-medium'}
-            aria-current={state === 'now' ? 'step' : undefined}
+            aria-current={state === 'current' ? 'step' : undefined}
           >
             {text}
             {state === 'done' && ': completed'}
-            {state === 'now' && rotation?.now && (
+            {state === 'current' && rotation?.now && (
               <span className="font-normal text-soft wrap-anywhere">: {rotation.now}</span>
             )}
           </li>
@@ -197,8 +197,14 @@ const CaRotationActions = ({ rotation: { canAbort, isHeld }, disabledReason }: C
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const onSettled = () => queryClient.invalidateQueries(trpc.ca.rotation.queryFilter());
-  const abort = useChange({ run: (_: undefined, idempotency) => ca.abort.mutate(undefined, idempotency), onSettled });
-  const resume = useChange({ run: (_: undefined, idempotency) => ca.resume.mutate(undefined, idempotency), onSettled });
+  const abort = useApiMutation({
+    run: (_: undefined, idempotency) => ca.abort.mutate(undefined, idempotency),
+    onSettled,
+  });
+  const resume = useApiMutation({
+    run: (_: undefined, idempotency) => ca.resume.mutate(undefined, idempotency),
+    onSettled,
+  });
   return (
     <div className="flex flex-col gap-2">
       <div className="flex flex-wrap gap-2">

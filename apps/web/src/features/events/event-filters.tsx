@@ -39,7 +39,7 @@ export const readEventFilter = (query: Pick<URLSearchParams, 'get'>): EventFilte
   };
 };
 
-export const NO_FILTER: QueryChanges = { type: null, subject: null, replica: null, q: null };
+export const NO_EVENT_FILTER: QueryChanges = { type: null, subject: null, replica: null, q: null };
 
 type EventFiltersProps = {
   readonly filter: EventFilter;
@@ -89,7 +89,7 @@ export const EventFilters = ({ filter, replicas, isEmpty, onChange }: EventFilte
       <Button
         icon={FilterX}
         disabledReason={isEmpty ? 'No filters are set.' : null}
-        onClick={() => onChange(NO_FILTER)}
+        onClick={() => onChange(NO_EVENT_FILTER)}
       >
         Clear
       </Button>

@@ -13,7 +13,7 @@ import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
 import { StatusLabel } from '../../ui/status-label';
 import { VirtualList } from '../../ui/virtual-list';
-import { EventFilters, NO_FILTER } from './event-filters';
+import { EventFilters, NO_EVENT_FILTER } from './event-filters';
 import { EventLine } from './event-line';
 import { type EventLog, useEventLog } from './use-event-log';
 
@@ -80,7 +80,7 @@ const LogList = ({ log }: { readonly log: EventLog }) => {
   if (query.isPending) return <Skeleton className="m-4 h-40" />;
   if (shown.length === 0 && !query.hasNextPage)
     return query.isError ? null : (
-      <EmptyLog isFiltered={!isEmptyFilter(log.filter)} onShowAll={() => changeFilter(NO_FILTER)} />
+      <EmptyLog isFiltered={!isEmptyFilter(log.filter)} onShowAll={() => changeFilter(NO_EVENT_FILTER)} />
     );
   return (
     <VirtualList

@@ -12,7 +12,7 @@ import { RelativeTime } from '../../components/time-text';
 import { useApi, useServing, useTRPC } from '../../lib/api-context';
 import { formatBytes, formatPlural } from '../../lib/format';
 import { downloadUrl } from '../../lib/save-file';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { useOpenDialog, useQueryParams } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
@@ -45,7 +45,7 @@ export const FilesPanel = () => {
   const query = useQuery(trpc.files.list.queryOptions(undefined, { refetchInterval: POLL_MS }));
   const [openDialog, setOpenDialog] = useOpenDialog<StoredFile | 'upload'>('upload');
   const dialogProps = { onClose: () => setOpenDialog(null), onChange: () => query.refetch() };
-  const download = useChange({
+  const download = useApiMutation({
     run: (name: string) => api.files.get.query({ name }),
     onSuccess: ({ file, content }) => downloadUrl(file.name, serving.url + content),
   });
@@ -181,7 +181,7 @@ type DeleteProps = { readonly file: StoredFile; readonly onClose: () => void; re
 
 const DeleteFileDialog = ({ file: { name, sha256 }, onClose, onChange }: DeleteProps) => {
   const api = useApi();
-  const remove = useChange({
+  const remove = useApiMutation({
     run: (_input: undefined, idempotency) => api.files.delete.mutate({ name, sha256 }, idempotency),
     onSuccess: onClose,
     onSettled: onChange,

@@ -29,7 +29,7 @@ export const UploadDialog = ({
     defaultValues: { name: '' },
     toInput: ({ name }) => ({ name: name.trim() }),
   });
-  const { change, progress } = useUpload(file, onChange);
+  const { mutation, progress } = useUpload(file, onChange);
   const disabledReason =
     usePageContext().disabledReasonFor('operator') ?? (file === null ? 'Select a file first.' : null);
   return (
@@ -48,7 +48,7 @@ export const UploadDialog = ({
             form={formId}
             icon={Upload}
             disabledReason={disabledReason}
-            busy={change.isPending}
+            busy={mutation.isPending}
           >
             Upload
           </Button>
@@ -58,10 +58,10 @@ export const UploadDialog = ({
       <Form
         form={form}
         id={formId}
-        isBlocked={disabledReason !== null || change.isPending}
-        onSubmit={({ name }) => change.mutate(name, { onSuccess: onClose })}
+        isBlocked={disabledReason !== null || mutation.isPending}
+        onSubmit={({ name }) => mutation.mutate(name, { onSuccess: onClose })}
       >
-        <fieldset disabled={change.isPending} className="flex min-w-0 flex-col gap-3">
+        <fieldset disabled={mutation.isPending} className="flex min-w-0 flex-col gap-3">
           <FileField
             label="File"
             accept=""
@@ -77,7 +77,7 @@ export const UploadDialog = ({
                   .slice(-100)
                   .replace(/^\W+/, ''),
               );
-              change.reset();
+              mutation.reset();
             }}
           />
           <FormText
@@ -91,8 +91,8 @@ export const UploadDialog = ({
           />
         </fieldset>
       </Form>
-      {change.isPending && <UploadProgress {...progress} />}
-      {change.failure && <FailureNotice failure={change.failure} errorTitle="Failed to upload the file" />}
+      {mutation.isPending && <UploadProgress {...progress} />}
+      {mutation.failure && <FailureNotice failure={mutation.failure} errorTitle="Failed to upload the file" />}
     </Dialog>
   );
 };

@@ -5,7 +5,7 @@ import { useQueryClient } from '@tanstack/react-query';
 import { Ban, RotateCw, Trash2 } from 'lucide-react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { type JobAction, planAction } from './job-actions';
 import { patchJob } from './job-queries';
 
@@ -34,7 +34,7 @@ export const JobActionDialog = ({ job, action, disabledReason, onClose, onDone }
     JobAction,
     unknown
   >;
-  const change = useChange({
+  const mutation = useApiMutation({
     run: (input: { readonly id: string }, idempotency) => procedures[action].mutate(input, idempotency),
     // This callback is set on the mutation instead of on the `mutate` call. A poll may find the job deleted and unmount
     // the dialog before the response arrives.
@@ -53,10 +53,10 @@ export const JobActionDialog = ({ job, action, disabledReason, onClose, onDone }
       icon={actionIcons[action]}
       variant={plan.isDanger ? 'danger' : 'primary'}
       disabledReason={disabledReason}
-      busy={change.isPending}
-      failure={change.failure}
+      busy={mutation.isPending}
+      failure={mutation.failure}
       errorTitle={plan.failureTitle}
-      onConfirm={() => change.mutate({ id: job.id })}
+      onConfirm={() => mutation.mutate({ id: job.id })}
       onClose={onClose}
     >
       <p>

@@ -10,7 +10,7 @@ import { describePayload } from '../../components/jobs/describe-payload';
 import { usePageContext } from '../../components/page-context';
 import { type ApiClient, useApi, useTRPC } from '../../lib/api-context';
 import { getJobActions } from './job-actions';
-import { isFiltered } from './job-filter';
+import { hasJobFilter } from './job-filter';
 import type { JobList } from './use-job-list';
 
 /** Cancels, retries or deletes the selected jobs. Each action applies only to the jobs whose phase allows it. */
@@ -23,7 +23,7 @@ export const JobBulkBar = ({ list, selection }: { readonly list: JobList; readon
       noun="job"
       getName={({ kind, payload, id }) => `${kind} ${describePayload(kind, payload)} (${id})`}
       actions={bulkActions(useApi())}
-      isFiltered={isFiltered(list.filter)}
+      isFiltered={hasJobFilter(list.filter)}
       disabledReason={usePageContext().disabledReasonFor('operator')}
       onSettled={() => {
         list.refresh();

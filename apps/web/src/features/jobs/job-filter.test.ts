@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { isFiltered, readJobFilter } from './job-filter';
+import { hasJobFilter, readJobFilter } from './job-filter';
 
 const read = (search: string) => readJobFilter(new URLSearchParams(search));
 
@@ -16,11 +16,11 @@ describe('readJobFilter', () => {
     'ignores a value that the server would reject: %s',
     (search) => {
       expect(read(search)).toEqual({});
-      expect(isFiltered(read(search))).toBe(false);
+      expect(hasJobFilter(read(search))).toBe(false);
     },
   );
 
   it('reports that a filter is set', () => {
-    expect(isFiltered(read('kind=a'))).toBe(true);
+    expect(hasJobFilter(read('kind=a'))).toBe(true);
   });
 });

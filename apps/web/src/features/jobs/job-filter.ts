@@ -14,7 +14,7 @@ export type JobFilter = {
 };
 
 /** The URL changes that clear every filter. */
-export const NO_FILTER: QueryChanges = { phase: null, queue: null, kind: null, search: null, stranded: null };
+export const NO_JOB_FILTER: QueryChanges = { phase: null, queue: null, kind: null, search: null, stranded: null };
 
 /** Reads the filter from the query string. Values that the server would reject are ignored. */
 export const readJobFilter = (query: Pick<URLSearchParams, 'get'>): JobFilter => {
@@ -32,4 +32,4 @@ export const readJobFilter = (query: Pick<URLSearchParams, 'get'>): JobFilter =>
 };
 
 /** Returns true if any filter is set. */
-export const isFiltered = (filter: JobFilter): boolean => Object.keys(filter).length > 0;
+export const hasJobFilter = (filter: JobFilter): boolean => Object.keys(filter).length > 0;

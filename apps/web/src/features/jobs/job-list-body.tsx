@@ -11,7 +11,7 @@ import { CopyBlock } from '../../ui/copy-block';
 import { Empty } from '../../ui/empty';
 import { Skeleton } from '../../ui/skeleton';
 import { VirtualList } from '../../ui/virtual-list';
-import { isFiltered, NO_FILTER } from './job-filter';
+import { hasJobFilter, NO_JOB_FILTER } from './job-filter';
 import { JobRow } from './job-row';
 import { countAllJobs } from './queue-sums';
 import type { JobList } from './use-job-list';
@@ -32,9 +32,9 @@ export const JobListBody = ({
   if (query.isPending) return <Skeleton className="m-4 h-40" />;
   if (jobs.length === 0 && !query.hasNextPage) {
     if (query.isError) return null;
-    if (!isFiltered(filter) && (counts === null || countAllJobs(counts) === 0))
+    if (!hasJobFilter(filter) && (counts === null || countAllJobs(counts) === 0))
       return <FirstJob origin={getHomeUrl()} />;
-    return <NoMatchingJobs isFiltered={isFiltered(filter)} onShowAll={() => list.changeFilter(NO_FILTER)} />;
+    return <NoMatchingJobs isFiltered={hasJobFilter(filter)} onShowAll={() => list.changeFilter(NO_JOB_FILTER)} />;
   }
   return (
     <VirtualList

@@ -13,7 +13,7 @@ import { Panel } from '../../ui/panel';
 import { SelectField } from '../../ui/select-field';
 import { StatusLabel } from '../../ui/status-label';
 import { JobBulkBar } from './job-bulk-bar';
-import { isFiltered, type JobFilter, NO_FILTER } from './job-filter';
+import { hasJobFilter, type JobFilter, NO_JOB_FILTER } from './job-filter';
 import { JobListBody } from './job-list-body';
 import { describeCount } from './queue-sums';
 import type { JobList } from './use-job-list';
@@ -124,8 +124,8 @@ const JobFilters = ({ filter, queues, onChange }: JobFiltersProps) => {
       <SearchField placeholder="ID, payload or error" />
       <Button
         icon={FilterX}
-        disabledReason={isFiltered(filter) ? null : 'No filters are set.'}
-        onClick={() => onChange(NO_FILTER)}
+        disabledReason={hasJobFilter(filter) ? null : 'No filters are set.'}
+        onClick={() => onChange(NO_JOB_FILTER)}
       >
         Clear
       </Button>

@@ -11,7 +11,7 @@ import { JobDraftFields } from '../../components/jobs/job-draft-fields';
 import { memberLabel, sortMembers } from '../../components/member-label';
 import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 
@@ -29,7 +29,7 @@ export const NewJobDialog = ({ disabledReason, onClose, onCreated }: NewJobDialo
   const formId = useId();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  const creation = useChange({
+  const creation = useApiMutation({
     run: (input: JobRequest, idempotency) => jobs.enqueue.mutate(input, idempotency),
     onSuccess: ({ job }) => queryClient.setQueryData(trpc.jobs.show.queryKey({ id: job.id }), job),
     onSettled: () => void queryClient.invalidateQueries(trpc.jobs.queues.pathFilter()),

@@ -12,7 +12,7 @@ import { Form } from '../../components/form/form';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { formatCount, formatPlural } from '../../lib/format';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import type { QueueAction } from './queue-item';
@@ -52,7 +52,7 @@ const QueueStateDialog = ({
   const { queues } = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  const change = useChange({
+  const mutation = useApiMutation({
     run: async (input: { readonly name: string }, idempotency) => {
       if (action !== 'drain') return { ...(await queues[action].mutate(input, idempotency)), running: 0 };
       const { queue: drainedQueue, running } = await queues.drain.mutate({ ...input, wait: DRAIN_WAIT }, idempotency);
@@ -69,11 +69,11 @@ const QueueStateDialog = ({
       icon={icon}
       variant="primary"
       disabledReason={disabledReason}
-      busy={change.isPending}
-      failure={change.failure}
+      busy={mutation.isPending}
+      failure={mutation.failure}
       errorTitle={`Failed to ${action} queue ${queue.name}`}
       onConfirm={() =>
-        change.mutate(
+        mutation.mutate(
           { name: queue.name },
           {
             onSuccess: ({ running }) =>
@@ -143,7 +143,7 @@ const LimitsDialog = ({ queue, disabledReason, onClose, onDone }: QueueDialogPro
     messages: { cluster: LIMIT_MESSAGE, replica: LIMIT_MESSAGE },
     mode: 'onChange',
   });
-  const change = useChange({
+  const mutation = useApiMutation({
     run: (
       input: { readonly name: string; readonly cluster: number | null; readonly replica: number | null },
       idempotency,
@@ -166,7 +166,7 @@ const LimitsDialog = ({ queue, disabledReason, onClose, onDone }: QueueDialogPro
             variant="primary"
             icon={Save}
             disabledReason={disabledReason}
-            busy={change.isPending}
+            busy={mutation.isPending}
           >
             Save
           </Button>
@@ -177,9 +177,9 @@ const LimitsDialog = ({ queue, disabledReason, onClose, onDone }: QueueDialogPro
         form={form}
         id={formId}
         className="grid grid-cols-1 items-start gap-4 sm:grid-cols-2"
-        isBlocked={disabledReason !== null || change.isPending}
+        isBlocked={disabledReason !== null || mutation.isPending}
         onSubmit={(input) =>
-          change.mutate(input, {
+          mutation.mutate(input, {
             onSuccess: () => onDone(`The concurrency limits of queue ${queue.name} were updated.`),
           })
         }
@@ -199,8 +199,8 @@ const LimitsDialog = ({ queue, disabledReason, onClose, onDone }: QueueDialogPro
           hint="Leave empty for no limit."
         />
       </Form>
-      {change.failure && (
-        <FailureNotice failure={change.failure} errorTitle="Failed to update the concurrency limits" />
+      {mutation.failure && (
+        <FailureNotice failure={mutation.failure} errorTitle="Failed to update the concurrency limits" />
       )}
     </Dialog>
   );

@@ -7,7 +7,7 @@ import { type InfiniteScroll, useInfiniteScroll } from '../../components/infinit
 import { type QueryError, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { type QueryChanges, useQueryParams } from '../../lib/use-query-params';
-import { type JobFilter, NO_FILTER, readJobFilter } from './job-filter';
+import { type JobFilter, NO_JOB_FILTER, readJobFilter } from './job-filter';
 import { jobListQuery, keepFirstPage, queuesQuery } from './job-queries';
 import { countActiveJobs, countsSignature, type PhaseCounts, sumCounts } from './queue-sums';
 
@@ -50,7 +50,7 @@ export const useJobList = (): JobList => {
   const trpc = useTRPC();
   const queryClient = useQueryClient();
   const [searchParams, changeFilter] = useQueryParams();
-  const filterKey = Object.keys(NO_FILTER)
+  const filterKey = Object.keys(NO_JOB_FILTER)
     .map((name) => searchParams.get(name) ?? '')
     .join(' ');
   // biome-ignore lint/correctness/useExhaustiveDependencies: the URL also has parameters that are not filters

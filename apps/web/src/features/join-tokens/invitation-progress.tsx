@@ -8,7 +8,7 @@ import { formatList } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { JoinAttemptView, OUTCOME_LABELS } from './join-attempt-view';
 import { TokenStateMark } from './token-facts';
-import { getTokenState } from './token-state';
+import { getJoinTokenState } from './token-state';
 import { useJoinAttempts } from './use-join-attempts';
 
 type InvitationProgressProps = {
@@ -22,7 +22,7 @@ type InvitationProgressProps = {
 export const InvitationProgress = ({ tokenId, status, onRestart }: InvitationProgressProps) => {
   const { token, attempts } = useJoinAttempts(tokenId, status);
   const now = useNow();
-  const isActive = token === undefined || getTokenState(token, now) === 'active';
+  const isActive = token === undefined || getJoinTokenState(token, now) === 'active';
   const joined = attempts.filter(({ outcome }) => outcome === 'member');
   return (
     <>

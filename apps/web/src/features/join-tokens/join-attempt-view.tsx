@@ -32,17 +32,17 @@ export const JoinAttemptView = ({ attempt }: { readonly attempt: JoinAttempt }) 
 export const OUTCOME_LABELS = {
   joining: 'Joining',
   member: 'Joined',
-  refused: 'Checks failed',
-  ended: 'Join failed',
-  left: 'Removed',
+  rejected: 'Checks failed',
+  failed: 'Join failed',
+  removed: 'Removed',
 } as const satisfies Record<JoinAttempt['outcome'], string>;
 
 const OUTCOME_TONES = {
   joining: 'info',
   member: 'ok',
-  refused: 'critical',
-  ended: 'critical',
-  left: 'neutral',
+  rejected: 'critical',
+  failed: 'critical',
+  removed: 'neutral',
 } as const;
 
 const OutcomeMark = ({ attempt: { outcome } }: { readonly attempt: JoinAttempt }) => (
@@ -55,13 +55,13 @@ const JoinAttemptBody = ({ attempt: { name, outcome, join, error } }: { readonly
       return join && <JoinInProgress join={join} />;
     case 'member':
       return <FinishedJoin name={name} saga={{ phase: 'promoted', standby: join?.standby }} />;
-    case 'left':
+    case 'removed':
       return (
         <p className="text-soft">
           The host joined but is no longer a member of the cluster. For details, see the <EventsLink />.
         </p>
       );
-    case 'refused':
+    case 'rejected':
       return (
         <>
           {join && <FinishedJoin name={name} saga={join} />}
@@ -74,7 +74,7 @@ const JoinAttemptBody = ({ attempt: { name, outcome, join, error } }: { readonly
           </Notice>
         </>
       );
-    case 'ended':
+    case 'failed':
       return (
         <>
           {join && <FinishedJoin name={name} saga={{ phase: join.phase, isOver: true }} />}

@@ -55,20 +55,20 @@ describe('listJoinAttempts', () => {
     expect(outcomes({ joins: [createJoin('a'), createJoin('b', { tokenId: 'other' })] })).toEqual([['a', 'joining']]));
 
   it('reports failed checks, even after the reservation has expired', () => {
-    expect(outcomes({ joins: [rejectedJoin] })).toEqual([['a', 'refused']]);
-    expect(outcomes({ seen: [rejectedJoin] })).toEqual([['a', 'refused']]);
+    expect(outcomes({ joins: [rejectedJoin] })).toEqual([['a', 'rejected']]);
+    expect(outcomes({ seen: [rejectedJoin] })).toEqual([['a', 'rejected']]);
   });
 
   it('reports a host that used the token as a member, or as removed if it has left the cluster', () => {
     expect(outcomes({ uses: [use], members: [{ name: 'a' }], seen: [createJoin('a')] })).toEqual([['a', 'member']]);
-    expect(outcomes({ uses: [use] })).toEqual([['a', 'left']]);
+    expect(outcomes({ uses: [use] })).toEqual([['a', 'removed']]);
   });
 
   it('reports a rolled-back join with the error from the cluster', () => {
     expect(
       listJoinAttempts({ tokenId: 'mine', joins: [], members: [], uses: [], seen: [createJoin('a')], lastJoin }),
-    ).toMatchObject([{ outcome: 'ended', error: rollbackError }]);
-    expect(outcomes({ lastJoin })).toEqual([['a', 'ended']]);
+    ).toMatchObject([{ outcome: 'failed', error: rollbackError }]);
+    expect(outcomes({ lastJoin })).toEqual([['a', 'failed']]);
   });
 
   it('shows only the latest attempt of a host that retried with a new join ID', () =>
@@ -82,7 +82,7 @@ describe('a host that retries under a different name', () => {
     const retry = createJoin('b', { peerUrl: rejectedJoin.peerUrl });
     expect(outcomes({ joins: [rejectedJoin, retry] })).toEqual([['b', 'joining']]);
     expect(outcomes({ joins: [rejectedJoin, createJoin('b')] })).toEqual([
-      ['a', 'refused'],
+      ['a', 'rejected'],
       ['b', 'joining'],
     ]);
   });

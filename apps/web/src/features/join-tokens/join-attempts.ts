@@ -13,12 +13,12 @@ import { hasFailedChecks } from '../../components/describe-join';
  * The outcome of a join attempt.
  *
  * - `joining`: The join is in progress.
- * - `refused`: A preflight check failed. No use of the token was consumed.
+ * - `rejected`: A preflight check failed. No use of the token was consumed.
  * - `member`: The host is a member of the cluster.
- * - `left`: The host joined but is no longer a member.
- * - `ended`: The join was aborted or rolled back.
+ * - `removed`: The host joined but is no longer a member.
+ * - `failed`: The join was aborted or rolled back.
  */
-type Outcome = 'joining' | 'refused' | 'member' | 'left' | 'ended';
+type Outcome = 'joining' | 'rejected' | 'member' | 'removed' | 'failed';
 
 /** One host's attempt to join with a token. */
 export type JoinAttempt = {
@@ -49,13 +49,20 @@ type JoinSources = {
  * Lists the hosts that used a token: completed joins first, then joins in progress, then failed joins. A host that
  * failed and retried is listed once, in its current state.
  */
-export const listJoinAttempts = ({ tokenId, joins, members, uses, seen, lastJoin }: JoinSources): JoinAttempt[] => {
+export const listJoinAttempts = ({
+  tokenId,
+  joins,
+  members,
+  uses,
+  seen: seenJoins,
+  lastJoin,
+}: JoinSources): JoinAttempt[] => {
   const live = joins.filter((join) => join.tokenId === tokenId);
   const findUse = (joinId: string) => uses.find((use) => use.joinId === joinId) ?? null;
   const inProgress = live.map(
     (join): JoinAttempt => ({
       ...identifyJoin(join),
-      outcome: hasFailedChecks(join) ? 'refused' : 'joining',
+      outcome: hasFailedChecks(join) ? 'rejected' : 'joining',
       use: findUse(join.joinId),
       error: null,
     }),
@@ -64,24 +71,24 @@ export const listJoinAttempts = ({ tokenId, joins, members, uses, seen, lastJoin
   const completed = uses
     .filter(({ joinId }) => !listedIds.has(joinId))
     .map((use): JoinAttempt => {
-      const join = seen.find(({ joinId }) => joinId === use.joinId) ?? null;
+      const join = seenJoins.find(({ joinId }) => joinId === use.joinId) ?? null;
       const isMember = members.some(({ name }) => name === use.memberName);
       return {
         joinId: use.joinId,
         name: use.memberName,
-        outcome: isMember ? 'member' : 'left',
+        outcome: isMember ? 'member' : 'removed',
         join,
         use,
         error: null,
       };
     });
   for (const { joinId } of completed) listedIds.add(joinId);
-  const stopped = seen
+  const stopped = seenJoins
     .filter((join) => join.tokenId === tokenId && !listedIds.has(join.joinId))
     .map(
       (join): JoinAttempt => ({
         ...identifyJoin(join),
-        outcome: hasFailedChecks(join) ? 'refused' : 'ended',
+        outcome: hasFailedChecks(join) ? 'rejected' : 'failed',
         use: null,
         error: findJoinError(lastJoin, join.name),
       }),
@@ -99,25 +106,27 @@ export const listJoinAttempts = ({ tokenId, joins, members, uses, seen, lastJoin
 
 /** Returns whether `other` is a retry of the failed attempt, by the same host under a different name. */
 const isSupersededBy = (attempt: JoinAttempt, other: JoinAttempt): boolean =>
-  (attempt.outcome === 'refused' || attempt.outcome === 'ended') &&
+  (attempt.outcome === 'rejected' || attempt.outcome === 'failed') &&
   (other.outcome === 'joining' || other.outcome === 'member') &&
   attempt.join !== null &&
   attempt.join.peerUrl === other.join?.peerUrl;
 
 /**
- * Merges the token's current joins into `seen`, which also keeps finished joins. Returns `seen` itself if nothing
- * changed.
+ * Merges the token's current joins into `seenJoins`, which also keeps finished joins. Returns `seenJoins` itself
+ * if nothing changed.
  */
 export const rememberJoins = (
-  seen: readonly JoinProgress[],
+  seenJoins: readonly JoinProgress[],
   joins: readonly JoinProgress[],
   tokenId: string,
 ): readonly JoinProgress[] => {
   const live = joins.filter((join) => join.tokenId === tokenId);
   const hasChanged = live.some(
-    (join) => seen.find(({ joinId }) => joinId === join.joinId)?.updatedAt !== join.updatedAt,
+    (join) => seenJoins.find(({ joinId }) => joinId === join.joinId)?.updatedAt !== join.updatedAt,
   );
-  return hasChanged ? [...seen.filter(({ joinId }) => !live.some((join) => join.joinId === joinId)), ...live] : seen;
+  return hasChanged
+    ? [...seenJoins.filter(({ joinId }) => !live.some((join) => join.joinId === joinId)), ...live]
+    : seenJoins;
 };
 
 const identifyJoin = (join: JoinProgress): Pick<JoinAttempt, 'joinId' | 'name' | 'join'> => ({
@@ -136,7 +145,7 @@ const listEarlierFailure = (lastJoin: AdoptState | undefined): JoinAttempt[] =>
         {
           joinId: lastJoin.tokenId,
           name: lastJoin.name,
-          outcome: 'ended',
+          outcome: 'failed',
           join: null,
           use: null,
           error: lastJoin.error,

@@ -4,7 +4,7 @@ import { useNow } from '../../components/clock';
 import { RelativeTime, TimeText } from '../../components/time-text';
 import { Button } from '../../ui/button';
 import { StatusLabel } from '../../ui/status-label';
-import { getTokenState, TOKEN_STATE_DISPLAY } from './token-state';
+import { getJoinTokenState, TOKEN_STATE_DISPLAY } from './token-state';
 
 type FactProps = { readonly token: JoinToken };
 
@@ -20,7 +20,7 @@ export const TokenIdentity = ({ token }: FactProps) => (
 
 /** Shows the token's state, and updates when the token expires. */
 export const TokenStateMark = ({ token }: FactProps) => {
-  const display = TOKEN_STATE_DISPLAY[getTokenState(token, useNow())];
+  const display = TOKEN_STATE_DISPLAY[getJoinTokenState(token, useNow())];
   return (
     <StatusLabel tone={display.tone} icon={display.icon}>
       {display.label}
@@ -61,7 +61,7 @@ type TokenActionProps = FactProps & {
 
 /** Shows the Revoke button if the token is active. */
 export const TokenAction = ({ token, disabledReason, onRevoke }: TokenActionProps) => {
-  if (getTokenState(token, useNow()) !== 'active') return null;
+  if (getJoinTokenState(token, useNow()) !== 'active') return null;
   return (
     <Button
       variant="quiet-danger"

@@ -7,7 +7,7 @@ import { useQueryClient } from '@tanstack/react-query';
 import { searchInput } from '../../components/list-search';
 import { type Trpc, useApi, useTRPC } from '../../lib/api-context';
 import { PAGINATED } from '../../lib/query-options';
-import { type Change, useChange } from '../../lib/use-change';
+import { type ApiMutation, useApiMutation } from '../../lib/use-api-mutation';
 
 const PAGE_SIZE = 50;
 /** The last join is polled because no live stream reports the result of a failed join. */
@@ -48,10 +48,10 @@ export type NewJoinToken = {
  * Returns the mutation that creates a join token. The response contains the secret, so it is dropped from the cache
  * when the component unmounts.
  */
-export const useCreateJoinToken = (): Change<NewJoinToken, CreateJoinTokenOutput> => {
+export const useCreateJoinToken = (): ApiMutation<NewJoinToken, CreateJoinTokenOutput> => {
   const api = useApi();
   const onSettled = useInvalidateTokens();
-  return useChange({
+  return useApiMutation({
     run: (input: NewJoinToken, idempotency) => api.joinTokens.create.mutate({ kind: 'cluster', ...input }, idempotency),
     onSettled,
     gcTime: 0,
@@ -59,10 +59,13 @@ export const useCreateJoinToken = (): Change<NewJoinToken, CreateJoinTokenOutput
 };
 
 /** Returns the mutation that revokes the join token with the given ID. */
-export const useRevokeJoinToken = (): Change<string, { token: JoinToken }> => {
+export const useRevokeJoinToken = (): ApiMutation<string, { token: JoinToken }> => {
   const api = useApi();
   const onSettled = useInvalidateTokens();
-  return useChange({ run: (id: string, idempotency) => api.joinTokens.revoke.mutate({ id }, idempotency), onSettled });
+  return useApiMutation({
+    run: (id: string, idempotency) => api.joinTokens.revoke.mutate({ id }, idempotency),
+    onSettled,
+  });
 };
 
 /** Returns a function that invalidates the queries that a change to a join token affects. */

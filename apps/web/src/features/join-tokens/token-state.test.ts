@@ -1,6 +1,6 @@
 import type { JoinToken } from '@quorate/core/api/join-tokens';
 import { describe, expect, it } from 'vitest';
-import { getTokenState, sortTokens } from './token-state';
+import { getJoinTokenState, sortTokens } from './token-state';
 
 const NOW = Date.parse('2026-01-02T03:00:00Z');
 const createToken = (id: string, overrides: Partial<JoinToken> = {}): JoinToken => ({
@@ -16,13 +16,13 @@ const createToken = (id: string, overrides: Partial<JoinToken> = {}): JoinToken 
   ...overrides,
 });
 
-describe('getTokenState', () => {
+describe('getJoinTokenState', () => {
   it('reports an active token as expired once its expiration time has passed', () => {
-    expect(getTokenState(createToken('a'), NOW)).toBe('active');
-    expect(getTokenState(createToken('a', { expiresAt: '2026-01-02T03:00:00Z' }), NOW)).toBe('expired');
+    expect(getJoinTokenState(createToken('a'), NOW)).toBe('active');
+    expect(getJoinTokenState(createToken('a', { expiresAt: '2026-01-02T03:00:00Z' }), NOW)).toBe('expired');
   });
   it('keeps any other state that the daemon reported', () =>
-    expect(getTokenState(createToken('a', { state: 'revoked', expiresAt: '2026-01-01T00:00:00Z' }), NOW)).toBe(
+    expect(getJoinTokenState(createToken('a', { state: 'revoked', expiresAt: '2026-01-01T00:00:00Z' }), NOW)).toBe(
       'revoked',
     ));
 });

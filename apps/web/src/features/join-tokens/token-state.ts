@@ -16,11 +16,11 @@ export const TOKEN_STATE_DISPLAY = {
 } as const satisfies Record<TokenState, TokenStateDisplay>;
 
 /** Returns the token's state at `nowMs`. A token that was active when the list was loaded may have expired since. */
-export const getTokenState = (token: Pick<JoinToken, 'state' | 'expiresAt'>, nowMs: number): TokenState =>
+export const getJoinTokenState = (token: Pick<JoinToken, 'state' | 'expiresAt'>, nowMs: number): TokenState =>
   token.state === 'active' && Date.parse(token.expiresAt) <= nowMs ? 'expired' : token.state;
 
 /** Sorts active tokens first, then by creation time, newest first. */
 export const sortTokens = (tokens: readonly JoinToken[], nowMs: number): JoinToken[] => {
-  const rank = (token: JoinToken): number => (getTokenState(token, nowMs) === 'active' ? 0 : 1);
+  const rank = (token: JoinToken): number => (getJoinTokenState(token, nowMs) === 'active' ? 0 : 1);
   return [...tokens].sort((a, b) => rank(a) - rank(b) || Date.parse(b.createdAt) - Date.parse(a.createdAt));
 };

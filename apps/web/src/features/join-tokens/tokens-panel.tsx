@@ -18,7 +18,7 @@ import { Panel } from '../../ui/panel';
 import { TokenCards } from './token-cards';
 import { revokeTokenDialog } from './token-dialogs';
 import { joinTokenPagesQuery, useInvalidateTokens } from './token-queries';
-import { getTokenState, sortTokens } from './token-state';
+import { getJoinTokenState, sortTokens } from './token-state';
 import { TokenTable } from './token-table';
 
 type TokensPanelProps = {
@@ -39,12 +39,12 @@ export const TokensPanel = ({ disabledReason }: TokensPanelProps) => {
   usePreload(revokeTokenDialog);
   const tokens = sortTokens(query.data?.pages.flatMap((page) => page.tokens) ?? [], now);
   const selection = useSelection(
-    tokens.filter((token) => getTokenState(token, now) === 'active'),
+    tokens.filter((token) => getJoinTokenState(token, now) === 'active'),
     ({ id }) => id,
   );
   // A token that becomes inactive while the page is open stays visible.
   const [seenActive] = useState(() => new Set<string>());
-  for (const token of tokens) if (getTokenState(token, now) === 'active') seenActive.add(token.id);
+  for (const token of tokens) if (getJoinTokenState(token, now) === 'active') seenActive.add(token.id);
   const visibleTokens = showInactive || search !== '' ? tokens : tokens.filter(({ id }) => seenActive.has(id));
   return (
     <Panel title="Join tokens" note={formatListCount(query.data, { read: tokens.length, search })} flush>

@@ -5,7 +5,7 @@
 import type { AdoptInput, AdoptState } from '@quorate/core/api/adopt';
 import { useQueryClient } from '@tanstack/react-query';
 import { type Trpc, useApi, useTRPC } from '../../lib/api-context';
-import { type Change, useChange } from '../../lib/use-change';
+import { type ApiMutation, useApiMutation } from '../../lib/use-api-mutation';
 
 /** The state is polled because only the adopting replica knows why a host failed, and no live stream reports it. */
 const POLL_MS = 1_000;
@@ -28,11 +28,11 @@ export const isAdoptFinished = ({ phase }: Pick<AdoptState, 'phase'>): boolean =
  * Returns the mutation that adopts a host or only checks it. The input contains a credential, so the mutation is not
  * kept in the cache.
  */
-export const useAdoptHost = (): Change<AdoptInput, AdoptState> => {
+export const useAdoptHost = (): ApiMutation<AdoptInput, AdoptState> => {
   const api = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  return useChange({
+  return useApiMutation({
     run: (input: AdoptInput, idempotency) => api.cluster.addReplica.mutate(input, idempotency),
     onSettled: async () => {
       await Promise.all([

@@ -2,9 +2,9 @@
 
 import { ArrowDownToLine, SearchCheck } from 'lucide-react';
 import { useId } from 'react';
-import { summarizeChecks } from '../../components/check-labels';
 import { CheckList } from '../../components/check-list';
 import { FailureNotice } from '../../components/failure-notice';
+import { summarizeJoinChecks } from '../../components/join-check-labels';
 import type { PageContext } from '../../components/page-context';
 import { WizardStep } from '../../components/wizard-step';
 import { Button } from '../../ui/button';
@@ -115,7 +115,7 @@ const CheckResults = ({
       title={isReady ? `${checkResult.name ?? 'The host'} can join` : 'The host cannot join yet'}
     >
       <p>
-        {summarizeChecks(checkResult.checks)}. The host and the cluster are unchanged.
+        {summarizeJoinChecks(checkResult.checks)}. The host and the cluster are unchanged.
         {!isReady && ' Fix the problems below and check again.'}
       </p>
     </Notice>

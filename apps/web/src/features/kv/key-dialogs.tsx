@@ -13,7 +13,7 @@ import { Form } from '../../components/form/form';
 import { useApiForm } from '../../components/form/use-api-form';
 import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { useRefreshKeys } from './kv-queries';
@@ -21,18 +21,18 @@ import { useRefreshKeys } from './kv-queries';
 type CloseProps = { readonly onClose: () => void };
 
 /**
- * Creates a key, or edits the key `edited`. The write is conditional on the displayed version, so it never overwrites a
- * concurrent change.
+ * Creates a key, or edits the key `existing`. The write is conditional on the displayed version, so it never overwrites
+ * a concurrent change.
  */
-export const KeyDialog = ({ edited, onClose }: CloseProps & { readonly edited: KvEntry | null }) => {
+export const KeyDialog = ({ existing, onClose }: CloseProps & { readonly existing: KvEntry | null }) => {
   const api = useApi();
   const formId = useId();
   const { form, control } = useApiForm({
     schema: PutKvInputSchema,
-    defaultValues: { key: edited?.key ?? '', value: edited?.value ?? '' },
-    toInput: ({ key, value }) => ({ key: key.trim(), value, ifVersion: edited?.version ?? 0 }),
+    defaultValues: { key: existing?.key ?? '', value: existing?.value ?? '' },
+    toInput: ({ key, value }) => ({ key: key.trim(), value, ifVersion: existing?.version ?? 0 }),
   });
-  const put = useChange({
+  const put = useApiMutation({
     run: (input: PutKvInput, idempotency) => api.kv.put.mutate(input, idempotency),
     onSuccess: onClose,
     onSettled: useRefreshKeys(),
@@ -42,11 +42,11 @@ export const KeyDialog = ({ edited, onClose }: CloseProps & { readonly edited: K
     <Dialog
       open
       onClose={onClose}
-      title={edited?.key ?? 'Create key'}
+      title={existing?.key ?? 'Create key'}
       description={
-        edited === null
+        existing === null
           ? 'Clients that watch this key are notified immediately.'
-          : `Version ${edited.version}, last modified by ${edited.updatedBy}.`
+          : `Version ${existing.version}, last modified by ${existing.updatedBy}.`
       }
       footer={
         <>
@@ -64,7 +64,7 @@ export const KeyDialog = ({ edited, onClose }: CloseProps & { readonly edited: K
         isBlocked={disabledReason !== null || put.isPending}
         onSubmit={(input) => put.mutate(input)}
       >
-        {edited === null && (
+        {existing === null && (
           <FormText
             control={control}
             name="key"
@@ -91,7 +91,7 @@ export const KeyDialog = ({ edited, onClose }: CloseProps & { readonly edited: K
 /** Confirms the deletion of a key. The deletion fails if the key has changed since it was displayed. */
 export const DeleteKeyDialog = ({ entry: { key, version }, onClose }: CloseProps & { readonly entry: KvEntry }) => {
   const api = useApi();
-  const remove = useChange({
+  const remove = useApiMutation({
     run: (_input: undefined, idempotency) => api.kv.delete.mutate({ key, ifVersion: version }, idempotency),
     onSuccess: onClose,
     onSettled: useRefreshKeys(),

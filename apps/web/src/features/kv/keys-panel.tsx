@@ -117,7 +117,7 @@ export const KeysPanel = () => {
           ))}
         </Table>
       </ListState>
-      {dialog?.action === 'set' && <KeyDialog edited={dialog.entry} onClose={close} />}
+      {dialog?.action === 'set' && <KeyDialog existing={dialog.entry} onClose={close} />}
       {dialog?.action === 'delete' && <DeleteKeyDialog entry={dialog.entry} onClose={close} />}
     </Panel>
   );

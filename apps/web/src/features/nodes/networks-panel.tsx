@@ -16,7 +16,7 @@ import { toList, toOptional } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
 import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
-import { useComputeChange, useNetworks } from '../../lib/compute-queries';
+import { useComputeMutation, useNetworks } from '../../lib/compute-queries';
 import { formatList } from '../../lib/format';
 import { useOpenDialog } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
@@ -180,7 +180,7 @@ const RulesDialog = ({
     defaultValues: { allow: rules.allow.join('\n'), deny: rules.deny.join('\n') },
     toInput: ({ allow, deny }) => ({ name, allow: toList(allow), deny: toList(deny) }),
   });
-  const save = useComputeChange({
+  const save = useComputeMutation({
     run: (edited: Network['rules'], idempotency) => api.networks.setRules.mutate({ name, ...edited }, idempotency),
     onSuccess: onClose,
   });
@@ -192,7 +192,7 @@ const RulesDialog = ({
       verb="Save rules"
       icon={Shield}
       rule="admin"
-      change={save}
+      mutation={save}
       errorTitle="Failed to save the rules"
       onSubmit={(input) => save.mutate(input)}
       onClose={onClose}
@@ -247,7 +247,7 @@ const CreateNetworkDialog = ({ onClose }: { readonly onClose: () => void }) => {
     fields: { 'range.first': 'first', 'range.last': 'last' },
   });
   const { type } = values;
-  const create = useComputeChange({
+  const create = useComputeMutation({
     run: (input: ReturnType<typeof toNetworkInput>, idempotency) => api.networks.create.mutate(input, idempotency),
     onSuccess: onClose,
   });
@@ -258,7 +258,7 @@ const CreateNetworkDialog = ({ onClose }: { readonly onClose: () => void }) => {
       verb="Create"
       icon={NetworkIcon}
       rule="admin"
-      change={create}
+      mutation={create}
       errorTitle="Failed to create the network"
       onSubmit={(input) => create.mutate(input)}
       onClose={onClose}
@@ -302,7 +302,7 @@ const CreateNetworkDialog = ({ onClose }: { readonly onClose: () => void }) => {
 
 const DeleteNetworkDialog = ({ name, onClose }: { readonly name: string; readonly onClose: () => void }) => {
   const api = useApi();
-  const remove = useComputeChange({
+  const remove = useComputeMutation({
     run: (_input: undefined, idempotency) => api.networks.delete.mutate({ name }, idempotency),
     onSuccess: onClose,
   });

@@ -14,7 +14,7 @@ import { FormDialog } from '../../components/form/form-dialog';
 import { usePageContext } from '../../components/page-context';
 import { RelativeTime } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
-import { useComputeChange, useNodes, usePools, useVmBackups } from '../../lib/compute-queries';
+import { useComputeMutation, useNodes, usePools, useVmBackups } from '../../lib/compute-queries';
 import { formatList, formatPlural } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { CopyBlock } from '../../ui/copy-block';
@@ -24,7 +24,7 @@ import { Notice } from '../../ui/notice';
 /** Creates a join token for a node, shows the join command, and reports when a new node has joined. */
 export const AddNodeDialog = ({ onClose }: { readonly onClose: () => void }) => {
   const api = useApi();
-  const create = useComputeChange({
+  const create = useComputeMutation({
     run: (_input: undefined, idempotency) => api.joinTokens.create.mutate({ kind: 'node' }, idempotency),
     gcTime: 0,
   });
@@ -38,7 +38,7 @@ export const AddNodeDialog = ({ onClose }: { readonly onClose: () => void }) => 
       verb="Create join command"
       icon={KeyRound}
       rule="admission"
-      change={create}
+      mutation={create}
       errorTitle="Failed to create the join token"
       onSubmit={() => create.mutate(undefined)}
       onClose={onClose}
@@ -95,7 +95,7 @@ type Props = { readonly node: Node; readonly onClose: () => void };
 /** Confirms draining a node, which cordons the node and migrates its VMs. */
 export const DrainNodeDialog = ({ node: { name, used }, onClose }: Props) => {
   const api = useApi();
-  const drain = useComputeChange({
+  const drain = useComputeMutation({
     run: (_input: undefined, idempotency) => api.nodes.drain.mutate({ name }, idempotency),
     onSuccess: onClose,
   });
@@ -133,7 +133,7 @@ export const DeleteNodeDialog = ({ node: { name, used, isReplica }, onClose }: P
   const sharedPools = (pools.data?.pools ?? []).flatMap((pool) => (pool.isShared ? [pool.name] : []));
   const backups = backupsQuery.data ? findBackupsOnlyOnNode(name, backupsQuery.data, sharedPools) : [];
   const force = used.vms > 0 || backups.length > 0;
-  const remove = useComputeChange({
+  const remove = useComputeMutation({
     run: (_input: undefined, idempotency) => api.nodes.remove.mutate({ name, force, confirm: name }, idempotency),
     onSuccess: onClose,
   });

@@ -16,7 +16,7 @@ import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
 import { RelativeTime } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
-import { useComputeChange, useNodes } from '../../lib/compute-queries';
+import { useComputeMutation, useNodes } from '../../lib/compute-queries';
 import { formatBytes, formatPlural } from '../../lib/format';
 import { useOpenDialog } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
@@ -45,10 +45,10 @@ export const NodesPanel = () => {
   const disabledReason = usePageContext().disabledReasonFor('admission');
   const query = useNodes();
   const [openDialog, setOpenDialog] = useOpenDialog<OpenDialog>({ action: 'add' });
-  const cordon = useComputeChange({
+  const cordon = useComputeMutation({
     run: (name: string, idempotency) => api.nodes.cordon.mutate({ name }, idempotency),
   });
-  const uncordon = useComputeChange({
+  const uncordon = useComputeMutation({
     run: (name: string, idempotency) => api.nodes.uncordon.mutate({ name }, idempotency),
   });
   const handleAction = (node: Node, action: NodeAction): void => {

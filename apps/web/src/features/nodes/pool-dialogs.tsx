@@ -11,7 +11,7 @@ import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
-import { useComputeChange, useNodes } from '../../lib/compute-queries';
+import { useComputeMutation, useNodes } from '../../lib/compute-queries';
 
 /** Creates a storage pool if `pool` is null. Otherwise, changes which nodes have the pool. */
 export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; readonly onClose: () => void }) => {
@@ -38,7 +38,7 @@ export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; read
     value: name,
     label: name,
   }));
-  const save = useComputeChange({
+  const save = useComputeMutation({
     run: async (input: typeof values & { nodes: string[] }, idempotency): Promise<unknown> =>
       pool
         ? api.pools.edit.mutate({ name: pool.name, nodes: input.nodes }, idempotency)
@@ -54,7 +54,7 @@ export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; read
       icon={HardDrive}
       rule="admin"
       incompleteReason={nodes.length === 0 ? 'Select at least one node.' : null}
-      change={save}
+      mutation={save}
       errorTitle={pool ? 'Failed to update the storage pool' : 'Failed to create the storage pool'}
       onSubmit={(input) => save.mutate(input)}
       onClose={onClose}
@@ -90,7 +90,7 @@ export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; read
 /** Confirms deleting a storage pool. The pool's files stay on the nodes. */
 export const DeletePoolDialog = ({ name, onClose }: { readonly name: string; readonly onClose: () => void }) => {
   const api = useApi();
-  const remove = useComputeChange({
+  const remove = useComputeMutation({
     run: (_input: undefined, idempotency) => api.pools.delete.mutate({ name, confirm: name }, idempotency),
     onSuccess: onClose,
   });

@@ -17,7 +17,7 @@ import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
 import { RelativeTime } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { useComputeChange, usePools } from '../../lib/compute-queries';
+import { useComputeMutation, usePools } from '../../lib/compute-queries';
 import { formatBytes, formatCount, formatList, formatPlural } from '../../lib/format';
 import { useOpenDialog, useQueryParams } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
@@ -47,7 +47,7 @@ export const PoolsPanel = () => {
   const [searchParams, updateSearchParams] = useQueryParams();
   const [openDialog, setOpenDialog] = useOpenDialog<OpenDialog>({ action: 'edit', pool: null });
   const [scanTask, setScanTask] = useState<PoolTask | null>(null);
-  const scan = useComputeChange({
+  const scan = useComputeMutation({
     run: (name: string, idempotency) => api.pools.scan.mutate({ name }, idempotency),
     onSuccess: (task) => setScanTask(task),
   });

@@ -1,5 +1,6 @@
-import { healthCheckDocuments } from '@quorate/core/health/documents';
-import type { HealthCheck, HealthCheckCode } from '@quorate/core/health/health-check';
+import type { HealthCheckCode } from '@quorate/core/health/codes';
+import { healthCheckDocumentationLinks } from '@quorate/core/health/documentation-links';
+import type { HealthCheck } from '@quorate/core/health/health-check';
 import { useState } from 'react';
 import { DocumentLink } from '../../components/document-link';
 import { TextWithTimes } from '../../components/text-with-times';
@@ -119,7 +120,7 @@ const HealthCheckItem = ({ check, onDismiss }: { readonly check: HealthCheck; re
             Details
           </Button>
           <DocumentLink
-            to={healthCheckDocuments[check.code]}
+            to={healthCheckDocumentationLinks[check.code]}
             aria-label={`Documentation: ${check.title}`}
             className="inline-flex h-7 items-center rounded-md border border-transparent px-2 text-xs font-medium text-soft hover:bg-raised hover:text-ink"
           >

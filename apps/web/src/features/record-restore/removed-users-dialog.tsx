@@ -11,7 +11,7 @@ import { useApi, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { formatTimestamp } from '../../lib/format';
 import { derivedQueryKey } from '../../lib/query-options';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { Empty } from '../../ui/empty';
@@ -135,7 +135,7 @@ const RestoreUserDialog = ({ snapshot, time, userName, onClose, onDone }: Restor
     queryKey: derivedQueryKey(trpc.recordRestore.plan.mutationKey(), { snapshot, userName }),
     queryFn: ({ signal }) => planUserRestore(api, { snapshot, userName }, signal),
   });
-  const change = useChange({
+  const mutation = useApiMutation({
     run: (input: NonNullable<typeof plan.data>['input'], idempotency) =>
       api.recordRestore.start.mutate(input, idempotency),
     onSuccess: () => {
@@ -154,10 +154,10 @@ const RestoreUserDialog = ({ snapshot, time, userName, onClose, onDone }: Restor
         usePageContext().disabledReasonFor('admin') ??
         (plan.data ? plan.data.disabledReason : 'The restore preview is still loading.')
       }
-      busy={change.isPending}
-      failure={plan.isError ? toApiFailure(plan.error) : change.failure}
+      busy={mutation.isPending}
+      failure={plan.isError ? toApiFailure(plan.error) : mutation.failure}
       errorTitle={`Failed to restore user ${userName}`}
-      onConfirm={() => plan.data && change.mutate(plan.data.input)}
+      onConfirm={() => plan.data && mutation.mutate(plan.data.input)}
       onClose={onClose}
     >
       {plan.isPending && <Skeleton className="h-16" />}

@@ -10,7 +10,7 @@ import { useApi, useTRPC } from '../../lib/api-context';
 import { type ApiFailure, isOutcomeUnknown, toApiFailure } from '../../lib/api-failure';
 import { formatPlural } from '../../lib/format';
 import { ABORT_ON_UNMOUNT, derivedQueryKey } from '../../lib/query-options';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { Skeleton } from '../../ui/skeleton';
@@ -44,7 +44,7 @@ export const RestoreRecordsDialog = ({ onClose, ...request }: RestoreRequest & {
     gcTime: 0,
     retry: false,
   });
-  const apply = useChange({
+  const apply = useApiMutation({
     run: (revision: string, idempotency) =>
       recordRestore.start.mutate({ ...toRestoreInput(request), revision }, idempotency),
     onSettled: invalidateOtherQueries,

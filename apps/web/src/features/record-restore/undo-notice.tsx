@@ -7,7 +7,7 @@ import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
 import { formatList, formatPlural } from '../../lib/format';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { describeRestoredCount } from './describe-plan';
@@ -23,7 +23,7 @@ type UndoNoticeProps = {
 export const UndoNotice = ({ restore, title, onUndone }: UndoNoticeProps) => {
   const { recordRestore } = useApi();
   const { disabledReasonFor } = usePageContext();
-  const undo = useChange({
+  const undo = useApiMutation({
     run: (input: { readonly id: string; readonly skipChanged: boolean }, idempotency) =>
       recordRestore.undo.mutate(input, idempotency),
     onSuccess: onUndone,

@@ -71,17 +71,17 @@ const plan: RecoveryPlanOutput = {
 
 describe('getRecoveryStage and secondsToWait', () => {
   it.each([
-    ['the cluster has quorum and was never recovered', { lostForMs: null }, 'calm'],
+    ['the cluster has quorum and was never recovered', { lostForMs: null }, 'has-quorum'],
     ['the quorum is lost', {}, 'lost'],
     ['a recovery failed', { recovery: { ...recovery, outcome: 'failed' } }, 'lost'],
-    ['a recovery was requested', { recovery: { ...recovery, outcome: 'open', phase: null } }, 'under-way'],
+    ['a recovery was requested', { recovery: { ...recovery, outcome: 'open', phase: null } }, 'in-progress'],
     [
       'this replica runs as the only voter',
       { lostForMs: null, generation: 2, recovery, undoRefusal: null },
       'recovered',
     ],
     ['the recovered replica has restarted and is not serving yet', { generation: 2, recovery }, 'recovered'],
-    ['replicas have joined since the recovery', { lostForMs: null, generation: 2, recovery }, 'calm'],
+    ['replicas have joined since the recovery', { lostForMs: null, generation: 2, recovery }, 'has-quorum'],
     ['quorum is lost again after replicas joined', { generation: 2, recovery: { ...recovery, isPast: true } }, 'lost'],
     [
       'the replicas that joined were removed again',
@@ -89,7 +89,7 @@ describe('getRecoveryStage and secondsToWait', () => {
       'recovered',
     ],
     ['the quorum of a later generation is lost', { generation: 3, recovery }, 'lost'],
-    ['the recovery was undone', { recovery: { ...recovery, kind: 'undo', phase: 'undone' } }, 'taken-back'],
+    ['the recovery was undone', { recovery: { ...recovery, kind: 'undo', phase: 'undone' } }, 'undone'],
     [
       'the quorum is lost again after the old voters were back',
       { recovery: { ...recovery, kind: 'undo', phase: 'undone', isPast: true } },
@@ -98,7 +98,7 @@ describe('getRecoveryStage and secondsToWait', () => {
     [
       'the original voters are back after an undo',
       { lostForMs: null, recovery: { ...recovery, kind: 'undo', phase: 'undone' } },
-      'calm',
+      'has-quorum',
     ],
   ] as const)('%s', (_title, overrides, stage) => {
     expect(getRecoveryStage(status(overrides))).toBe(stage);

@@ -8,17 +8,17 @@ import type { Tone } from '../../ui/tone';
 /**
  * The stage of the wizard. A recovery from an earlier quorum loss does not affect the stage during a new loss.
  *
- * `calm`: The cluster has quorum.
+ * `has-quorum`: The cluster has quorum.
  * `lost`: Quorum is lost, and no recovery is running or has completed for this loss.
- * `under-way`: A recovery or its undo is running.
+ * `in-progress`: A recovery or its undo is running.
  * `recovered`: The cluster was recovered from this replica, and no other replica has joined yet.
- * `taken-back`: The recovery was undone, and the original data is in place again.
+ * `undone`: The recovery was undone, and the original data is in place again.
  */
-export type RecoveryStage = 'calm' | 'lost' | 'under-way' | 'recovered' | 'taken-back';
+export type RecoveryStage = 'has-quorum' | 'lost' | 'in-progress' | 'recovered' | 'undone';
 
 /** Returns the wizard's stage for a recovery status. */
 export const getRecoveryStage = ({ recovery, lostForMs, generation, undoRefusal }: RecoveryStatus): RecoveryStage => {
-  if (recovery?.outcome === 'open') return 'under-way';
+  if (recovery?.outcome === 'open') return 'in-progress';
   const isDone = recovery?.outcome === 'done';
   const isForCurrentLoss = lostForMs !== null && recovery?.isPast === false;
   if (
@@ -28,8 +28,8 @@ export const getRecoveryStage = ({ recovery, lostForMs, generation, undoRefusal 
     (undoRefusal === null || isForCurrentLoss)
   )
     return 'recovered';
-  if (isDone && recovery.kind === 'undo' && isForCurrentLoss) return 'taken-back';
-  return lostForMs === null ? 'calm' : 'lost';
+  if (isDone && recovery.kind === 'undo' && isForCurrentLoss) return 'undone';
+  return lostForMs === null ? 'has-quorum' : 'lost';
 };
 
 /**

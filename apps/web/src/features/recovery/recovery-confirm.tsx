@@ -28,7 +28,7 @@ export const RecoveryConfirm = ({ status, plan, currentUser }: RecoveryConfirmPr
     defaultValues: { confirm: '', acceptLoss: false },
     toInput: ({ confirm, acceptLoss }) => ({ confirm: confirm.trim(), acceptLoss }),
   });
-  const change = useApplyRecovery();
+  const mutation = useApplyRecovery();
   const roleError =
     currentUser.role === 'admin' ? null : `This action requires the admin role. Your role is ${currentUser.role}.`;
   const disabledReason =
@@ -38,8 +38,8 @@ export const RecoveryConfirm = ({ status, plan, currentUser }: RecoveryConfirmPr
     <Form
       form={form}
       className="flex flex-col gap-4"
-      isBlocked={disabledReason !== null || change.isPending}
-      onSubmit={(input) => change.mutate(input)}
+      isBlocked={disabledReason !== null || mutation.isPending}
+      onSubmit={(input) => mutation.mutate(input)}
     >
       <ul aria-label="Consequences" className="flex max-w-prose list-disc flex-col gap-1 pl-5">
         <li>
@@ -81,11 +81,20 @@ export const RecoveryConfirm = ({ status, plan, currentUser }: RecoveryConfirmPr
           spellCheck={false}
         />
       </div>
-      {change.failure && (
-        <FailureNotice failure={change.failure} errorTitle={`Failed to recover the cluster from ${plan.memberName}`} />
+      {mutation.failure && (
+        <FailureNotice
+          failure={mutation.failure}
+          errorTitle={`Failed to recover the cluster from ${plan.memberName}`}
+        />
       )}
       <div>
-        <Button type="submit" variant="danger" icon={LifeBuoy} disabledReason={disabledReason} busy={change.isPending}>
+        <Button
+          type="submit"
+          variant="danger"
+          icon={LifeBuoy}
+          disabledReason={disabledReason}
+          busy={mutation.isPending}
+        >
           Recover from {plan.memberName}
         </Button>
       </div>

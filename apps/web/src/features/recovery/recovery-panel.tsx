@@ -31,10 +31,10 @@ export const RecoveryPanel = ({ currentUser }: { readonly currentUser: CurrentUs
     );
   }
   const stage = getRecoveryStage(status);
-  if (stage === 'calm') return <HasQuorumPanel />;
+  if (stage === 'has-quorum') return <HasQuorumPanel />;
   return (
     <>
-      {stage === 'taken-back' && <RecoveryUndoneNotice name={status.name} />}
+      {stage === 'undone' && <RecoveryUndoneNotice name={status.name} />}
       {status.recovery?.outcome === 'failed' && !status.recovery.isPast && (
         <Notice tone="warning" role="status" title="The last recovery attempt failed">
           <p className="wrap-anywhere">{status.recovery.problem}</p>
@@ -43,7 +43,7 @@ export const RecoveryPanel = ({ currentUser }: { readonly currentUser: CurrentUs
       )}
       <RecoveryWizard
         status={status}
-        stage={stage === 'taken-back' ? 'lost' : stage}
+        stage={stage === 'undone' ? 'lost' : stage}
         isUnreachable={query.isError}
         currentUser={currentUser}
       />

@@ -5,7 +5,7 @@
 import { queryOptions, useQueryClient } from '@tanstack/react-query';
 import { type ApiClient, type Trpc, useApi, useTRPC } from '../../lib/api-context';
 import { derivedQueryKey } from '../../lib/query-options';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { getRecoveryStage } from './describe-recovery';
 
 /**
@@ -20,7 +20,7 @@ const POLL_PLAN_MS = 5_000;
 export const recoveryStatusQuery = (trpc: Trpc) =>
   trpc.recovery.status.queryOptions(undefined, {
     refetchInterval: ({ state }) =>
-      state.data !== undefined && ['calm', 'taken-back'].includes(getRecoveryStage(state.data))
+      state.data !== undefined && ['has-quorum', 'undone'].includes(getRecoveryStage(state.data))
         ? POLL_PLAN_MS
         : POLL_STATUS_MS,
     refetchIntervalInBackground: true,
@@ -53,7 +53,7 @@ export const useApplyRecovery = () => {
   const { recovery } = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  return useChange({
+  return useApiMutation({
     run: (input: { readonly confirm: string; readonly acceptLoss: boolean }, idempotency) =>
       recovery.start.mutate(input, idempotency),
     onSettled: () => queryClient.invalidateQueries(trpc.recovery.status.queryFilter()),
@@ -65,7 +65,7 @@ export const useUndoRecovery = () => {
   const { recovery } = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  return useChange({
+  return useApiMutation({
     run: (input: { readonly confirm: string }, idempotency) => recovery.undo.mutate(input, idempotency),
     onSettled: () => queryClient.invalidateQueries(trpc.recovery.status.queryFilter()),
   });

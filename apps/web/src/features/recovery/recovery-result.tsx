@@ -59,7 +59,7 @@ export const RecoveryResult = ({ status, currentUser }: RecoveryResultProps) => 
 
 const UndoRecoveryButton = ({ status, currentUser }: RecoveryResultProps) => {
   const [isConfirming, setIsConfirming] = useState(false);
-  const change = useUndoRecovery();
+  const mutation = useUndoRecovery();
   const { name, undoConfirmation, undoRefusal } = status;
   const disabledReason =
     currentUser.role === 'admin'
@@ -77,11 +77,11 @@ const UndoRecoveryButton = ({ status, currentUser }: RecoveryResultProps) => {
           verb="Undo recovery"
           icon={Undo2}
           disabledReason={disabledReason}
-          busy={change.isPending}
-          failure={change.failure}
+          busy={mutation.isPending}
+          failure={mutation.failure}
           errorTitle="Failed to undo the recovery"
           onConfirm={() =>
-            change.mutate({ confirm: undoConfirmation ?? '' }, { onSuccess: () => setIsConfirming(false) })
+            mutation.mutate({ confirm: undoConfirmation ?? '' }, { onSuccess: () => setIsConfirming(false) })
           }
           onClose={() => setIsConfirming(false)}
         >

@@ -19,7 +19,7 @@ import { SurvivorList } from './survivor-list';
 
 type RecoveryWizardProps = {
   readonly status: RecoveryStatus;
-  readonly stage: Exclude<RecoveryStage, 'calm' | 'taken-back'>;
+  readonly stage: Exclude<RecoveryStage, 'has-quorum' | 'undone'>;
   /** True if the replica is not responding at the moment. */
   readonly isUnreachable: boolean;
   readonly currentUser: CurrentUser;
@@ -60,7 +60,7 @@ export const RecoveryWizard = ({ status, stage, isUnreachable, currentUser }: Re
         <WizardStep
           number={4}
           title="Monitor the recovery"
-          state={isAwaitingConfirmation ? 'waiting' : stage === 'under-way' ? 'active' : 'done'}
+          state={isAwaitingConfirmation ? 'waiting' : stage === 'in-progress' ? 'active' : 'done'}
         >
           {!isAwaitingConfirmation && status.recovery && (
             <RecoveryProgress recovery={status.recovery} name={status.name} isUnreachable={isUnreachable} />

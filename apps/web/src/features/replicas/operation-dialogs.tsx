@@ -16,7 +16,7 @@ import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Checkbox } from '../../ui/checkbox';
 import { Dialog } from '../../ui/dialog';
@@ -51,7 +51,7 @@ const LeadershipDialog = ({
   const api = useApi();
   const { members } = usePageContext().status;
   const [leadership, setLeadership] = useState(currentLeadership);
-  const change = useChange({
+  const mutation = useApiMutation({
     run: (input: { readonly id: string; readonly leadership: Leadership }, idempotency) =>
       api.cluster.setMember.mutate(input, idempotency),
     onSuccess: ({ member }) => onDone(`${name} ${LEADERSHIP_ROLES[member.leadership].description}.`),
@@ -77,8 +77,8 @@ const LeadershipDialog = ({
               witnessBlocker ??
               (leadership === currentLeadership ? 'The replica already has this role.' : null)
             }
-            busy={change.isPending}
-            onClick={() => change.mutate({ id, leadership })}
+            busy={mutation.isPending}
+            onClick={() => mutation.mutate({ id, leadership })}
           >
             Change role
           </Button>
@@ -102,7 +102,7 @@ const LeadershipDialog = ({
             : [witnessBlocker]
         }
       />
-      {change.failure && <FailureNotice failure={change.failure} errorTitle="Failed to change the role" />}
+      {mutation.failure && <FailureNotice failure={mutation.failure} errorTitle="Failed to change the role" />}
     </Dialog>
   );
 };
@@ -125,12 +125,12 @@ export const DrainDialog = ({ member, disabledReason, onClose, onDone }: MemberD
     defaultValues: { span: '1h', reason: maintenance?.reason ?? '' },
     toInput: ({ span, reason }) => ({ id, for: span, reason: toOptional(reason) }),
   });
-  const startMaintenance = useChange({
+  const startMaintenance = useApiMutation({
     run: (input: { readonly id: string; readonly for: string; readonly reason?: string }, idempotency) =>
       api.cluster.beginMaintenance.mutate(input, idempotency),
     onSuccess: () => onDone(`${name} is in maintenance mode.`),
   });
-  const endMaintenance = useChange({
+  const endMaintenance = useApiMutation({
     run: (input: { readonly id: string }, idempotency) => api.cluster.endMaintenance.mutate(input, idempotency),
     onSuccess: () => onDone(`${name} is no longer in maintenance mode.`),
   });
@@ -198,7 +198,7 @@ export const RestartDialog = ({
   const trpc = useTRPC();
   const { data: safety, error } = useQuery(restartSafetyQuery(trpc, id));
   const [isForced, setIsForced] = useState(false);
-  const restart = useChange({
+  const restart = useApiMutation({
     run: (input: { readonly id: string; readonly force: boolean }, idempotency) =>
       api.cluster.restartMember.mutate(input, idempotency),
     onSuccess: () => onDone(`${name} is restarting.`),

@@ -9,7 +9,7 @@ import { JoinProgressView } from '../../components/join-progress';
 import { memberLabel } from '../../components/member-label';
 import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import type { MemberDialogProps } from './member-dialog-props';
@@ -28,7 +28,7 @@ export const PromoteDialog = ({ member, disabledReason, onClose, onDone }: Membe
   const currentMember = status.members.find((candidate) => candidate.id === member.id);
   const members = (currentMember ? status.members : [...status.members, member]).map(toQuorumMember);
   const { before, after } = previewPromotion(members, member.id);
-  const promotion = useChange({
+  const promotion = useApiMutation({
     run: (input: { readonly id: string }, idempotency) => api.cluster.promoteMember.mutate(input, idempotency),
     onSettled: () => queryClient.invalidateQueries(trpc.cluster.status.queryFilter()),
   });

@@ -8,7 +8,7 @@ import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
 import { type Trpc, useApi, useTRPC } from '../../lib/api-context';
 import { formatPlural } from '../../lib/format';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
@@ -50,11 +50,11 @@ const RejoinItem = ({
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const onSettled = () => queryClient.invalidateQueries(trpc.cluster.rejoins.queryFilter());
-  const approve = useChange({
+  const approve = useApiMutation({
     run: (input: { readonly name: string }, idempotency) => api.cluster.approveRejoin.mutate(input, idempotency),
     onSettled,
   });
-  const deny = useChange({
+  const deny = useApiMutation({
     run: (input: { readonly name: string }, idempotency) => api.cluster.denyRejoin.mutate(input, idempotency),
     onSettled,
   });

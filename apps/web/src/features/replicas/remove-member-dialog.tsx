@@ -9,7 +9,7 @@ import { FormCheckbox, FormText } from '../../components/form/fields';
 import { memberLabel } from '../../components/member-label';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { Skeleton } from '../../ui/skeleton';
@@ -31,7 +31,7 @@ export const RemoveMemberDialog = ({ member, disabledReason, onClose, onDone }: 
   const { typed, isForced } = watch();
   const preview = useQuery(removalPreviewQuery(trpc, member.id));
   const queryClient = useQueryClient();
-  const removal = useChange({
+  const removal = useApiMutation({
     run: (input: { readonly id: string; readonly force: boolean }, idempotency) =>
       api.cluster.removeMember.mutate(input, idempotency),
     onSettled: () => queryClient.invalidateQueries(trpc.cluster.status.queryFilter()),

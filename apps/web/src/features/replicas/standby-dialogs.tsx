@@ -9,7 +9,7 @@ import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FailureNotice } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Checkbox } from '../../ui/checkbox';
 import { Dialog } from '../../ui/dialog';
@@ -23,7 +23,7 @@ export const DemoteDialog = ({ member, disabledReason, onClose, onDone }: Member
   const { members } = usePageContext().status;
   const { id, name } = member;
   const [isForced, setIsForced] = useState(false);
-  const demotion = useChange({
+  const demotion = useApiMutation({
     run: (input: { readonly id: string; readonly force: boolean }, idempotency) =>
       api.cluster.demoteMember.mutate(input, idempotency),
     onSuccess: () => onDone(`${name} was demoted and will rejoin as a standby.`),
@@ -73,7 +73,7 @@ export const ReplacementPolicyDialog = ({
   const api = useApi();
   const [afterMs, setAfterMs] = useState(currentDelayMs);
   const policyText = describeReplacementPolicy(afterMs || null);
-  const change = useChange({
+  const mutation = useApiMutation({
     run: (input: { readonly id: string; readonly replacesAfter: string | null }, idempotency) =>
       api.cluster.setMember.mutate(input, idempotency),
     onSuccess: () => onDone(`${name} ${policyText}.`),
@@ -95,8 +95,8 @@ export const ReplacementPolicyDialog = ({
             disabledReason={
               disabledReason ?? (afterMs === currentDelayMs ? 'The standby already has this setting.' : null)
             }
-            busy={change.isPending}
-            onClick={() => change.mutate({ id, replacesAfter: afterMs === 0 ? null : formatDuration(afterMs) })}
+            busy={mutation.isPending}
+            onClick={() => mutation.mutate({ id, replacesAfter: afterMs === 0 ? null : formatDuration(afterMs) })}
           >
             Change role
           </Button>
@@ -120,7 +120,7 @@ export const ReplacementPolicyDialog = ({
               ]),
         ]}
       />
-      {change.failure && <FailureNotice failure={change.failure} errorTitle="Failed to change the role" />}
+      {mutation.failure && <FailureNotice failure={mutation.failure} errorTitle="Failed to change the role" />}
     </Dialog>
   );
 };

@@ -8,7 +8,7 @@ import { memberLabel } from '../../components/member-label';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { formatRoundTrip } from '../../lib/format';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { Skeleton } from '../../ui/skeleton';
@@ -23,7 +23,7 @@ export const TransferDialog = ({ member, disabledReason, onClose, onDone }: Memb
   const trpc = useTRPC();
   const label = memberLabel(member);
   const preview = useQuery(leadershipPreviewQuery(trpc, member.id));
-  const transfer = useChange({
+  const transfer = useApiMutation({
     run: (input: { readonly to: Member['id'] }, idempotency) =>
       api.cluster.transferLeadership.mutate(input, idempotency),
     onSettled: () => queryClient.invalidateQueries(trpc.cluster.status.queryFilter()),

@@ -8,7 +8,7 @@ import {
   getRestoreStage,
   getRestoreTitle,
   isRestoreFinished,
-  sortChecks,
+  sortRestoreChecks,
 } from './describe-restore';
 import { createRestorePlan, createRestoreStatus, SNAPSHOT } from './testing/restores';
 
@@ -16,33 +16,33 @@ describe('getRestoreStage', () => {
   it.each([
     ['prepare', createRestoreStatus('preparing', ['preparing', null])],
     ['prepare', createRestoreStatus('prepared', ['prepared', 'silent'])],
-    ['change', createRestoreStatus('prepared', ['committed', 'prepared'])],
-    ['change', createRestoreStatus('committed', ['prepared', 'prepared'])],
-    ['change', createRestoreStatus('switched', ['silent', 'silent'])],
-    ['change', createRestoreStatus('done', ['done', 'silent'])],
-    ['change', createRestoreStatus('returning', ['aborted', 'aborted'])],
+    ['switch', createRestoreStatus('prepared', ['committed', 'prepared'])],
+    ['switch', createRestoreStatus('committed', ['prepared', 'prepared'])],
+    ['switch', createRestoreStatus('switched', ['silent', 'silent'])],
+    ['switch', createRestoreStatus('done', ['done', 'silent'])],
+    ['switch', createRestoreStatus('returning', ['aborted', 'aborted'])],
     ['done', createRestoreStatus('done', ['done', 'done'])],
     ['done', createRestoreStatus('done', [])],
-    ['given-up', createRestoreStatus('aborted', ['prepared', 'silent'])],
+    ['aborted', createRestoreStatus('aborted', ['prepared', 'silent'])],
   ] as const)('returns %s', (stage, status) => {
     expect(getRestoreStage(status)).toBe(stage);
-    expect(isRestoreFinished(status)).toBe(stage === 'done' || stage === 'given-up');
+    expect(isRestoreFinished(status)).toBe(stage === 'done' || stage === 'aborted');
   });
 });
 
 describe('describeReplica', () => {
   it('treats an unreachable replica as restarting only while the replicas switch data', () => {
-    expect(describeReplica({ isReachable: false, phase: null }, 'change').label).toBe('Restarting');
+    expect(describeReplica({ isReachable: false, phase: null }, 'switch').label).toBe('Restarting');
     expect(describeReplica({ isReachable: false, phase: null }, 'prepare')).toEqual({
       tone: 'warning',
       label: 'Unreachable',
     });
-    expect(describeReplica({ isReachable: false, phase: null }, 'given-up').label).toBe('Unreachable');
+    expect(describeReplica({ isReachable: false, phase: null }, 'aborted').label).toBe('Unreachable');
   });
   it('labels the phase of a reachable replica', () => {
     expect(describeReplica({ isReachable: true, phase: null }, 'prepare').label).toBe('Pending');
-    expect(describeReplica({ isReachable: true, phase: 'done' }, 'change')).toEqual({ tone: 'ok', label: 'Running' });
-    expect(describeReplica({ isReachable: true, phase: 'aborted' }, 'given-up').label).toBe('Unchanged');
+    expect(describeReplica({ isReachable: true, phase: 'done' }, 'switch')).toEqual({ tone: 'ok', label: 'Running' });
+    expect(describeReplica({ isReachable: true, phase: 'aborted' }, 'aborted').label).toBe('Unchanged');
   });
 });
 
@@ -100,11 +100,9 @@ describe('restore plan', () => {
       detail: '',
       fix: null,
     });
-    expect(sortChecks([check('passed'), check('warning'), check('failed')]).map(({ outcome }) => outcome)).toEqual([
-      'failed',
-      'warning',
-      'passed',
-    ]);
+    expect(
+      sortRestoreChecks([check('passed'), check('warning'), check('failed')]).map(({ outcome }) => outcome),
+    ).toEqual(['failed', 'warning', 'passed']);
   });
   it('labels a check with its replica or its subject', () => {
     expect(getCheckLabel({ check: 'replica', replica: 'r2' })).toBe('r2');

@@ -6,10 +6,10 @@ import type { Tone } from '../../ui/tone';
 
 type Replica = RestoreStatus['replicas'][number];
 /**
- * The stage of a restore. In `prepare`, no data has changed yet. In `change`, the restore is committed and the replicas
- * restart. `done` and `given-up` (aborted) are final.
+ * The stage of a restore. In `prepare`, no data has changed yet. In `switch`, the restore is committed and the replicas
+ * restart. `done` and `aborted` are final.
  */
-export type RestoreStage = 'prepare' | 'change' | 'done' | 'given-up';
+export type RestoreStage = 'prepare' | 'switch' | 'done' | 'aborted';
 
 /** The replica phases that show that the restore has been committed. */
 const COMMITTED_PHASES: ReadonlySet<RestorePhase> = new Set([
@@ -21,15 +21,15 @@ const COMMITTED_PHASES: ReadonlySet<RestorePhase> = new Set([
 
 /** Returns the stage of a restore. A restore is done only when every replica reports that it is done. */
 export const getRestoreStage = ({ phase, replicas }: Pick<RestoreStatus, 'phase' | 'replicas'>): RestoreStage => {
-  if (phase === 'aborted') return 'given-up';
-  if (phase === 'done') return replicas.every((replica) => replica.phase === 'done') ? 'done' : 'change';
+  if (phase === 'aborted') return 'aborted';
+  if (phase === 'done') return replicas.every((replica) => replica.phase === 'done') ? 'done' : 'switch';
   const isCommitted = replicas.some((replica) => replica.phase !== null && COMMITTED_PHASES.has(replica.phase));
-  return (phase === 'preparing' || phase === 'prepared') && !isCommitted ? 'prepare' : 'change';
+  return (phase === 'preparing' || phase === 'prepared') && !isCommitted ? 'prepare' : 'switch';
 };
 
 /** Returns true if the restore is done on every replica or was aborted. */
 export const isRestoreFinished = (status: Pick<RestoreStatus, 'phase' | 'replicas'>): boolean =>
-  ['done', 'given-up'].includes(getRestoreStage(status));
+  ['done', 'aborted'].includes(getRestoreStage(status));
 
 const phaseStyles = {
   preparing: { tone: 'info', label: 'Preparing' },
@@ -51,7 +51,7 @@ export const describeReplica = (
   stage: RestoreStage,
 ): { tone: Tone; label: string } => {
   if (!isReachable)
-    return stage === 'change' ? { tone: 'info', label: 'Restarting' } : { tone: 'warning', label: 'Unreachable' };
+    return stage === 'switch' ? { tone: 'info', label: 'Restarting' } : { tone: 'warning', label: 'Unreachable' };
   return phase === null ? { tone: 'neutral', label: 'Pending' } : phaseStyles[phase];
 };
 
@@ -65,10 +65,10 @@ export const getRestoreTitle = ({
   const stage = getRestoreStage({ phase, replicas });
   if (kind === 'undo') {
     if (stage === 'done') return 'The restore was undone';
-    return stage === 'given-up' ? 'The undo was aborted, and no data was changed' : 'Undoing the restore';
+    return stage === 'aborted' ? 'The undo was aborted, and no data was changed' : 'Undoing the restore';
   }
   if (stage === 'done') return `The cluster was restored from ${name ?? 'a backup'}`;
-  return stage === 'given-up'
+  return stage === 'aborted'
     ? 'The restore was aborted, and no data was changed'
     : `Restoring the cluster from ${name ?? 'a backup'}`;
 };
@@ -95,7 +95,7 @@ export const getChangedKinds = ({ changes }: Pick<RestorePlan, 'changes'>): Rest
   changes.filter(({ inSnapshot, now, lost, returning }) => inSnapshot !== now || lost !== 0 || returning !== 0);
 
 /** Sorts failed checks first and warnings next. Checks with the same outcome keep their order. */
-export const sortChecks = (checks: RestorePlan['checks']): RestorePlan['checks'] =>
+export const sortRestoreChecks = (checks: RestorePlan['checks']): RestorePlan['checks'] =>
   checks.toSorted((a, b) => RANK[a.outcome] - RANK[b.outcome]);
 
 const RANK = { failed: 0, warning: 1, passed: 2 } as const satisfies Record<

@@ -10,7 +10,7 @@ import { WizardStep } from '../../components/wizard-step';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { restoreMarkerStorage } from '../../lib/restore-marker';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { Skeleton } from '../../ui/skeleton';
@@ -35,7 +35,7 @@ export const RestoreDialog = ({ name, onClose, onRequested }: RestoreDialogProps
   const [typed, setTyped] = useState('');
   const planQuery = useQuery(restorePlanQuery(trpc, name));
   const plan = planQuery.isFetching || planQuery.isError ? null : (planQuery.data ?? null);
-  const change = useChange({
+  const mutation = useApiMutation({
     run: (input: { readonly name: string; readonly confirm: string }, idempotency) =>
       api.restore.start.mutate(input, idempotency),
     onSuccess: ({ id }) => {
@@ -47,7 +47,7 @@ export const RestoreDialog = ({ name, onClose, onRequested }: RestoreDialogProps
   const reason = disabledReasonFor('admin') ?? getStartDisabledReason(plan, typed.trim() === name, name);
   const startRestore = (): void => {
     onRequested();
-    change.mutate({ name, confirm: name });
+    mutation.mutate({ name, confirm: name });
   };
   return (
     <Dialog
@@ -66,7 +66,7 @@ export const RestoreDialog = ({ name, onClose, onRequested }: RestoreDialogProps
             variant="danger"
             icon={TimerReset}
             disabledReason={reason}
-            busy={change.isPending}
+            busy={mutation.isPending}
             onClick={startRestore}
           >
             Restore
@@ -93,7 +93,7 @@ export const RestoreDialog = ({ name, onClose, onRequested }: RestoreDialogProps
             <form
               onSubmit={(event) => {
                 event.preventDefault();
-                if (reason === null && !change.isPending) startRestore();
+                if (reason === null && !mutation.isPending) startRestore();
               }}
             >
               <TextField
@@ -111,10 +111,10 @@ export const RestoreDialog = ({ name, onClose, onRequested }: RestoreDialogProps
               />
             </form>
           )}
-          {change.isPending && !change.failure && (
+          {mutation.isPending && !mutation.failure && (
             <p role="status">Starting the restore. This dialog closes automatically when the restore begins.</p>
           )}
-          {change.failure && <FailureNotice failure={change.failure} errorTitle="Failed to start the restore" />}
+          {mutation.failure && <FailureNotice failure={mutation.failure} errorTitle="Failed to start the restore" />}
         </WizardStep>
       </ol>
     </Dialog>

@@ -11,7 +11,7 @@ import { WizardStep } from '../../components/wizard-step';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { capitalize } from '../../lib/format';
 import { restoreMarkerStorage } from '../../lib/restore-marker';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
@@ -34,15 +34,15 @@ type RestorePanelProps = {
 
 const stageStyles = {
   prepare: { tone: 'info', label: 'Preparing' },
-  change: { tone: 'info', label: 'Switching data' },
+  switch: { tone: 'info', label: 'Switching data' },
   done: { tone: 'ok', label: 'Completed' },
-  'given-up': { tone: 'warning', label: 'Aborted' },
+  aborted: { tone: 'warning', label: 'Aborted' },
 } as const;
 
 /** Shows the progress of a cluster restore on every replica, and its result when it has finished. */
 export const RestorePanel = ({ restore, isUnreachable }: RestorePanelProps) => {
   const stage = getRestoreStage(restore);
-  const isFinished = stage === 'done' || stage === 'given-up';
+  const isFinished = stage === 'done' || stage === 'aborted';
   const { tone, label } = stageStyles[stage];
   return (
     <Panel
@@ -62,7 +62,7 @@ export const RestorePanel = ({ restore, isUnreachable }: RestorePanelProps) => {
             Requested by {restore.by} on {restore.coordinator} at <TimeText at={restore.startedAt} />
             {isFinished && `. Duration: ${formatRestoreDuration(restore)}`}. Cluster generation:{' '}
             {restore.fromGeneration}
-            {stage === 'given-up' ? ' (unchanged).' : ` → ${restore.toGeneration}.`} Restore ID: {restore.id}.
+            {stage === 'aborted' ? ' (unchanged).' : ` → ${restore.toGeneration}.`} Restore ID: {restore.id}.
           </p>
         </div>
         {isUnreachable && !isFinished && (
@@ -129,8 +129,8 @@ const Steps = ({ restore, stage }: RestoreStageProps) => (
         </>
       )}
     </WizardStep>
-    <WizardStep number={2} title="Switch to the prepared data" state={stage === 'change' ? 'active' : 'waiting'}>
-      {stage === 'change' && (
+    <WizardStep number={2} title="Switch to the prepared data" state={stage === 'switch' ? 'active' : 'waiting'}>
+      {stage === 'switch' && (
         <>
           <p className="text-soft">
             Every replica restarts with the prepared data. Writes are unavailable until a majority of the voters is
@@ -189,7 +189,7 @@ const AbortDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; re
   const { disabledReasonFor } = usePageContext();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  const change = useChange({
+  const mutation = useApiMutation({
     run: (input: { readonly id: string }, idempotency) => api.restore.abort.mutate(input, idempotency),
     onSuccess: (response) => queryClient.setQueryData(trpc.restore.status.queryKey(), response),
   });
@@ -202,10 +202,10 @@ const AbortDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; re
       icon={Ban}
       variant="primary"
       disabledReason={disabledReasonFor('admin')}
-      busy={change.isPending}
-      failure={change.failure}
+      busy={mutation.isPending}
+      failure={mutation.failure}
       errorTitle="Failed to abort the restore"
-      onConfirm={() => change.mutate({ id: restore.id }, { onSuccess: onClose })}
+      onConfirm={() => mutation.mutate({ id: restore.id }, { onSuccess: onClose })}
       onClose={onClose}
     >
       <p>
@@ -221,7 +221,7 @@ const UndoDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; rea
   const { disabledReasonFor } = usePageContext();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  const change = useChange({
+  const mutation = useApiMutation({
     run: (input: { readonly id: string; readonly confirm: string }, idempotency) =>
       api.restore.undo.mutate(input, idempotency),
     onSuccess: ({ id }) => {
@@ -236,10 +236,10 @@ const UndoDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; rea
       verb="Undo"
       icon={Undo2}
       disabledReason={disabledReasonFor('admin')}
-      busy={change.isPending}
-      failure={change.failure}
+      busy={mutation.isPending}
+      failure={mutation.failure}
       errorTitle="Failed to undo the restore"
-      onConfirm={() => change.mutate({ id: restore.id, confirm: restore.id }, { onSuccess: onClose })}
+      onConfirm={() => mutation.mutate({ id: restore.id, confirm: restore.id }, { onSuccess: onClose })}
       onClose={onClose}
     >
       <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5">

@@ -5,7 +5,7 @@ import { capitalize, formatBytes, formatCount, formatList, formatPlural } from '
 import { Notice } from '../../ui/notice';
 import { Cell, Head, RowHead, Table } from '../../ui/table';
 import { TONE_STYLES, type Tone } from '../../ui/tone';
-import { getChangedKinds, getCheckLabel, sortChecks } from './describe-restore';
+import { getChangedKinds, getCheckLabel, sortRestoreChecks } from './describe-restore';
 
 /** Shows the plan of a cluster restore: the preflight checks, the records that would be lost and the consequences. */
 export const RestorePlanView = ({ plan }: { readonly plan: RestorePlan }) => (
@@ -42,7 +42,7 @@ const outcomeStyles = {
  */
 const RestoreChecks = ({ checks }: Pick<RestorePlan, 'checks'>) => (
   <ul aria-label="Checks" className="flex flex-col divide-y divide-line border-y border-line">
-    {sortChecks(checks).map((check) => {
+    {sortRestoreChecks(checks).map((check) => {
       const { tone, label } = outcomeStyles[check.outcome];
       const { icon: Icon, text } = TONE_STYLES[tone];
       const name = getCheckLabel(check);

@@ -14,7 +14,7 @@ export const RestoreReport = ({
   readonly restore: RestoreStatus;
   readonly stage: RestoreStage;
 }) => {
-  if (stage === 'given-up')
+  if (stage === 'aborted')
     return (
       <Notice tone="warning" title="No data was changed">
         <p className="wrap-anywhere">{capitalize(restore.reason ?? 'the restore was aborted')}.</p>

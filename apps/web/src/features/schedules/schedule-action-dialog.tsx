@@ -5,7 +5,7 @@ import { useQueryClient } from '@tanstack/react-query';
 import { Pause, Play, Send, Trash2 } from 'lucide-react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import type { ScheduleAction } from './schedule-item';
 
 type ScheduleActionDialogProps = {
@@ -61,7 +61,7 @@ export const ScheduleActionDialog = ({
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const { name } = schedule;
-  const change = useChange({
+  const mutation = useApiMutation({
     run: (input: { readonly name: string }, idempotency): Promise<unknown> =>
       schedules[action].mutate(input, idempotency),
     onSettled: () => void queryClient.invalidateQueries(trpc.schedules.pathFilter()),
@@ -75,14 +75,14 @@ export const ScheduleActionDialog = ({
       icon={details.icon}
       variant={action === 'remove' ? 'danger' : 'primary'}
       disabledReason={disabledReason}
-      busy={change.isPending}
-      failure={change.failure}
+      busy={mutation.isPending}
+      failure={mutation.failure}
       errorTitle={
         action === 'run'
           ? 'Failed to run the schedule'
           : `Failed to ${action === 'remove' ? 'delete' : action} the schedule`
       }
-      onConfirm={() => change.mutate({ name }, { onSuccess: () => onDone(`Schedule ${name} ${details.done}`) })}
+      onConfirm={() => mutation.mutate({ name }, { onSuccess: () => onDone(`Schedule ${name} ${details.done}`) })}
       onClose={onClose}
     >
       <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5 text-soft">

@@ -13,7 +13,7 @@ import { JobDraftFields } from '../../components/jobs/job-draft-fields';
 import { memberLabel, sortMembers } from '../../components/member-label';
 import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { newScheduleDraft, type ScheduleRequest, scheduleFormRules, toScheduleDraft } from './schedule-draft';
@@ -21,7 +21,7 @@ import { TimingFields } from './timing-fields';
 
 type ScheduleDialogProps = {
   /** The schedule to edit, as it was when the dialog opened, or null to create a schedule. */
-  readonly edited: Schedule | null;
+  readonly existing: Schedule | null;
   readonly disabledReason: string | null;
   readonly onClose: () => void;
   readonly onDone: (message: string) => void;
@@ -38,33 +38,33 @@ const overlapOptions = [
 ] as const;
 
 /** Creates or edits a schedule, and previews its next run times. */
-export const ScheduleDialog = ({ edited, disabledReason, onClose, onDone }: ScheduleDialogProps) => {
+export const ScheduleDialog = ({ existing, disabledReason, onClose, onDone }: ScheduleDialogProps) => {
   const { schedules } = useApi();
   const { status } = usePageContext();
   const nowMs = useNow();
   const formId = useId();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  const saveMutation = useChange({
+  const saveMutation = useApiMutation({
     run: (input: ScheduleRequest, idempotency) => schedules.put.mutate(input, idempotency),
     onSettled: () => void queryClient.invalidateQueries(trpc.schedules.pathFilter()),
   });
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
   const { form, control } = useApiForm({
-    ...scheduleFormRules(nowMs, edited),
-    defaultValues: edited ? toScheduleDraft(edited, zone) : newScheduleDraft(zone),
+    ...scheduleFormRules(nowMs, existing),
+    defaultValues: existing ? toScheduleDraft(existing, zone) : newScheduleDraft(zone),
     onChange: () => saveMutation.isError && saveMutation.reset(),
   });
   const save = (input: ScheduleRequest): void =>
     saveMutation.mutate(input, {
-      onSuccess: () => onDone(`Schedule ${input.name} was ${edited ? 'updated' : 'created'}.`),
+      onSuccess: () => onDone(`Schedule ${input.name} was ${existing ? 'updated' : 'created'}.`),
     });
   return (
     <Dialog
       open
       sticky
       onClose={onClose}
-      title={edited ? `Edit ${edited.name}` : 'Create schedule'}
+      title={existing ? `Edit ${existing.name}` : 'Create schedule'}
       description="The schedule creates exactly one job in the cluster at each scheduled time."
       footer={
         <>
@@ -73,11 +73,11 @@ export const ScheduleDialog = ({ edited, disabledReason, onClose, onDone }: Sche
             type="submit"
             form={formId}
             variant="primary"
-            icon={edited ? Save : CalendarPlus}
+            icon={existing ? Save : CalendarPlus}
             disabledReason={disabledReason}
             busy={saveMutation.isPending}
           >
-            {edited ? 'Save' : 'Create'}
+            {existing ? 'Save' : 'Create'}
           </Button>
         </>
       }
@@ -89,7 +89,7 @@ export const ScheduleDialog = ({ edited, disabledReason, onClose, onDone }: Sche
         isBlocked={disabledReason !== null || saveMutation.isPending}
         onSubmit={save}
       >
-        {!edited && (
+        {!existing && (
           <FormText
             control={control}
             name="name"

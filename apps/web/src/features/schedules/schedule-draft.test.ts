@@ -11,8 +11,8 @@ import {
 
 const NOW = Date.parse('2026-11-21T12:00:00.000Z');
 const draft: ScheduleDraft = { ...newScheduleDraft('UTC'), name: 'nightly' };
-const parseForm = (overrides: Partial<ScheduleDraft>, edited: Schedule | null = null) =>
-  readForm(scheduleFormRules(NOW, edited), { ...draft, ...overrides });
+const parseForm = (overrides: Partial<ScheduleDraft>, existing: Schedule | null = null) =>
+  readForm(scheduleFormRules(NOW, existing), { ...draft, ...overrides });
 const stored: Schedule = {
   name: 'nightly',
   timing: { everyMs: 90_000 },
@@ -74,8 +74,8 @@ describe('schedule form', () => {
     [{ name: 'Nightly' }, ['name']],
     [{ cron: '99 * * * *' }, ['cron']],
     [{ zone: 'Mars/Olympus' }, ['cron']],
-    [{ way: 'every' as const, every: '10ms' }, ['every']],
-    [{ way: 'every' as const, every: 'often' }, ['every']],
+    [{ timingType: 'every' as const, every: '10ms' }, ['every']],
+    [{ timingType: 'every' as const, every: 'often' }, ['every']],
   ])('reports the invalid field for %o', (overrides, fields) => {
     const result = parseForm(overrides);
     expect(result.ok ? [] : Object.keys(result.errors).toSorted()).toEqual(fields);
@@ -95,7 +95,7 @@ describe('previewTicks', () => {
   });
 
   it('counts an interval from now, and reports an expression that never matches', () => {
-    expect(previewTicks({ ...draft, way: 'every', every: '1h' }, NOW).at[0]).toBe(NOW + 3_600_000);
+    expect(previewTicks({ ...draft, timingType: 'every', every: '1h' }, NOW).at[0]).toBe(NOW + 3_600_000);
     expect(previewTicks({ ...draft, cron: '0 0 30 2 *' }, NOW).problem).toBe(
       'This cron expression does not match any date.',
     );

@@ -19,7 +19,7 @@ import {
 export type ScheduleDraft = {
   readonly name: string;
   /** The type of timing: a cron expression or a fixed interval. */
-  readonly way: 'cron' | 'every';
+  readonly timingType: 'cron' | 'every';
   readonly cron: string;
   readonly zone: string;
   /** The interval, for example "15m". */
@@ -47,7 +47,7 @@ export type ScheduleRequest = {
 /** Returns the default form values. `zone` is the user's time zone. */
 export const newScheduleDraft = (zone: string): ScheduleDraft => ({
   name: '',
-  way: 'cron',
+  timingType: 'cron',
   cron: '0 3 * * *',
   zone,
   every: '15m',
@@ -65,8 +65,8 @@ export const toScheduleDraft = (
   ...newScheduleDraft(zone),
   name,
   ...('cron' in timing
-    ? { way: 'cron', cron: timing.cron, zone: timing.zone }
-    : { way: 'every', every: formatDuration(timing.everyMs) }),
+    ? { timingType: 'cron', cron: timing.cron, zone: timing.zone }
+    : { timingType: 'every', every: formatDuration(timing.everyMs) }),
   missed,
   overlap,
   isPaused,
@@ -103,42 +103,42 @@ export const previewTicks = (
 /**
  * Validates a schedule and builds its request.
  *
- * @param edited - The schedule that is being changed, or null. Its settings that the form does not show are kept.
+ * @param existing - The schedule that is being changed, or null. Its settings that the form does not show are kept.
  */
 export const scheduleFormRules = (
   nowMs: number,
-  edited: Schedule | null,
+  existing: Schedule | null,
 ): FormRules<ScheduleDraft, ScheduleRequest, typeof PutScheduleInputSchema> => ({
   schema: PutScheduleInputSchema,
-  toInput: ({ name, way, cron, zone, every, job, missed, overlap, isPaused }) => ({
+  toInput: ({ name, timingType, cron, zone, every, job, missed, overlap, isPaused }) => ({
     name: name.trim(),
-    timing: way === 'cron' ? { cron: cron.trim(), zone: zone.trim() } : { every: every.trim() },
-    job: { ...toJobInput({ ...job, delay: '' }), ...getHiddenJobSettings(edited) },
+    timing: timingType === 'cron' ? { cron: cron.trim(), zone: zone.trim() } : { every: every.trim() },
+    job: { ...toJobInput({ ...job, delay: '' }), ...getHiddenJobSettings(existing) },
     missed,
     overlap,
     isPaused,
-    ...(edited ? { ifMatch: edited.etag } : {}),
+    ...(existing ? { ifMatch: existing.etag } : {}),
   }),
   fields: { 'job.kind': 'job.otherKind', 'timing.cron': 'cron', 'timing.zone': 'zone', 'timing.every': 'every' },
   messages: {
     ...JOB_FORM.messages,
     name: 'Use lowercase letters, digits, ".", "_" or "-", and start with a letter or digit.',
   },
-  check: (draft) => ({ ...JOB_FORM.check(draft), [draft.way]: previewTicks(draft, nowMs).problem }),
+  check: (draft) => ({ ...JOB_FORM.check(draft), [draft.timingType]: previewTicks(draft, nowMs).problem }),
 });
 
 const PREVIEW_COUNT = 5;
 
-const parseTiming = ({ way, cron, zone, every }: ScheduleDraft): Timing | null => {
-  if (way === 'cron') return { cron: cron.trim(), zone: zone.trim() };
+const parseTiming = ({ timingType, cron, zone, every }: ScheduleDraft): Timing | null => {
+  if (timingType === 'cron') return { cron: cron.trim(), zone: zone.trim() };
   const everyMs = parseDurationMs(every.trim());
   return everyMs === null || everyMs < 1_000 ? null : { everyMs };
 };
 
 /** Returns the job settings of an existing schedule that the form does not show. */
-const getHiddenJobSettings = (edited: Schedule | null): Pick<ScheduleRequest['job'], 'timeout' | 'retry'> => {
-  if (edited === null) return {};
-  const { timeoutMs, retry } = edited.job;
+const getHiddenJobSettings = (existing: Schedule | null): Pick<ScheduleRequest['job'], 'timeout' | 'retry'> => {
+  if (existing === null) return {};
+  const { timeoutMs, retry } = existing.job;
   return {
     ...(timeoutMs === null ? {} : { timeout: formatDuration(timeoutMs) }),
     ...(retry === null

@@ -111,7 +111,7 @@ export const SchedulesPanel = () => {
       </Panel>
       {dialog && (dialog.action === 'create' || dialog.action === 'edit') && (
         <scheduleDialog.Component
-          edited={dialog.action === 'edit' ? dialog.schedule : null}
+          existing={dialog.action === 'edit' ? dialog.schedule : null}
           disabledReason={disabledReason}
           {...dialogCallbacks}
         />

@@ -28,9 +28,9 @@ export const TimingFields = () => {
   return (
     <div role="group" aria-label="Timing" className="flex flex-col gap-3">
       <div>
-        <FormSegmented control={control} name="way" label="Timing" segments={TIMING_TYPES} />
+        <FormSegmented control={control} name="timingType" label="Timing" segments={TIMING_TYPES} />
       </div>
-      {draft.way === 'cron' ? (
+      {draft.timingType === 'cron' ? (
         <>
           <div className="grid grid-cols-1 items-start gap-3 sm:grid-cols-2">
             <FormText

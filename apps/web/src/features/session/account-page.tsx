@@ -7,8 +7,8 @@ import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
-import { IdentityPanel } from './identity-panel';
 import { readOidcCallbackUrl, saveCallbackUrl } from './oidc-callback';
+import { OidcIdentityPanel } from './oidc-identity-panel';
 import { OwnSessionsPanel } from './own-sessions-panel';
 import { PasskeysPanel } from './passkeys-panel';
 import { PasswordPanel } from './password-panel';
@@ -47,7 +47,7 @@ const AccountPanels = ({
         <div className="flex min-w-0 flex-col gap-4">
           <TwoFactorPanel user={user} disabledReason={disabledReason} />
           <PasskeysPanel user={user} disabledReason={disabledReason} />
-          <IdentityPanel user={user} disabledReason={disabledReason} />
+          <OidcIdentityPanel user={user} disabledReason={disabledReason} />
         </div>
       </>
     ) : (
@@ -63,7 +63,7 @@ const AccountPanels = ({
 
 /**
  * Handles an OIDC callback for a user who is already signed in and is linking an identity. Saves the callback URL and
- * replaces it with `/account`, where `IdentityPanel` completes the link.
+ * replaces it with `/account`, where `OidcIdentityPanel` completes the link.
  */
 const IdentityLinkCallback = () => {
   useEffect(() => {
@@ -110,7 +110,7 @@ const TwoFactorPanel = ({ user, disabledReason }: TwoFactorPanelProps) => {
               </Button>
             </>
           ) : (
-            <Button variant="primary" disabledReason={disabledReason} onClick={() => setAction('begin')}>
+            <Button variant="primary" disabledReason={disabledReason} onClick={() => setAction('enable')}>
               Enable…
             </Button>
           )}

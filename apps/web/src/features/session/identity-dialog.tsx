@@ -8,7 +8,7 @@ import { Form } from '../../components/form/form';
 import { useApiForm } from '../../components/form/use-api-form';
 import type { SessionUser } from '../../lib/session/session';
 import { useSession } from '../../lib/session/session-context';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { saveTicket } from './oidc-callback';
@@ -34,14 +34,14 @@ export const IdentityDialog = ({ action, user, provider, onClose }: IdentityDial
     defaultValues: { password: '' },
     toInput: (values) => values,
   });
-  const startLink = useChange({
+  const startLink = useApiMutation({
     run: (input: { password: string }, idempotency) => account.beginIdentityLink.mutate(input, idempotency),
     onSuccess: ({ url, ticket }) => {
       saveTicket(ticket);
       location.assign(url);
     },
   });
-  const removeLink = useChange({
+  const removeLink = useApiMutation({
     run: async (input: { password: string }, idempotency) => {
       await account.removeIdentityLink.mutate(input, idempotency);
       // The change has succeeded even if this refresh fails. The next refresh then updates the session.
@@ -49,9 +49,9 @@ export const IdentityDialog = ({ action, user, provider, onClose }: IdentityDial
     },
     onSuccess: onClose,
   });
-  const change = action === 'link' ? startLink : removeLink;
+  const mutation = action === 'link' ? startLink : removeLink;
   // The dialog stays busy after the link has started, because the browser is navigating to the provider.
-  const isBusy = change.isPending || startLink.isSuccess;
+  const isBusy = mutation.isPending || startLink.isSuccess;
   return (
     <Dialog
       open
@@ -72,9 +72,9 @@ export const IdentityDialog = ({ action, user, provider, onClose }: IdentityDial
         </>
       }
     >
-      {change.failure && (
+      {mutation.failure && (
         <FailureNotice
-          failure={change.failure}
+          failure={mutation.failure}
           errorTitle={action === 'link' ? 'Failed to link the account' : 'Failed to unlink the account'}
         />
       )}
@@ -83,7 +83,7 @@ export const IdentityDialog = ({ action, user, provider, onClose }: IdentityDial
         id={formId}
         className="flex flex-col gap-4"
         isBlocked={isBusy}
-        onSubmit={(input) => change.mutate(input)}
+        onSubmit={(input) => mutation.mutate(input)}
       >
         <input type="text" name="username" autoComplete="username" value={user.userName} readOnly hidden />
         <FormText

@@ -8,7 +8,7 @@ import { ListState } from '../../components/list-state';
 import { RelativeTime } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
 import { useSession } from '../../lib/session/session-context';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
 
@@ -27,11 +27,11 @@ export const OwnSessionsPanel = ({ disabledReason }: { readonly disabledReason: 
   const trpc = useTRPC();
   const query = useQuery(trpc.access.sessions.list.queryOptions({ all: false }));
   const [revokingId, setRevokingId] = useState<string | null>(null);
-  const revoke = useChange({
+  const revoke = useApiMutation({
     run: (input: { id: string }, idempotency) => session.api.access.sessions.revoke.mutate(input, idempotency),
     onSettled: () => queryClient.invalidateQueries(trpc.access.sessions.pathFilter()),
   });
-  const signOutEverywhere = useChange({ run: () => session.end(true) });
+  const signOutEverywhere = useApiMutation({ run: () => session.end(true) });
   return (
     <Panel
       title="Your sessions"

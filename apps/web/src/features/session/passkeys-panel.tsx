@@ -16,7 +16,7 @@ import { ListState } from '../../components/list-state';
 import { TimeText } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
 import type { SessionUser } from '../../lib/session/session';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { Panel } from '../../ui/panel';
@@ -151,7 +151,7 @@ const NameDialog = ({
   });
   const { password } = values;
   const abortController = useRef(new AbortController());
-  const change = useChange({
+  const mutation = useApiMutation({
     run: async (input: { name: string }, idempotency) => {
       if (passkey !== null) return passkeys.rename.mutate({ id: passkey.id, ...input }, idempotency);
       // Each attempt creates a new key pair and is never a retry of the previous request, so no idempotency key is
@@ -178,15 +178,15 @@ const NameDialog = ({
       footer={
         <>
           <Button onClick={cancel}>Cancel</Button>
-          <Button type="submit" form={formId} variant="primary" busy={change.isPending}>
+          <Button type="submit" form={formId} variant="primary" busy={mutation.isPending}>
             {passkey === null ? 'Continue' : 'Rename'}
           </Button>
         </>
       }
     >
-      {change.failure && (
+      {mutation.failure && (
         <FailureNotice
-          failure={change.failure}
+          failure={mutation.failure}
           errorTitle={passkey === null ? 'Failed to add the passkey' : 'Failed to rename the passkey'}
         />
       )}
@@ -194,8 +194,8 @@ const NameDialog = ({
         form={form}
         id={formId}
         className="flex flex-col gap-4"
-        isBlocked={change.isPending}
-        onSubmit={(input) => change.mutate(input)}
+        isBlocked={mutation.isPending}
+        onSubmit={(input) => mutation.mutate(input)}
       >
         <FormText
           control={control}
@@ -242,7 +242,7 @@ const RemoveDialog = ({
     defaultValues: { password: '' },
     toInput: ({ password }) => ({ id: passkey.id, password }),
   });
-  const remove = useChange({
+  const remove = useApiMutation({
     run: (input: { id: string; password: string }, idempotency) => passkeys.remove.mutate(input, idempotency),
     onSuccess: onClose,
     onSettled: useInvalidatePasskeys(),

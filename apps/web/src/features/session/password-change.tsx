@@ -5,7 +5,7 @@ import { FailureNotice } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';
 import { toApiFailure } from '../../lib/api-failure';
 import { useSession } from '../../lib/session/session-context';
-import { createIdempotencyKeyTracker } from '../../lib/use-change';
+import { createIdempotencyKeyTracker } from '../../lib/use-api-mutation';
 import { useSubmit } from '../../lib/use-submit';
 import { Button } from '../../ui/button';
 import { GateForm } from './gate-form';

@@ -5,7 +5,7 @@ import { FormText } from '../../components/form/fields';
 import { Form } from '../../components/form/form';
 import type { SessionUser } from '../../lib/session/session';
 import { useSession } from '../../lib/session/session-context';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
@@ -18,7 +18,7 @@ type PasswordPanelProps = { readonly user: SessionUser; readonly disabledReason:
 export const PasswordPanel = ({ user, disabledReason }: PasswordPanelProps) => {
   const session = useSession();
   const { form, control } = usePasswordForm(user.userName);
-  const change = useChange({
+  const mutation = useApiMutation({
     run: (input: { current: string; next: string }, idempotency) =>
       session.api.account.changePassword.mutate(input, idempotency),
     onSuccess: () => form.reset(),
@@ -28,8 +28,8 @@ export const PasswordPanel = ({ user, disabledReason }: PasswordPanelProps) => {
       <Form
         form={form}
         className="flex max-w-md flex-col gap-4"
-        isBlocked={disabledReason !== null || change.isPending}
-        onSubmit={(input) => change.mutate(input)}
+        isBlocked={disabledReason !== null || mutation.isPending}
+        onSubmit={(input) => mutation.mutate(input)}
       >
         <input type="text" name="username" autoComplete="username" value={user.userName} readOnly hidden />
         <FormText
@@ -46,12 +46,12 @@ export const PasswordPanel = ({ user, disabledReason }: PasswordPanelProps) => {
           Changing your password revokes all of your other sessions and deletes your passkeys.
         </p>
         <div>
-          <Button type="submit" variant="primary" disabledReason={disabledReason} busy={change.isPending}>
+          <Button type="submit" variant="primary" disabledReason={disabledReason} busy={mutation.isPending}>
             Change password
           </Button>
         </div>
-        {change.isSuccess && <Notice tone="ok" role="status" title="Your password was changed" />}
-        {change.failure && <FailureNotice failure={change.failure} errorTitle="Failed to change the password" />}
+        {mutation.isSuccess && <Notice tone="ok" role="status" title="Your password was changed" />}
+        {mutation.failure && <FailureNotice failure={mutation.failure} errorTitle="Failed to change the password" />}
       </Form>
     </Panel>
   );

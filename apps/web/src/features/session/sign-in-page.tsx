@@ -28,10 +28,10 @@ const RETRY_DELAY_MS = 1_000;
 export const SignInPage = ({ sessionFailure }: { readonly sessionFailure: ApiFailure | null }) => {
   const session = useSession();
   const { options, failure } = useSignInOptions();
-  const [mode, setMode] = useState<'person' | 'token'>('person');
+  const [mode, setMode] = useState<'user' | 'token'>('user');
   const [callbackUrl, setCallbackUrl] = useState(readOidcCallbackUrl);
   if (callbackUrl !== null) return <OidcCallback callbackUrl={callbackUrl} onCancel={() => setCallbackUrl(null)} />;
-  if (mode === 'token') return <TokenForm onBack={() => setMode('person')} />;
+  if (mode === 'token') return <TokenForm onBack={() => setMode('user')} />;
   if (options === null)
     return failure ? (
       <ClusterUnavailableScreen failure={failure} serving={session.client.serving} />

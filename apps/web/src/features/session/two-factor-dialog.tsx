@@ -8,27 +8,31 @@ import { Form } from '../../components/form/form';
 import { useApiForm } from '../../components/form/use-api-form';
 import { QrCode } from '../../components/qr-code';
 import { useSession } from '../../lib/session/session-context';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { CopyBlock } from '../../ui/copy-block';
 import { Dialog } from '../../ui/dialog';
 import { toSignInCode } from './sign-in-code';
 
 /**
- * The action of the dialog: enable 2FA (`begin`), regenerate the recovery codes (`codes`) or disable 2FA (`remove`).
+ * The action of the dialog: enable 2FA (`enable`), regenerate the recovery codes (`codes`) or disable 2FA (`remove`).
  */
-export type TwoFactorAction = 'begin' | 'codes' | 'remove';
+export type TwoFactorAction = 'enable' | 'codes' | 'remove';
 
 const labels = {
-  begin: {
+  enable: {
     title: 'Enable two-factor authentication',
-    what: 'Failed to enable two-factor authentication',
+    errorTitle: 'Failed to enable two-factor authentication',
     button: 'Continue',
   },
-  codes: { title: 'Regenerate recovery codes', what: 'Failed to regenerate the recovery codes', button: 'Regenerate' },
+  codes: {
+    title: 'Regenerate recovery codes',
+    errorTitle: 'Failed to regenerate the recovery codes',
+    button: 'Regenerate',
+  },
   remove: {
     title: 'Disable two-factor authentication?',
-    what: 'Failed to disable two-factor authentication',
+    errorTitle: 'Failed to disable two-factor authentication',
     button: 'Disable',
   },
 } as const satisfies Record<TwoFactorAction, object>;
@@ -49,19 +53,19 @@ export const TwoFactorDialog = ({ action, userName, onClose }: TwoFactorDialogPr
   const formId = useId();
   /** Refreshes the session, whose copy of the user is otherwise updated only at the next renewal. */
   const refresh = async (): Promise<void> => session.accept(await sessionApi.refresh.mutate());
-  const enable = useChange({
+  const enable = useApiMutation({
     run: (input: { password: string }, idempotency) => account.enableTwoFactor.mutate(input, idempotency),
   });
-  const confirm = useChange({
+  const confirm = useApiMutation({
     run: (input: { code: string }, idempotency) => account.confirmTwoFactor.mutate(input, idempotency),
   });
-  const regenerateCodes = useChange({
+  const regenerateCodes = useApiMutation({
     run: (input: { password: string }, idempotency) => account.newRecoveryCodes.mutate(input, idempotency),
   });
-  const remove = useChange({
+  const remove = useApiMutation({
     run: (input: { password: string }, idempotency) => account.disableTwoFactor.mutate(input, idempotency),
   });
-  const changes = { begin: enable, codes: regenerateCodes } as const;
+  const mutations = { enable, codes: regenerateCodes } as const;
   const codes = confirm.data?.recoveryCodes ?? regenerateCodes.data?.recoveryCodes ?? null;
   const close = (): void => {
     onClose();
@@ -79,7 +83,7 @@ export const TwoFactorDialog = ({ action, userName, onClose }: TwoFactorDialogPr
     if (enable.data) confirm.mutate({ code });
     else if (action === 'remove')
       remove.mutate({ password }, { onSuccess: () => void refresh().then(onClose, onClose) });
-    else changes[action].mutate({ password });
+    else mutations[action].mutate({ password });
   };
   const isBusy = enable.isPending || confirm.isPending || regenerateCodes.isPending || remove.isPending;
   const failure = confirm.failure ?? enable.failure ?? regenerateCodes.failure ?? remove.failure;
@@ -118,7 +122,7 @@ export const TwoFactorDialog = ({ action, userName, onClose }: TwoFactorDialogPr
         </>
       }
     >
-      {failure && <FailureNotice failure={failure} errorTitle={labels[action].what} />}
+      {failure && <FailureNotice failure={failure} errorTitle={labels[action].errorTitle} />}
       <Form form={form} id={formId} className="flex flex-col gap-4" isBlocked={isBusy} onSubmit={submit}>
         {enable.data ? (
           <>

@@ -13,7 +13,7 @@ import { type TimeZone, timeZonePreference } from '../../lib/time-zone';
 import { Panel } from '../../ui/panel';
 import { type Segment, Segmented } from '../../ui/segmented';
 import { Skeleton } from '../../ui/skeleton';
-import { IdentityPanel } from './identity-panel';
+import { ClusterIdentityPanel } from './cluster-identity-panel';
 import { MonitoringPanel } from './monitoring-panel';
 import { ReplicaPanel } from './replica-panel';
 import { SettingsList } from './settings-list';
@@ -41,7 +41,7 @@ export const SettingsPage = () => {
       </div>
       <div className="flex min-w-0 flex-col gap-4">
         {query.data && <ReplicaPanel config={query.data} status={status} />}
-        <IdentityPanel status={status} />
+        <ClusterIdentityPanel status={status} />
         <PreferencesPanel />
         <MonitoringPanel status={status} />
       </div>

@@ -10,7 +10,7 @@ import { FailureNotice } from '../../components/failure-notice';
 import { FormCheckbox, FormTextArea } from '../../components/form/fields';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { FileField } from '../../ui/file-field';
 import { Skeleton } from '../../ui/skeleton';
 import { TONE_STYLES } from '../../ui/tone';
@@ -32,7 +32,7 @@ export const UpgradeDialog = ({ disabledReason, onClose }: UpgradeDialogProps) =
   // Each plan request queries every host, so defer the paths instead of sending a request for every keystroke.
   const options = { etcd: parsePaths(useDeferredValue(paths)), downgrade, snapshot };
   const plan = useQuery(upgradePlanQuery(trpc, options));
-  const change = useChange({
+  const mutation = useApiMutation({
     run: (confirm: string, idempotency) => api.upgrade.start.mutate({ ...options, confirm }, idempotency),
     onSuccess: async () => {
       await queryClient.invalidateQueries(trpc.upgrade.pathFilter());
@@ -40,7 +40,7 @@ export const UpgradeDialog = ({ disabledReason, onClose }: UpgradeDialogProps) =
     },
   });
   /** Uploads a package. `fileKey` makes the inputs for different files distinguishable. */
-  const upload = useChange({
+  const upload = useApiMutation({
     run: async ({ file }: { readonly file: File; readonly fileKey: string }, idempotency) =>
       (await api.upgrade.uploadPackage.mutate({ archive: await readBase64(file) }, idempotency)).program,
     onSuccess: () => queryClient.invalidateQueries(trpc.upgrade.plan.pathFilter()),
@@ -60,10 +60,10 @@ export const UpgradeDialog = ({ disabledReason, onClose }: UpgradeDialogProps) =
       disabledReason={
         disabledReason ?? (plan.isPending ? 'Checking the installed versions on each host.' : planProblem)
       }
-      busy={change.isPending || upload.isPending}
-      failure={change.failure}
+      busy={mutation.isPending || upload.isPending}
+      failure={mutation.failure}
       errorTitle="Failed to start the upgrade"
-      onConfirm={() => confirm !== null && change.mutate(confirm)}
+      onConfirm={() => confirm !== null && mutation.mutate(confirm)}
       onClose={onClose}
     >
       {plan.error && (

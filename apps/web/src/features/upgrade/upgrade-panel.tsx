@@ -9,7 +9,7 @@ import { TimeText } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { createLazyComponent } from '../../lib/lazy-component';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
@@ -139,25 +139,25 @@ const PauseResumeButton = ({
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const isRunning = upgrade.state === 'running';
-  const change = useChange({
+  const mutation = useApiMutation({
     run: (_: undefined, idempotency) =>
       (isRunning ? api.upgrade.pause : api.upgrade.resume).mutate(undefined, idempotency),
     onSettled: () => queryClient.invalidateQueries(trpc.upgrade.pathFilter()),
   });
   return (
     <>
-      {change.failure && (
+      {mutation.failure && (
         <FailureNotice
-          failure={change.failure}
+          failure={mutation.failure}
           errorTitle={isRunning ? 'Failed to pause the upgrade' : 'Failed to resume the upgrade'}
         />
       )}
       <Button
         size="small"
         icon={isRunning ? Pause : Play}
-        busy={change.isPending}
+        busy={mutation.isPending}
         disabledReason={disabledReason}
-        onClick={() => change.mutate(undefined)}
+        onClick={() => mutation.mutate(undefined)}
       >
         {isRunning ? 'Pause' : 'Resume'}
       </Button>

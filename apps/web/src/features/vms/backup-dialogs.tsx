@@ -17,7 +17,7 @@ import { useApiForm } from '../../components/form/use-api-form';
 import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
-import { useComputeChange } from '../../lib/compute-queries';
+import { useComputeMutation } from '../../lib/compute-queries';
 import { navigate } from '../../lib/navigate';
 import { DestinationField, useBackupDestination } from './use-backup-destination';
 import { PlacementFields } from './vm-fields';
@@ -48,7 +48,7 @@ export const CreateBackupDialog = ({
     defaultValues: { destination: '' },
     toInput: (values) => ({ vm: vm.name, ...destination.toInput(values.destination) }),
   });
-  const create = useComputeChange({
+  const create = useComputeMutation({
     run: (input: z.input<typeof TakeVmBackupInputSchema>, idempotency) =>
       api.vmBackups.create.mutate(input, idempotency),
     onSuccess: onStarted,
@@ -61,7 +61,7 @@ export const CreateBackupDialog = ({
       verb="Create backup"
       icon={Archive}
       incompleteReason={destination.blockedReason}
-      change={create}
+      mutation={create}
       errorTitle="Failed to start the backup"
       onSubmit={(input) => create.mutate(input, { onSuccess: onClose })}
       onClose={onClose}
@@ -93,7 +93,7 @@ export const ScheduleBackupsDialog = ({ vm, onClose }: VmProps) => {
     },
     check: ({ time }) => ({ time: time === '' ? 'Enter a time.' : null }),
   });
-  const put = useComputeChange({
+  const put = useComputeMutation({
     run: (input: z.input<typeof PutScheduleInputSchema>, idempotency) => api.schedules.put.mutate(input, idempotency),
     onSuccess: onClose,
   });
@@ -105,7 +105,7 @@ export const ScheduleBackupsDialog = ({ vm, onClose }: VmProps) => {
       verb="Save schedule"
       icon={CalendarClock}
       incompleteReason={destination.blockedReason}
-      change={put}
+      mutation={put}
       errorTitle="Failed to save the schedule"
       onSubmit={(input) => put.mutate(input)}
       onClose={onClose}
@@ -136,7 +136,7 @@ export const RestoreBackupDialog = ({ backup: { id, vm, isAuthenticated }, onClo
       allowUnauthenticated: allowUnauthenticated || undefined,
     }),
   });
-  const restore = useComputeChange({
+  const restore = useComputeMutation({
     run: (input: z.input<typeof RestoreVmBackupInputSchema>, idempotency) =>
       api.vmBackups.restore.mutate(input, idempotency),
     onSuccess: ({ name }) => navigate(vmPagePath(name)),
@@ -148,7 +148,7 @@ export const RestoreBackupDialog = ({ backup: { id, vm, isAuthenticated }, onClo
       description="The backup is restored as a new VM with new MAC and IP addresses. Existing VMs are not changed."
       verb="Restore"
       icon={ArchiveRestore}
-      change={restore}
+      mutation={restore}
       errorTitle="Failed to restore the backup"
       onSubmit={(input) => restore.mutate(input)}
       onClose={onClose}
@@ -175,7 +175,7 @@ export const DeleteBackupDialog = ({
   onClose,
 }: Props & { readonly onStarted: (task: VmBackupTask) => void }) => {
   const api = useApi();
-  const remove = useComputeChange({
+  const remove = useComputeMutation({
     run: (_input: undefined, idempotency) => api.vmBackups.delete.mutate({ id, confirm: vm }, idempotency),
     onSuccess: onStarted,
   });

@@ -11,7 +11,7 @@ import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import { PageLink } from '../../components/page-link';
 import { useApi } from '../../lib/api-context';
-import { useComputeChange, useNodes, usePools } from '../../lib/compute-queries';
+import { useComputeMutation, useNodes, usePools } from '../../lib/compute-queries';
 import {
   createInitialDraft,
   DISK_MESSAGE,
@@ -19,7 +19,7 @@ import {
   getOvercommitWarnings,
   MEMORY_MESSAGE,
   supportsCloudInit,
-  toCreateInput,
+  toCreateVmInput,
   type VmDraft,
   validateNics,
 } from './vm-draft';
@@ -59,7 +59,7 @@ export const CreateVmDialog = ({ images, existingNames, onCreated, onClose }: Cr
   } = useApiForm({
     schema: CreateVmInputSchema,
     defaultValues: createInitialDraft(readyImages, existingNames),
-    toInput: (values) => toCreateInput(values, findImage(values.image)),
+    toInput: (values) => toCreateVmInput(values, findImage(values.image)),
     fields: {
       memoryBytes: 'memoryMib',
       diskBytes: 'diskGib',
@@ -78,8 +78,8 @@ export const CreateVmDialog = ({ images, existingNames, onCreated, onClose }: Cr
   const nodes = useNodes().data?.nodes ?? [];
   const pools = usePools().data?.pools ?? [];
   const pool = pools.find(({ name, isShared }) => (draft.pool === '' ? isShared : name === draft.pool));
-  const create = useComputeChange({
-    run: (input: ReturnType<typeof toCreateInput>, idempotency) => api.vms.create.mutate(input, idempotency),
+  const create = useComputeMutation({
+    run: (input: ReturnType<typeof toCreateVmInput>, idempotency) => api.vms.create.mutate(input, idempotency),
     onSuccess: ({ name, jobId }, { cloudInit, iso }) =>
       onCreated({ name, jobId, hasIso: iso !== undefined, signIn: cloudInit }),
     gcTime: 0,
@@ -91,7 +91,7 @@ export const CreateVmDialog = ({ images, existingNames, onCreated, onClose }: Cr
       verb={draft.start ? 'Create and start' : 'Create'}
       icon={Plus}
       incompleteReason={validateNics(draft.nics)}
-      change={create}
+      mutation={create}
       errorTitle="Failed to create the VM"
       onSubmit={(input) => create.mutate(input)}
       onClose={onClose}

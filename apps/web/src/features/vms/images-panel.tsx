@@ -16,7 +16,7 @@ import { usePageContext } from '../../components/page-context';
 import { RelativeTime } from '../../components/time-text';
 import { UploadProgress, useUpload } from '../../components/upload';
 import { useApi } from '../../lib/api-context';
-import { useComputeChange, useImages } from '../../lib/compute-queries';
+import { useComputeMutation, useImages } from '../../lib/compute-queries';
 import { formatBytes, formatPlural } from '../../lib/format';
 import { useOpenDialog } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
@@ -187,9 +187,9 @@ const AddImageDialog = ({
     if (!isNameEdited.current) setValue('name', suggestedName);
   }, [setValue, suggestedName]);
   const upload = useUpload(file, () => undefined);
-  const add = useComputeChange({
+  const add = useComputeMutation({
     run: async (input: { name: string; file?: string; url?: string; sha256?: string }, idempotency) => {
-      if (input.file !== undefined) await upload.change.mutateAsync(input.file);
+      if (input.file !== undefined) await upload.mutation.mutateAsync(input.file);
       return api.images.add.mutate(input, idempotency);
     },
     onSuccess: onStarted,
@@ -208,7 +208,7 @@ const AddImageDialog = ({
       verb="Add"
       icon={Disc}
       incompleteReason={submitBlockedReason}
-      change={add}
+      mutation={add}
       errorTitle="Failed to add the image"
       onSubmit={(input) => add.mutate(input, { onSuccess: onClose })}
       onClose={onClose}
@@ -259,14 +259,14 @@ const AddImageDialog = ({
           }}
         />
       </fieldset>
-      {upload.change.isPending && <UploadProgress {...upload.progress} />}
+      {upload.mutation.isPending && <UploadProgress {...upload.progress} />}
     </FormDialog>
   );
 };
 
 const DeleteImageDialog = ({ name, onClose }: { readonly name: string; readonly onClose: () => void }) => {
   const api = useApi();
-  const remove = useComputeChange({
+  const remove = useComputeMutation({
     run: (_input: undefined, idempotency) => api.images.delete.mutate({ name, confirm: name }, idempotency),
     onSuccess: onClose,
   });

@@ -20,7 +20,7 @@ import { useState } from 'react';
 import { ComputeFailure } from '../../components/compute-components';
 import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
-import { useComputeChange } from '../../lib/compute-queries';
+import { useComputeMutation } from '../../lib/compute-queries';
 import type { MenuAction } from '../../ui/action-menu';
 import { getBlockedReason, isOff } from './describe-vm';
 import {
@@ -95,7 +95,7 @@ export const useVmActions = (vms: readonly Vm[]) => {
   const api = useApi();
   const disabledReason = usePageContext().disabledReasonFor('operator');
   const [open, setOpen] = useState<{ readonly action: ConfirmedAction; readonly vm: Vm } | null>(null);
-  const change = useComputeChange({
+  const mutation = useComputeMutation({
     run: ({ action, name }: { action: ImmediateAction; name: string }, idempotency) =>
       api.vms[action].mutate({ name }, idempotency),
   });
@@ -103,8 +103,8 @@ export const useVmActions = (vms: readonly Vm[]) => {
     ...ACTION_DISPLAY[action],
     disabledReason: disabledReason ?? getBlockedReason(vm, action),
     isDanger: action === 'delete',
-    isBusy: change.isPending && change.variables?.action === action && change.variables.name === vm.name,
-    onSelect: () => (needsDialog(action) ? setOpen({ action, vm }) : change.mutate({ action, name: vm.name })),
+    isBusy: mutation.isPending && mutation.variables?.action === action && mutation.variables.name === vm.name,
+    onSelect: () => (needsDialog(action) ? setOpen({ action, vm }) : mutation.mutate({ action, name: vm.name })),
   });
   const Dialog = open && DIALOGS[open.action];
   return {
@@ -113,8 +113,8 @@ export const useVmActions = (vms: readonly Vm[]) => {
     dialog: Dialog && <Dialog vm={vms.find(({ id }) => id === open.vm.id) ?? open.vm} onClose={() => setOpen(null)} />,
     failure: (
       <ComputeFailure
-        failure={change.failure}
-        errorTitle={`Failed to ${change.variables?.action} VM ${change.variables?.name}`}
+        failure={mutation.failure}
+        errorTitle={`Failed to ${mutation.variables?.action} VM ${mutation.variables?.name}`}
       />
     ),
   };

@@ -33,7 +33,7 @@ import { pickDirty, toNumber, toOptional } from '../../components/form/form-rule
 import { useApiForm } from '../../components/form/use-api-form';
 import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
-import { useComputeChange, useImages, useNodes, usePools } from '../../lib/compute-queries';
+import { useComputeMutation, useImages, useNodes, usePools } from '../../lib/compute-queries';
 import { formatBytes, formatPlural } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
 import { isOff } from './describe-vm';
@@ -68,7 +68,7 @@ export const ShutdownDialog = ({ vm: { name }, onClose }: Props) => {
     defaultValues: { wait: '2m' as Timeout, force: false },
     toInput: (options) => ({ name, ...options }),
   });
-  const stop = useComputeChange({
+  const stop = useComputeMutation({
     run: (input: { wait: Timeout; force: boolean }, idempotency) =>
       api.vms.stop.mutate({ name, ...input }, idempotency),
     onSuccess: onClose,
@@ -81,7 +81,7 @@ export const ShutdownDialog = ({ vm: { name }, onClose }: Props) => {
       verb="Shut down"
       icon={Power}
       isDanger={values.force}
-      change={stop}
+      mutation={stop}
       errorTitle="Failed to shut down the VM"
       onSubmit={(input) => stop.mutate(input)}
       onClose={onClose}
@@ -103,7 +103,7 @@ export const RebootDialog = ({ vm: { name }, onClose }: Props) => {
     defaultValues: { wait: '2m' as Timeout },
     toInput: ({ wait }) => ({ name, wait }),
   });
-  const reboot = useComputeChange({
+  const reboot = useComputeMutation({
     run: (timeout: Timeout, idempotency) => api.vms.reboot.mutate({ name, wait: timeout }, idempotency),
     onSuccess: onClose,
   });
@@ -114,7 +114,7 @@ export const RebootDialog = ({ vm: { name }, onClose }: Props) => {
       description="The VM shuts down gracefully and starts again with any pending changes applied. If the guest does not shut down before the timeout, the VM keeps running."
       verb="Reboot"
       icon={RotateCw}
-      change={reboot}
+      mutation={reboot}
       errorTitle="Failed to reboot the VM"
       onSubmit={({ wait }) => reboot.mutate(wait)}
       onClose={onClose}
@@ -127,7 +127,7 @@ export const RebootDialog = ({ vm: { name }, onClose }: Props) => {
 /** Stops the VM immediately, without involving the guest. */
 export const PowerOffDialog = ({ vm: { name }, onClose }: Props) => {
   const api = useApi();
-  const stop = useComputeChange({
+  const stop = useComputeMutation({
     run: (_input: undefined, idempotency) => api.vms.stop.mutate({ name, force: true }, idempotency),
     onSuccess: onClose,
   });
@@ -154,7 +154,7 @@ export const PowerOffDialog = ({ vm: { name }, onClose }: Props) => {
 /** Confirms a hard reset, which restarts the VM without shutting down the guest. */
 export const ResetDialog = ({ vm: { name }, onClose }: Props) => {
   const api = useApi();
-  const reset = useComputeChange({
+  const reset = useComputeMutation({
     run: (_input: undefined, idempotency) => api.vms.reset.mutate({ name }, idempotency),
     onSuccess: onClose,
   });
@@ -213,7 +213,7 @@ export const EditDialog = ({ vm, onClose }: Props) => {
   const pool = usePools().data?.pools.find(({ name }) => name === vm.disks[0]?.pool);
   // Only the changed settings are sent, because another user may have changed the others in the meantime.
   const changes = pickDirty(toSettings(values), form.formState.dirtyFields, EDIT_FIELDS);
-  const edit = useComputeChange({
+  const edit = useComputeMutation({
     run: (input: typeof changes, idempotency) => api.vms.edit.mutate({ name: vm.name, ...input }, idempotency),
     onSuccess: onClose,
   });
@@ -229,7 +229,7 @@ export const EditDialog = ({ vm, onClose }: Props) => {
       verb="Save"
       icon={Save}
       incompleteReason={Object.keys(changes).length === 0 ? 'There are no changes to save.' : submitBlockedReason}
-      change={edit}
+      mutation={edit}
       errorTitle="Failed to update the VM"
       onSubmit={() => edit.mutate(changes)}
       onClose={onClose}
@@ -267,7 +267,7 @@ export const CloneDialog = ({ vm: { name }, onClose }: Props) => {
     defaultValues: { as: `${name.slice(0, 35)}-copy`, start: false },
     toInput: (options) => ({ name, ...options }),
   });
-  const clone = useComputeChange({
+  const clone = useComputeMutation({
     run: (input: { as: string; start: boolean }, idempotency) => api.vms.clone.mutate({ name, ...input }, idempotency),
     onSuccess: (_task, { as }) => navigate(vmPagePath(as)),
   });
@@ -278,7 +278,7 @@ export const CloneDialog = ({ vm: { name }, onClose }: Props) => {
       description="Creates a new VM with copies of this VM's disks and with new MAC and IP addresses."
       verb="Clone"
       icon={Copy}
-      change={clone}
+      mutation={clone}
       errorTitle="Failed to clone the VM"
       onSubmit={(input) => clone.mutate(input)}
       onClose={onClose}
@@ -304,7 +304,7 @@ export const MigrateDialog = ({ vm, onClose }: Props) => {
     usePools().data?.pools.some(({ name, isShared }) => name === currentPool && isShared) === true &&
     [currentPool, ''].includes(values.pool);
   const hasNoTargetNode = useNodes().data?.nodes.every((node) => node.name === vm.node || !canRunVms(node)) === true;
-  const migrate = useComputeChange({
+  const migrate = useComputeMutation({
     run: (input: z.input<typeof MigrateVmInputSchema>, idempotency) => api.vms.migrate.mutate(input, idempotency),
     onSuccess: onClose,
   });
@@ -315,7 +315,7 @@ export const MigrateDialog = ({ vm, onClose }: Props) => {
       verb="Migrate"
       icon={ArrowRightLeft}
       incompleteReason={hasNoTargetNode ? 'No other node is ready.' : null}
-      change={migrate}
+      mutation={migrate}
       errorTitle="Failed to migrate the VM"
       onSubmit={(input) => migrate.mutate(input)}
       onClose={onClose}
@@ -342,7 +342,7 @@ export const MigrateDialog = ({ vm, onClose }: Props) => {
 export const DeleteDialog = ({ vm, onClose }: Props) => {
   const api = useApi();
   const { name, disks, snapshots } = vm;
-  const remove = useComputeChange({
+  const remove = useComputeMutation({
     run: (_input: undefined, idempotency) => api.vms.delete.mutate({ name, confirm: name }, idempotency),
     onSuccess: () => {
       onClose();
@@ -382,7 +382,7 @@ export const ResizeDiskDialog = ({ vm, disk = 0, onClose }: Props & { readonly d
     fields: { sizeBytes: 'gib' },
     messages: { gib: DISK_MESSAGE },
   });
-  const resize = useComputeChange({
+  const resize = useComputeMutation({
     run: (sizeBytes: number, idempotency) => api.vms.resize.mutate({ name: vm.name, disk, sizeBytes }, idempotency),
     onSuccess: onClose,
   });
@@ -396,7 +396,7 @@ export const ResizeDiskDialog = ({ vm, disk = 0, onClose }: Props & { readonly d
       incompleteReason={
         gibToBytes(values.gib) > currentBytes ? null : `The new size must be larger than ${formatBytes(currentBytes)}.`
       }
-      change={resize}
+      mutation={resize}
       errorTitle="Failed to resize the disk"
       onSubmit={({ sizeBytes }) => resize.mutate(sizeBytes)}
       onClose={onClose}
@@ -423,7 +423,7 @@ export const SnapshotDialog = ({ vm, onClose }: Props) => {
     defaultValues: { snapshot: findUnusedName('snapshot', existingNames) },
     toInput: (values) => values,
   });
-  const create = useComputeChange({
+  const create = useComputeMutation({
     run: (snapshot: string, idempotency) => api.vms.snapshot.mutate({ name: vm.name, snapshot }, idempotency),
     onSuccess: onClose,
   });
@@ -438,7 +438,7 @@ export const SnapshotDialog = ({ vm, onClose }: Props) => {
       }
       verb="Create"
       icon={Camera}
-      change={create}
+      mutation={create}
       errorTitle="Failed to create the snapshot"
       onSubmit={({ snapshot }) => create.mutate(snapshot)}
       onClose={onClose}

@@ -6,7 +6,7 @@ import {
   getImageDefaults,
   getOvercommitWarnings,
   parseForwards,
-  toCreateInput,
+  toCreateVmInput,
 } from './vm-draft';
 
 const tiny = { name: 'tiny', format: 'raw' } as const;
@@ -17,7 +17,7 @@ const iso = { name: 'installer', format: 'iso' } as const;
 describe('the Create VM form', () => {
   it('has valid defaults: an unused name, the tiny-linux image and a cloud-init user', () => {
     const input = CreateVmInputSchema.strict().parse(
-      toCreateInput(createInitialDraft([debian, tiny, linux], ['vm-1']), linux),
+      toCreateVmInput(createInitialDraft([debian, tiny, linux], ['vm-1']), linux),
     );
     expect(input).toMatchObject({
       name: 'vm-2',
@@ -30,11 +30,11 @@ describe('the Create VM form', () => {
   it('falls back to the built-in tiny image, which does not use cloud-init', () => {
     const draft = createInitialDraft([iso, tiny], []);
     expect(draft.image).toBe('tiny');
-    expect(toCreateInput(draft, tiny)).not.toHaveProperty('cloudInit');
+    expect(toCreateVmInput(draft, tiny)).not.toHaveProperty('cloudInit');
   });
 
   it('attaches an ISO as the CD-ROM and creates an empty disk', () => {
-    const input = toCreateInput({ ...createInitialDraft([tiny], []), ...getImageDefaults(iso) }, iso);
+    const input = toCreateVmInput({ ...createInitialDraft([tiny], []), ...getImageDefaults(iso) }, iso);
     expect(input).toMatchObject({ iso: 'installer', diskBytes: 16 * GIB });
     expect(input).not.toHaveProperty('image');
   });

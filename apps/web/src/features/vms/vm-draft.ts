@@ -117,7 +117,7 @@ export const gibToBytes = (text: string): number => Math.ceil((Number(text) * GI
 /**
  * Converts the form values to the input of `vms.create`. `image` is the selected image, or undefined for an empty disk.
  */
-export const toCreateInput = (
+export const toCreateVmInput = (
   draft: VmDraft,
   image: ImageInfo | undefined,
 ): Omit<CreateVmInput, 'spread' | 'startOrder'> => {

@@ -10,10 +10,10 @@ import { formatBytes, formatSpan } from '../../lib/format';
 import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
-import { VerificationMark } from './backups-panel';
 import { GuestCredentials } from './console-panel';
 import type { CreatedVm } from './create-vm-dialog';
 import { describeFencing } from './describe-vm';
+import { VerificationMark } from './vm-backups-panel';
 import { VmStateMark } from './vm-state-mark';
 
 const FACT_GRID_CLASSES = 'grid grid-cols-2 gap-4 p-4';

@@ -15,7 +15,7 @@ import { PageLink } from '../../components/page-link';
 import { TextWithTimes } from '../../components/text-with-times';
 import { RelativeTime, TimeText } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { POLL_MS, useComputeChange } from '../../lib/compute-queries';
+import { POLL_MS, useComputeMutation } from '../../lib/compute-queries';
 import { formatBytes } from '../../lib/format';
 import { PAGINATED } from '../../lib/query-options';
 import { ActionMenu } from '../../ui/action-menu';
@@ -112,7 +112,7 @@ type SnapshotAction = { readonly action: 'revert' | 'deleteSnapshot'; readonly s
 /** The Snapshots tab, which lists the VM's snapshots, newest first, and can create, revert to and delete them. */
 export const SnapshotsPanel = ({ vm }: { readonly vm: Vm }) => {
   const disabledReason = usePageContext().disabledReasonFor('operator') ?? getBlockedReason(vm, 'snapshot');
-  const [openDialog, setOpenDialog] = useState<SnapshotAction | 'take' | null>(null);
+  const [openDialog, setOpenDialog] = useState<SnapshotAction | 'create' | null>(null);
   const onClose = (): void => setOpenDialog(null);
   const createButton = (
     <Button
@@ -120,7 +120,7 @@ export const SnapshotsPanel = ({ vm }: { readonly vm: Vm }) => {
       variant="primary"
       icon={Camera}
       disabledReason={disabledReason}
-      onClick={() => setOpenDialog('take')}
+      onClick={() => setOpenDialog('create')}
     >
       Create snapshot
     </Button>
@@ -169,7 +169,7 @@ export const SnapshotsPanel = ({ vm }: { readonly vm: Vm }) => {
           ))}
         </Table>
       )}
-      {openDialog === 'take' ? (
+      {openDialog === 'create' ? (
         <SnapshotDialog vm={vm} onClose={onClose} />
       ) : (
         openDialog && <SnapshotActionDialog name={vm.name} {...openDialog} onClose={onClose} />
@@ -185,7 +185,7 @@ const SnapshotActionDialog = ({
   onClose,
 }: SnapshotAction & { readonly name: string; readonly onClose: () => void }) => {
   const api = useApi();
-  const change = useComputeChange({
+  const mutation = useComputeMutation({
     run: (_input: undefined, idempotency) => api.vms[action].mutate({ name, snapshot: snapshot.name }, idempotency),
     onSuccess: onClose,
   });
@@ -197,10 +197,10 @@ const SnapshotActionDialog = ({
       verb={isRevert ? 'Revert' : 'Delete snapshot'}
       icon={isRevert ? Undo2 : Trash2}
       disabledReason={usePageContext().disabledReasonFor('operator')}
-      busy={change.isPending}
-      failure={change.failure}
+      busy={mutation.isPending}
+      failure={mutation.failure}
       errorTitle={isRevert ? 'Failed to revert the VM' : 'Failed to delete the snapshot'}
-      onConfirm={() => change.mutate(undefined)}
+      onConfirm={() => mutation.mutate(undefined)}
       onClose={onClose}
     >
       <p>

@@ -18,11 +18,11 @@ import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Notice } from '../../ui/notice';
 import { Skeleton } from '../../ui/skeleton';
-import { BackupsPanel } from './backups-panel';
 import { ConsolePanel } from './console-panel';
 import type { CreatedVm } from './create-vm-dialog';
 import { describeFailedJob, describeRunningJob, VM_STATE_DISPLAY } from './describe-vm';
 import { useVmActions, type VmActions } from './vm-actions';
+import { VmBackupsPanel } from './vm-backups-panel';
 import { VmStateMark } from './vm-state-mark';
 import { VmSummary } from './vm-summary';
 import { HardwarePanels, SnapshotsPanel, VmEventsPanel } from './vm-tabs';
@@ -100,7 +100,7 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
           {tab === 'metrics' && charts(vm)}
           {tab === 'hardware' && <HardwarePanels vm={vm} />}
           {tab === 'snapshots' && <SnapshotsPanel vm={vm} />}
-          {tab === 'backups' && <BackupsPanel vm={vm} />}
+          {tab === 'backups' && <VmBackupsPanel vm={vm} />}
           {tab === 'events' && <VmEventsPanel name={name} />}
           {actions.dialog}
         </>

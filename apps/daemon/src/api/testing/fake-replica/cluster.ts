@@ -10,8 +10,8 @@ import { simulateCluster } from '@quorate/core/cluster/simulate-cluster';
 import { AppError } from '@quorate/core/errors/app-error';
 import { NOT_SUSPENDED } from '@quorate/core/health/suspension-messages';
 import { createFeed } from '@quorate/kit/feed';
+import type { ClusterFacts } from '../../../modules/cluster/health/cluster-facts';
 import { buildClusterStatus } from '../../../modules/cluster/health/cluster-status';
-import type { ClusterFacts } from '../../../modules/cluster/health/facts';
 import type { CachedMember } from '../../../modules/cluster/health/member-cache';
 import {
   makeEtcdStatus,

@@ -8,9 +8,9 @@ import { API_TOKEN_TTL_MS, type ApiToken, type CreateApiTokenInput } from '@quor
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTokenId, TOKEN_ID_BYTES } from '@quorate/core/join/token';
 import type { Clock } from '@quorate/kit/clock';
-import type { Actor, ActorChange } from '../../../platform/rpc/actor';
+import type { Actor, ActorMutationContext } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
-import { getAncestorTokens, getTokenState, MAX_TOKEN_ANCESTORS, sha256 } from '../authentication/authenticate';
+import { getAncestorTokens, getApiTokenState, MAX_TOKEN_ANCESTORS, sha256 } from '../authentication/authenticate';
 import type { LastUsedTracker } from '../authentication/last-used';
 import { newestFirst } from '../authentication/ordered-table';
 import { createListing, describeApiToken, type PageInfo, type PageRequest, paginate } from '../users/describe';
@@ -45,7 +45,7 @@ export const createApiTokensService = (deps: ApiTokensDeps) => {
         record.id,
         record.createdBy,
         record.role,
-        getTokenState(view, record, nowMs),
+        getApiTokenState(view, record, nowMs),
       ],
     };
   });
@@ -68,9 +68,9 @@ export const createApiTokensService = (deps: ApiTokensDeps) => {
      */
     create: async (
       input: CreateApiTokenInput,
-      change: ActorChange,
+      mutation: ActorMutationContext,
     ): Promise<{ token: ApiToken; plaintext: string }> => {
-      const { actor, idempotency, signal } = change;
+      const { actor, idempotency, signal } = mutation;
       requireWithinCallerPermissions(input, actor);
       const parent = getParentToken(view, actor);
       const id = formatTokenId(idempotency.seed('api-token id').subarray(0, TOKEN_ID_BYTES));
@@ -109,7 +109,7 @@ export const createApiTokensService = (deps: ApiTokensDeps) => {
      *
      * @throws AppError `NOT_FOUND` if the token does not exist or the caller may not see it.
      */
-    revoke: async (id: string, { actor, signal }: ActorChange): Promise<ApiToken> => {
+    revoke: async (id: string, { actor, signal }: ActorMutationContext): Promise<ApiToken> => {
       for (;;) {
         const stored = await store.get(id, signal);
         if (!stored || !canSeeToken(view, stored.value, actor))

@@ -47,11 +47,11 @@ const create = viewerProcedure
   .input(CreateApiTokenInputSchema.strict())
   .output(CreateApiTokenOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
-    const change = toMutationContext(ctx, signal);
+    const mutation = toMutationContext(ctx, signal);
     // A token without an expiry outlives the session, so the user must reauthenticate to create one.
     if (input.ttl === null && ctx.actor.kind === 'session')
-      await ctx.services.account.confirm({ password: input.password }, change);
-    const created = await ctx.services.apiTokens.create(input, change);
+      await ctx.services.account.confirm({ password: input.password }, mutation);
+    const created = await ctx.services.apiTokens.create(input, mutation);
     ctx.audit.change({ target: created.token.id, after: created.token });
     return created;
   });

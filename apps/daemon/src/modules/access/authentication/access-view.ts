@@ -145,7 +145,7 @@ export const createAccessView = (deps: ViewDeps) => {
      */
     waitForRevision: async (target: bigint, signal: AbortSignal): Promise<void> => {
       const timeout = AbortSignal.any([signal, AbortSignal.timeout(REVISION_TIMEOUT_MS)]);
-      for await (const seen of revision.watch(timeout)) if (seen >= target) return;
+      for await (const currentRevision of revision.watch(timeout)) if (currentRevision >= target) return;
     },
     /** Loads the lines of the cache file. Does nothing if the view is already loaded. */
     restoreFromCache: (snapshots: readonly AccessSnapshot[]): void => {

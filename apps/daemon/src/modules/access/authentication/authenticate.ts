@@ -80,7 +80,7 @@ export const createAuthenticator = (deps: AuthenticatorDeps) => {
 
   const toTokenActor = (record: ApiTokenRecord, origin: Origin): Actor | null => {
     const role = getEffectiveRole(view, record);
-    if (role === null || getTokenState(view, record, clock.now()) !== 'active') return null;
+    if (role === null || getApiTokenState(view, record, clock.now()) !== 'active') return null;
     lastUsed.touchToken(record.id, origin.from);
     return {
       kind: 'api-token',
@@ -198,7 +198,7 @@ const getEffectiveRole = (view: Pick<AccessView, 'users'>, record: ApiTokenRecor
  * Returns the state of an API token, taking all of its ancestor tokens into account. A token whose owner is deleted or
  * disabled counts as revoked.
  */
-export const getTokenState = (
+export const getApiTokenState = (
   view: Pick<AccessView, 'users' | 'apiTokens'>,
   record: ApiTokenRecord,
   nowMs: number,

@@ -7,7 +7,7 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
-import type { ActorChange } from '../../../platform/rpc/actor';
+import type { ActorMutationContext } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
 import { saveWithNewEpoch } from '../sessions/revoke-sessions';
 import type { SessionsStore } from '../sessions/store';
@@ -42,19 +42,19 @@ export const createIdentityLink = (deps: LinkDeps) => ({
    */
   beginIdentityLink: async (
     input: { password: string; callbackUrl: string },
-    change: ActorChange,
+    mutation: ActorMutationContext,
   ): Promise<{ url: string; ticket: string }> => {
-    const stored = await loadCallerAccount(deps, change);
+    const stored = await loadCallerAccount(deps, mutation);
     requireUnlinked(stored);
-    await verifyPassword(deps, { stored, password: input.password }, change);
+    await verifyPassword(deps, { stored, password: input.password }, mutation);
     // An administrator also knows a temporary password, and could use it to link an identity and keep access.
     if (stored.credentials.value.mustChangePassword)
       throw new AppError('PASSWORD_CHANGE_REQUIRED', {
         message: 'change the temporary password set by an administrator before you link the account',
       });
     return deps.exchange.start(
-      { returnTo: ACCOUNT_PAGE_PATH, callbackUrl: input.callbackUrl, linksFor: change.actor.sessionId },
-      change.signal,
+      { returnTo: ACCOUNT_PAGE_PATH, callbackUrl: input.callbackUrl, linksFor: mutation.actor.sessionId },
+      mutation.signal,
     );
   },
 
@@ -64,9 +64,9 @@ export const createIdentityLink = (deps: LinkDeps) => ({
    * @throws AppError `OIDC_REFUSED` (also if another session started the link), `IDENTITY_TAKEN`, `CONFLICT` or
    *   `OIDC_UNAVAILABLE`.
    */
-  confirmIdentityLink: async (input: CallbackInput, change: ActorChange): Promise<LinkResult> => {
-    const { actor, idempotency, signal } = change;
-    const currentUser = await loadCallerAccount(deps, change);
+  confirmIdentityLink: async (input: CallbackInput, mutation: ActorMutationContext): Promise<LinkResult> => {
+    const { actor, idempotency, signal } = mutation;
+    const currentUser = await loadCallerAccount(deps, mutation);
     const response = deps.exchange.verifyResponse(input);
     if (response.ticket.linksFor === null || response.ticket.linksFor !== actor.sessionId) {
       logRejection(deps.logger, {
@@ -83,7 +83,7 @@ export const createIdentityLink = (deps: LinkDeps) => ({
     if (idempotency.isRetry && currentUser.user.value.oidcSubject !== null) return { revoked: 0, change: null };
     const { identity } = await deps.exchange.redeem(response, signal);
     for (;;) {
-      const stored = await loadCallerAccount(deps, change);
+      const stored = await loadCallerAccount(deps, mutation);
       requireUnlinked(stored);
       const owner = await deps.users.byOidcSubject(identity.subject, signal);
       if (owner !== null) {
@@ -99,7 +99,7 @@ export const createIdentityLink = (deps: LinkDeps) => ({
       const result = await saveLink(
         deps,
         { stored, record: { ...stored.user.value, oidcSubject: identity.subject, linkedAtMs: deps.clock.now() } },
-        change,
+        mutation,
       );
       if (result !== null) return result;
     }
@@ -110,17 +110,17 @@ export const createIdentityLink = (deps: LinkDeps) => ({
    *
    * @throws AppError `SIGN_IN_REFUSED` for a wrong password, or `CONFLICT` if the user has no password.
    */
-  removeIdentityLink: async (input: { password: string }, change: ActorChange): Promise<LinkResult> => {
+  removeIdentityLink: async (input: { password: string }, mutation: ActorMutationContext): Promise<LinkResult> => {
     for (let isPasswordVerified = false; ; isPasswordVerified = true) {
-      const stored = await loadCallerAccount(deps, change);
+      const stored = await loadCallerAccount(deps, mutation);
       if (stored.credentials.value.password === null)
         throw new AppError('CONFLICT', {
           message: 'cannot unlink the identity provider, because this account has no password',
           hint: 'Ask an administrator to reset your password, then unlink the identity provider.',
         });
-      if (!isPasswordVerified) await verifyPassword(deps, { stored, password: input.password }, change);
+      if (!isPasswordVerified) await verifyPassword(deps, { stored, password: input.password }, mutation);
       if (stored.user.value.oidcSubject === null) return { revoked: 0, change: null };
-      const result = await saveLink(deps, { stored, record: withoutIdentityLink(stored.user.value) }, change);
+      const result = await saveLink(deps, { stored, record: withoutIdentityLink(stored.user.value) }, mutation);
       if (result !== null) return result;
     }
   },
@@ -139,7 +139,7 @@ export const withoutIdentityLink = ({ linkedAtMs: _, ...record }: UserRecord): U
 const saveLink = async (
   deps: LinkDeps,
   { stored, record }: { stored: StoredUser; record: UserRecord },
-  { actor, signal }: ActorChange,
+  { actor, signal }: ActorMutationContext,
 ): Promise<LinkResult | null> => {
   const { user, credentials } = stored;
   const update = {

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import type { AddPasskeyInput, Passkey, StartPasskeyRegistrationOutput } from '@quorate/core/api/passkeys';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { ActorChange } from '../../../platform/rpc/actor';
+import type { ActorMutationContext } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
 import { loadCallerAccount, type PasswordCheckDeps, updateCallerCredentials, verifyPassword } from '../users/account';
 import type { CredentialsRecord, PasskeyRecord, UsersStore } from '../users/store';
@@ -20,7 +20,7 @@ const ALGORITHMS = [-7, -8, -257];
 
 /** Creates the account methods for passkeys. Every method throws `FORBIDDEN` unless the caller is a signed-in user. */
 export const createAccountPasskeys = (deps: AccountPasskeysDeps) => ({
-  listPasskeys: async (request: Pick<ActorChange, 'actor' | 'signal'>): Promise<{ passkeys: Passkey[] }> => ({
+  listPasskeys: async (request: Pick<ActorMutationContext, 'actor' | 'signal'>): Promise<{ passkeys: Passkey[] }> => ({
     passkeys: ((await loadCallerAccount(deps, request)).credentials.value.passkeys ?? []).map(describePasskey),
   }),
 
@@ -33,16 +33,16 @@ export const createAccountPasskeys = (deps: AccountPasskeysDeps) => ({
    */
   beginPasskey: async (
     input: { password: string; pageOrigin: string | undefined },
-    change: ActorChange,
+    mutation: ActorMutationContext,
   ): Promise<StartPasskeyRegistrationOutput> => {
-    const stored = await loadCallerAccount(deps, change);
+    const stored = await loadCallerAccount(deps, mutation);
     const credentials = stored.credentials.value;
     if (credentials.mustChangePassword)
       throw new AppError('PASSWORD_CHANGE_REQUIRED', {
         message: 'change your temporary password before you add a passkey',
       });
-    const challenge = createChallenge(deps, registrationPurpose(change, credentials), input.pageOrigin);
-    await verifyPassword(deps, { stored, password: input.password }, change);
+    const challenge = createChallenge(deps, registrationPurpose(mutation, credentials), input.pageOrigin);
+    await verifyPassword(deps, { stored, password: input.password }, mutation);
     const excludeCredentials = requireBelowLimit(credentials).map(({ credentialId }) => credentialId);
     return {
       ...challenge,
@@ -58,15 +58,15 @@ export const createAccountPasskeys = (deps: AccountPasskeysDeps) => ({
    * @throws AppError `INVALID_INPUT` if the credential does not match an unused challenge of this session, or
    *   `CONFLICT` if the passkey is already registered or the limit is reached.
    */
-  addPasskey: async ({ name, credential }: AddPasskeyInput, change: ActorChange): Promise<Passkey> => {
-    const before = (await loadCallerAccount(deps, change)).credentials.value;
-    const ticket = decryptChallenge(deps, registrationPurpose(change, before), credential.ticket);
+  addPasskey: async ({ name, credential }: AddPasskeyInput, mutation: ActorMutationContext): Promise<Passkey> => {
+    const before = (await loadCallerAccount(deps, mutation)).credentials.value;
+    const ticket = decryptChallenge(deps, registrationPurpose(mutation, before), credential.ticket);
     if (ticket === null)
       throw registrationError('passkey registration was started in a different session or more than 5 minutes ago');
     const key = await (await import('./webauthn')).verifyRegistration(credential, ticket, ALGORITHMS);
     if (key === null) throw registrationError("the authenticator's response does not match the passkey challenge");
-    const by = change.idempotency.seed('passkey').toString('hex');
-    if (!(await markChallengeUsed(deps, ticket, { by, signal: change.signal })))
+    const requestId = mutation.idempotency.seed('passkey').toString('hex');
+    if (!(await markChallengeUsed(deps, ticket, { by: requestId, signal: mutation.signal })))
       throw registrationError('this passkey challenge was already used');
     const { credentialId } = credential;
     const record: PasskeyRecord = {
@@ -78,12 +78,12 @@ export const createAccountPasskeys = (deps: AccountPasskeysDeps) => ({
       createdAtMs: deps.clock.now(),
       lastUsedAtMs: null,
     };
-    await updateCallerCredentials(deps, change, (credentials) => {
+    await updateCallerCredentials(deps, mutation, (credentials) => {
       if (credentials.epoch !== before.epoch)
         throw registrationError('the password was changed during passkey registration');
       const duplicate = credentials.passkeys?.find((passkey) => passkey.credentialId === credentialId);
       if (duplicate === undefined) return { ...credentials, passkeys: [...requireBelowLimit(credentials), record] };
-      if (change.idempotency.isRetry && duplicate.publicKey === record.publicKey) return null;
+      if (mutation.idempotency.isRetry && duplicate.publicKey === record.publicKey) return null;
       throw new AppError('CONFLICT', { message: `this passkey is already registered as ${duplicate.name}` });
     });
     return describePasskey(record);
@@ -94,8 +94,11 @@ export const createAccountPasskeys = (deps: AccountPasskeysDeps) => ({
    *
    * @throws AppError `NOT_FOUND` if the user has no such passkey.
    */
-  renamePasskey: async ({ id, name }: { id: string; name: string }, change: ActorChange): Promise<Passkey> => {
-    const found = await replacePasskey(deps, change, { id, transform: (record) => [{ ...record, name }] });
+  renamePasskey: async (
+    { id, name }: { id: string; name: string },
+    mutation: ActorMutationContext,
+  ): Promise<Passkey> => {
+    const found = await replacePasskey(deps, mutation, { id, transform: (record) => [{ ...record, name }] });
     if (found === undefined) throw passkeyNotFoundError(id);
     return describePasskey({ ...found, name });
   },
@@ -107,11 +110,11 @@ export const createAccountPasskeys = (deps: AccountPasskeysDeps) => ({
    */
   removePasskey: async (
     { id, password }: { id: string; password: string },
-    change: ActorChange,
+    mutation: ActorMutationContext,
   ): Promise<Passkey | null> => {
-    await verifyPassword(deps, { stored: await loadCallerAccount(deps, change), password }, change);
-    const found = await replacePasskey(deps, change, { id, transform: () => [] });
-    if (found === undefined && !change.idempotency.isRetry) throw passkeyNotFoundError(id);
+    await verifyPassword(deps, { stored: await loadCallerAccount(deps, mutation), password }, mutation);
+    const found = await replacePasskey(deps, mutation, { id, transform: () => [] });
+    if (found === undefined && !mutation.idempotency.isRetry) throw passkeyNotFoundError(id);
     return found === undefined ? null : describePasskey(found);
   },
 });
@@ -119,11 +122,11 @@ export const createAccountPasskeys = (deps: AccountPasskeysDeps) => ({
 /** Replaces a passkey with the result of `transform`. Returns the previous record, or undefined if there is none. */
 const replacePasskey = async (
   deps: AccountPasskeysDeps,
-  change: ActorChange,
+  mutation: ActorMutationContext,
   { id, transform }: { id: string; transform: (record: PasskeyRecord) => PasskeyRecord[] },
 ): Promise<PasskeyRecord | undefined> => {
   let found: PasskeyRecord | undefined;
-  await updateCallerCredentials(deps, change, (credentials) => {
+  await updateCallerCredentials(deps, mutation, (credentials) => {
     found = credentials.passkeys?.find((record) => getPasskeyId(record) === id);
     return found === undefined
       ? null
@@ -138,7 +141,7 @@ const replacePasskey = async (
 /**
  * Binds a registration challenge to the session and to the credentials epoch, so that a password change invalidates it.
  */
-const registrationPurpose = ({ actor }: ActorChange, { epoch }: CredentialsRecord): string =>
+const registrationPurpose = ({ actor }: ActorMutationContext, { epoch }: CredentialsRecord): string =>
   `add/${actor.sessionId}/${epoch}`;
 
 const requireBelowLimit = ({ passkeys = [] }: CredentialsRecord): PasskeyRecord[] => {

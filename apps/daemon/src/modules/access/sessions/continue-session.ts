@@ -53,8 +53,10 @@ export const createContinueSession = (deps: ContinueDeps) => ({
     const payload = verifySecret(deps.key, 'handover', code);
     if (payload === null || payload.expiresAtMs <= deps.clock.now()) throw sessionEndedError();
     const signedIn = await resume(deps, payload.sessionId, signal);
-    const by = sha256(key ?? signedIn.response.accessToken).toString('hex');
-    if (!(await deps.sessions.markUsed({ id: payload.nonce, by, ttlSeconds: USED_CODE_SECONDS }, { signal })))
+    const requestId = sha256(key ?? signedIn.response.accessToken).toString('hex');
+    if (
+      !(await deps.sessions.markUsed({ id: payload.nonce, by: requestId, ttlSeconds: USED_CODE_SECONDS }, { signal }))
+    )
       throw sessionEndedError();
     return signedIn;
   },

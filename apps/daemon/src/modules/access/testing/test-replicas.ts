@@ -11,7 +11,7 @@ import { type Clock, systemClock } from '@quorate/kit/clock';
 import { type Logger, silentLogger } from '@quorate/kit/logger';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
-import type { Actor, ActorChange } from '../../../platform/rpc/actor';
+import type { Actor, ActorMutationContext } from '../../../platform/rpc/actor';
 import { keys } from '../../../platform/store/keys';
 import { type AccessDeps, type AccessService, createAccessService } from '../access';
 import { createAccessStores } from '../stores';
@@ -37,7 +37,7 @@ export const LOCAL_ADMIN: Actor = {
  * Creates the context of a mutating request. The idempotency key is random by default, and equal keys produce equal
  * seeds.
  */
-export const requestBy = (actor: Actor, options: { key?: string; isRetry?: boolean } = {}): ActorChange => {
+export const requestBy = (actor: Actor, options: { key?: string; isRetry?: boolean } = {}): ActorMutationContext => {
   const key = options.key ?? randomBytes(8).toString('hex');
   const seed = (label: string) => createHash('sha256').update(`${key}\0${label}`).digest();
   return { actor, idempotency: { seed, isRetry: options.isRetry ?? false }, signal: NEVER_ABORTED };

@@ -1,6 +1,6 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { expect, it, vi } from 'vitest';
-import type { ActorChange } from '../../../platform/rpc/actor';
+import type { ActorMutationContext } from '../../../platform/rpc/actor';
 import { type PasswordCheckDeps, verifyPassword } from './account';
 import type { StoredUser } from './store';
 
@@ -17,8 +17,8 @@ it.each([
     hasSessionFrom: () => true,
   };
   const stored = { user: { value: { userName: 'ada' } }, credentials: { value: { password: 'hash' } } } as StoredUser;
-  const change = { actor: { from: '10.0.0.9' }, signal: new AbortController().signal } as ActorChange;
-  await expect(verifyPassword(deps, { stored, password: 'guess' }, change)).rejects.toMatchObject({ code });
+  const mutation = { actor: { from: '10.0.0.9' }, signal: new AbortController().signal } as ActorMutationContext;
+  await expect(verifyPassword(deps, { stored, password: 'guess' }, mutation)).rejects.toMatchObject({ code });
   expect(attempt.refund).toHaveBeenCalledTimes(refunds);
   expect(attempt.clear).not.toHaveBeenCalled();
 });

@@ -9,7 +9,7 @@ import { encodeBase32 } from '@quorate/core/join/base32';
 import { chunkText } from '@quorate/core/text/strings';
 import type { Clock } from '@quorate/kit/clock';
 import { Secret, TOTP } from 'otpauth';
-import type { ActorChange } from '../../../platform/rpc/actor';
+import type { ActorMutationContext } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
 import { saveWithNewEpoch } from '../sessions/revoke-sessions';
 import { type AccessKeyGetter, requireKey } from '../sessions/signed-secrets';
@@ -56,17 +56,17 @@ const createPasswordMethods = (deps: AccountDeps) => ({
    * @throws AppError `FORBIDDEN` for an API token or an older sign-in, `INVALID_INPUT` if the password is missing,
    *   `SIGN_IN_REFUSED` if it is wrong, or `SIGN_IN_LOCKED`.
    */
-  confirm: async (input: { password?: string | undefined }, change: ActorChange): Promise<void> => {
-    if (change.actor.kind === 'admin-socket') return;
-    const stored = await loadCallerAccount(deps, change);
+  confirm: async (input: { password?: string | undefined }, mutation: ActorMutationContext): Promise<void> => {
+    if (mutation.actor.kind === 'admin-socket') return;
+    const stored = await loadCallerAccount(deps, mutation);
     const { userName } = stored.user.value;
-    if (stored.credentials.value.password === null) return requireRecentSignIn(deps, change);
+    if (stored.credentials.value.password === null) return requireRecentSignIn(deps, mutation);
     if (input.password === undefined)
       throw new AppError('INVALID_INPUT', {
         message: `this operation requires the password of user ${userName}`,
         data: { field: 'password' },
       });
-    await verifyPassword(deps, { stored, password: input.password }, change);
+    await verifyPassword(deps, { stored, password: input.password }, mutation);
   },
 
   /**
@@ -78,11 +78,11 @@ const createPasswordMethods = (deps: AccountDeps) => ({
    */
   changePassword: async (
     input: { current: string; next: string },
-    change: ActorChange,
+    mutation: ActorMutationContext,
   ): Promise<{ revoked: number }> => {
-    const { signal, idempotency, actor } = change;
+    const { signal, idempotency, actor } = mutation;
     for (;;) {
-      const stored = await loadCallerAccount(deps, change);
+      const stored = await loadCallerAccount(deps, mutation);
       const next = requireStrongPassword(input.next, stored.user.value.userName);
       const { password } = stored.credentials.value;
       if (
@@ -91,7 +91,7 @@ const createPasswordMethods = (deps: AccountDeps) => ({
         (await deps.hasher.verify(next, password))
       )
         return { revoked: 0 };
-      await verifyPassword(deps, { stored, password: input.current }, change);
+      await verifyPassword(deps, { stored, password: input.current }, mutation);
       if (next === normalizePassword(input.current))
         throw new AppError('PASSWORD_REFUSED', {
           message: 'the new password must be different from the current password',
@@ -121,14 +121,15 @@ const createTwoFactorMethods = (deps: AccountDeps) => ({
    */
   beginSecondFactor: async (
     input: { password: string },
-    change: ActorChange,
+    mutation: ActorMutationContext,
   ): Promise<{ uri: string; secret: string }> => {
     // terminology-ignore: this label is an input of the secret derivation.
-    const base32 = encodeBase32(change.idempotency.seed('second factor').subarray(0, TOTP_SECRET_BYTES)).toUpperCase();
-    const stored = await loadCallerAccount(deps, change);
-    await verifyPassword(deps, { stored, password: input.password }, change);
+    const seed = mutation.idempotency.seed('second factor');
+    const base32 = encodeBase32(seed.subarray(0, TOTP_SECRET_BYTES)).toUpperCase();
+    const stored = await loadCallerAccount(deps, mutation);
+    await verifyPassword(deps, { stored, password: input.password }, mutation);
     const { id, userName } = stored.user.value;
-    await updateCallerCredentials(deps, change, (credentials) => {
+    await updateCallerCredentials(deps, mutation, (credentials) => {
       if (credentials.secondFactor !== null)
         throw new AppError('CONFLICT', {
           message: 'two-factor authentication is already enabled',
@@ -151,10 +152,13 @@ const createTwoFactorMethods = (deps: AccountDeps) => ({
    *
    * @throws AppError `TWO_FACTOR_INVALID` for a wrong code, or `CONFLICT` if no setup is pending.
    */
-  confirmSecondFactor: async (input: { code: string }, change: ActorChange): Promise<{ recoveryCodes: string[] }> => {
-    const recoveryCodes = deriveRecoveryCodes(change);
+  confirmSecondFactor: async (
+    input: { code: string },
+    mutation: ActorMutationContext,
+  ): Promise<{ recoveryCodes: string[] }> => {
+    const recoveryCodes = deriveRecoveryCodes(mutation);
     const recovery = recoveryCodes.map(hashRecoveryCode);
-    await updateCallerCredentials(deps, change, (credentials) => {
+    await updateCallerCredentials(deps, mutation, (credentials) => {
       if (hasRecoveryDigests(credentials, recovery)) return null;
       const { pending, id } = credentials;
       const nowMs = deps.clock.now();
@@ -187,9 +191,9 @@ const createTwoFactorMethods = (deps: AccountDeps) => ({
    *
    * @throws AppError `SIGN_IN_REFUSED` for a wrong password.
    */
-  disableTwoFactor: async (input: { password: string }, change: ActorChange): Promise<void> => {
-    await verifyPassword(deps, { stored: await loadCallerAccount(deps, change), password: input.password }, change);
-    await updateCallerCredentials(deps, change, (credentials) =>
+  disableTwoFactor: async (input: { password: string }, mutation: ActorMutationContext): Promise<void> => {
+    await verifyPassword(deps, { stored: await loadCallerAccount(deps, mutation), password: input.password }, mutation);
+    await updateCallerCredentials(deps, mutation, (credentials) =>
       credentials.secondFactor === null && credentials.pending === null
         ? null
         : { ...credentials, secondFactor: null, pending: null },
@@ -201,11 +205,14 @@ const createTwoFactorMethods = (deps: AccountDeps) => ({
    *
    * @throws AppError `SIGN_IN_REFUSED` for a wrong password, or `CONFLICT` if 2FA is not enabled.
    */
-  newRecoveryCodes: async (input: { password: string }, change: ActorChange): Promise<{ recoveryCodes: string[] }> => {
-    await verifyPassword(deps, { stored: await loadCallerAccount(deps, change), password: input.password }, change);
-    const recoveryCodes = deriveRecoveryCodes(change);
+  newRecoveryCodes: async (
+    input: { password: string },
+    mutation: ActorMutationContext,
+  ): Promise<{ recoveryCodes: string[] }> => {
+    await verifyPassword(deps, { stored: await loadCallerAccount(deps, mutation), password: input.password }, mutation);
+    const recoveryCodes = deriveRecoveryCodes(mutation);
     const recovery = recoveryCodes.map(hashRecoveryCode);
-    await updateCallerCredentials(deps, change, (credentials) => {
+    await updateCallerCredentials(deps, mutation, (credentials) => {
       if (credentials.secondFactor === null)
         throw new AppError('CONFLICT', { message: 'two-factor authentication is not enabled' });
       return hasRecoveryDigests(credentials, recovery)
@@ -216,7 +223,7 @@ const createTwoFactorMethods = (deps: AccountDeps) => ({
   },
 });
 
-const deriveRecoveryCodes = ({ idempotency }: ActorChange): string[] =>
+const deriveRecoveryCodes = ({ idempotency }: ActorMutationContext): string[] =>
   Array.from({ length: RECOVERY_CODE_COUNT }, (_, index) =>
     formatGroups(idempotency.seed(`recovery code ${index}`).subarray(0, RECOVERY_CODE_BYTES), 4),
   );
@@ -233,7 +240,7 @@ const hasRecoveryDigests = (credentials: CredentialsRecord, recovery: readonly s
  */
 export const loadCallerAccount = async (
   deps: Pick<AccountDeps, 'users'>,
-  { actor, signal }: Pick<ActorChange, 'actor' | 'signal'>,
+  { actor, signal }: Pick<ActorMutationContext, 'actor' | 'signal'>,
 ): Promise<StoredUser> => {
   const stored = actor.kind === 'session' && actor.id !== null ? await deps.users.get(actor.id, signal) : null;
   if (!stored) throw new AppError('FORBIDDEN', { message: 'account settings are available only to signed-in users' });
@@ -248,7 +255,7 @@ export const loadCallerAccount = async (
 export const verifyPassword = async (
   deps: PasswordCheckDeps,
   input: { stored: StoredUser; password: string },
-  { actor, signal }: ActorChange,
+  { actor, signal }: ActorMutationContext,
 ): Promise<void> => {
   const { userName } = input.stored.user.value;
   // Only an address with an active session is trusted. Otherwise, an attacker with a stolen session would get new free
@@ -272,7 +279,10 @@ export const verifyPassword = async (
   await attempt.clear(signal);
 };
 
-const requireRecentSignIn = async ({ store, clock }: AccountDeps, { actor, signal }: ActorChange): Promise<void> => {
+const requireRecentSignIn = async (
+  { store, clock }: AccountDeps,
+  { actor, signal }: ActorMutationContext,
+): Promise<void> => {
   const session = actor.sessionId === null ? null : await store.get(actor.sessionId, signal);
   if (session !== null && clock.now() - session.value.createdAtMs <= RECENT_SIGN_IN_MS) return;
   throw new AppError('FORBIDDEN', {
@@ -284,16 +294,16 @@ const requireRecentSignIn = async ({ store, clock }: AccountDeps, { actor, signa
 /** Applies `update` to the caller's credentials, and retries on a conflict. `update` returns null to change nothing. */
 export const updateCallerCredentials = async (
   deps: Pick<AccountDeps, 'users' | 'view'>,
-  change: ActorChange,
+  mutation: ActorMutationContext,
   update: (credentials: CredentialsRecord) => CredentialsRecord | null,
 ): Promise<void> => {
   for (;;) {
-    const stored = await loadCallerAccount(deps, change);
+    const stored = await loadCallerAccount(deps, mutation);
     const credentials = update(stored.credentials.value);
     if (credentials === null) return;
-    const result = await deps.users.saveCredentials(stored.credentials, { credentials }, { signal: change.signal });
+    const result = await deps.users.saveCredentials(stored.credentials, { credentials }, { signal: mutation.signal });
     if (!result.ok) continue;
-    await deps.view.waitForRevision(result.revision, change.signal);
+    await deps.view.waitForRevision(result.revision, mutation.signal);
     return;
   }
 };

@@ -9,7 +9,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import type { ApiTokenRecord } from '../api-tokens/store';
 import type { AccessView, CredentialSummary } from '../authentication/access-view';
-import { getTokenState, SESSION_IDLE_TIMEOUT_MS } from '../authentication/authenticate';
+import { getApiTokenState, SESSION_IDLE_TIMEOUT_MS } from '../authentication/authenticate';
 import type { LastUsedTracker } from '../authentication/last-used';
 import type { PageOrder } from '../authentication/ordered-table';
 import type { SessionRecord } from '../sessions/store';
@@ -102,7 +102,7 @@ export const describeApiToken = ({ view, lastUsed, nowMs }: DescribeContext, rec
     name: record.name,
     role: record.role,
     scopes: record.scopes,
-    state: getTokenState(view, record, nowMs),
+    state: getApiTokenState(view, record, nowMs),
     createdAt: toIso(record.createdAtMs),
     createdBy: record.createdBy,
     parentId: record.parentId ?? null,
@@ -148,7 +148,7 @@ export const paginate = <T>(
 };
 
 /**
- * * The content of a searchable list. `getSearchTexts` returns the searchable strings of a row. `untilMs` is the time at
+ * The content of a searchable list. `getSearchTexts` returns the searchable strings of a row. `untilMs` is the time at
  * which the list becomes outdated without any record changing, for example because a session expires.
  */
 type ListContent<T> = {

@@ -6,7 +6,7 @@ import type { Role } from '@quorate/core/access/role';
 import type { CreateUserInput, UpdateUserInput, User } from '@quorate/core/api/access';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
-import type { Actor, ActorChange } from '../../../platform/rpc/actor';
+import type { Actor, ActorMutationContext } from '../../../platform/rpc/actor';
 import type { Stored } from '../../../platform/store/records';
 import type { ApiTokensStore } from '../api-tokens/store';
 import type { AccessView } from '../authentication/access-view';
@@ -65,10 +65,10 @@ export const requireUnscoped = (actor: Pick<Actor, 'name' | 'scopes'>, role: Rol
 export const createUser = async (
   deps: EditDeps,
   input: CreateUserInput,
-  change: ActorChange,
+  mutation: ActorMutationContext,
 ): Promise<{ user: User; password: string | null }> => {
-  const { signal, idempotency } = change;
-  requireUnscoped(change.actor, input.role);
+  const { signal, idempotency } = mutation;
+  requireUnscoped(mutation.actor, input.role);
   const id = newUserId(idempotency.seed('user id'));
   const password = input.password === undefined ? null : requireStrongPassword(input.password, input.userName);
   const generatedPassword = password === null ? deriveTemporaryPassword(idempotency.seed('user password')) : null;
@@ -85,7 +85,7 @@ export const createUser = async (
     isDisabled: false,
     oidcSubject: null,
     createdAtMs: deps.clock.now(),
-    createdBy: change.actor.name,
+    createdBy: mutation.actor.name,
   };
   for (;;) {
     const admins = await planAdminsChange(deps, { before: null, after: user }, signal);
@@ -112,7 +112,7 @@ export const createUser = async (
 export const updateUser = async (
   deps: EditDeps,
   input: UpdateUserInput,
-  { actor, idempotency, signal }: ActorChange,
+  { actor, idempotency, signal }: ActorMutationContext,
 ): Promise<User> => {
   for (;;) {
     const stored = (await deps.users.get(input.id, signal))?.user;
@@ -140,7 +140,7 @@ export const updateUser = async (
 export const removeUser = async (
   deps: EditDeps,
   input: { id: string; ifMatch?: string | undefined },
-  { signal }: ActorChange,
+  { signal }: ActorMutationContext,
 ): Promise<User> => {
   for (;;) {
     const stored = (await deps.users.get(input.id, signal))?.user;

@@ -7,7 +7,7 @@ import type { Session } from '@quorate/core/api/access';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
-import type { Actor, ActorChange } from '../../../platform/rpc/actor';
+import type { Actor, ActorMutationContext } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
 import { isSessionActive, SESSION_IDLE_TIMEOUT_MS } from '../authentication/authenticate';
 import type { LastUsedTracker } from '../authentication/last-used';
@@ -144,7 +144,7 @@ const createSessions = (deps: SessionsDeps) => ({
    *
    * @throws AppError `NOT_FOUND` if the session does not exist or the caller may not see it.
    */
-  revoke: async (id: string, { actor, idempotency, signal }: ActorChange): Promise<{ revoked: number }> => {
+  revoke: async (id: string, { actor, idempotency, signal }: ActorMutationContext): Promise<{ revoked: number }> => {
     const record = (deps.view.sessions().get(id) ?? (await deps.store.get(id, signal)))?.value;
     if (!record && idempotency.isRetry) return { revoked: 0 };
     if (!record || !(actor.role === 'admin' || belongsToCaller(record, actor)))

@@ -4,7 +4,7 @@
  */
 import { normalizePassword } from '@quorate/core/access/password';
 import type { CreateUserInput, InitInput, UpdateUserInput, User } from '@quorate/core/api/access';
-import type { ActorChange } from '../../../platform/rpc/actor';
+import type { ActorMutationContext } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
 import { byUserName } from '../authentication/ordered-table';
 import { withoutIdentityLink } from '../oidc/link-identity';
@@ -50,10 +50,10 @@ export const createUsersService = (deps: UsersDeps) => {
      * @throws AppError `NOT_FOUND` if the user does not exist.
      */
     get: (id: string): User => getUser(deps, id),
-    create: (input: CreateUserInput, change: ActorChange) => createUser(deps, input, change),
-    update: (input: UpdateUserInput, change: ActorChange) => updateUser(deps, input, change),
-    remove: (input: { id: string; ifMatch?: string | undefined }, change: ActorChange) =>
-      removeUser(deps, input, change),
+    create: (input: CreateUserInput, mutation: ActorMutationContext) => createUser(deps, input, mutation),
+    update: (input: UpdateUserInput, mutation: ActorMutationContext) => updateUser(deps, input, mutation),
+    remove: (input: { id: string; ifMatch?: string | undefined }, mutation: ActorMutationContext) =>
+      removeUser(deps, input, mutation),
 
     /**
      * Sets a temporary password and revokes all sessions. Also unlocks the account, deletes its passkeys and removes a
@@ -63,7 +63,7 @@ export const createUsersService = (deps: UsersDeps) => {
      */
     resetPassword: async (
       input: { id: string; disableTwoFactor: boolean },
-      { actor, idempotency, signal }: ActorChange,
+      { actor, idempotency, signal }: ActorMutationContext,
     ): Promise<{ user: User; password: string }> => {
       const password = deriveTemporaryPassword(idempotency.seed('reset password'));
       const resetTag = idempotency.seed('reset tag').subarray(0, 8).toString('hex');
@@ -101,7 +101,7 @@ export const createUsersService = (deps: UsersDeps) => {
      *
      * @throws AppError `NOT_FOUND` if the user does not exist.
      */
-    unlock: async (id: string, { signal }: ActorChange): Promise<User> => {
+    unlock: async (id: string, { signal }: ActorMutationContext): Promise<User> => {
       const stored = await deps.users.get(id, signal);
       if (!stored) throw userNotFoundError(id);
       await deps.throttle.unlock(listLockoutIds(view, stored.user.value.userName), signal);
@@ -119,7 +119,7 @@ export const createUsersService = (deps: UsersDeps) => {
      */
     init: async (
       input: InitInput,
-      { idempotency, signal }: ActorChange,
+      { idempotency, signal }: ActorMutationContext,
     ): Promise<{ user: User; password: string | null }> => {
       const generatedPassword =
         input.password === undefined ? deriveTemporaryPassword(idempotency.seed('user password')) : null;

@@ -139,12 +139,12 @@ export const createSnapshotPool = (deps: Deps, { idleMs, max }: Options): Snapsh
     use: async (requested, callback, signal) => {
       if (requested.length > max)
         throw new AppError('INTERNAL', { message: `at most ${max} backups can be open for browsing at the same time` });
-      const held = await acquire(requested, signal);
+      const acquired = await acquire(requested, signal);
       try {
-        const snapshots = await raceAbort(Promise.all(held.map(({ opening }) => opening)), signal);
+        const snapshots = await raceAbort(Promise.all(acquired.map(({ opening }) => opening)), signal);
         return await callback(snapshots.map(({ snapshot }) => snapshot));
       } finally {
-        for (const slot of held) release(slot);
+        for (const slot of acquired) release(slot);
       }
     },
     isOpen: (file) => slots.get(file)?.isOpen === true,

@@ -8,7 +8,7 @@ import type { Failpoint } from '@quorate/kit/failpoint';
 import { toRecordRestore } from './describe-restore';
 import { packParts, toUndoRecord } from './parts';
 import type { RestoreUnit } from './plan-restore';
-import { type RefreshDeps, refreshUnits } from './refresh';
+import { type RefreshDeps, refreshUnits } from './recheck-live-records';
 import type { RecordRestoresStore, RestoreProgressRecord, StoredRestore } from './store';
 
 export type ApplyDeps = { readonly store: RecordRestoresStore; readonly failpoint: Failpoint };

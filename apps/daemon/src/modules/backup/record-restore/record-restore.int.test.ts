@@ -58,14 +58,17 @@ const read = async (prefix: string): Promise<ReadonlyMap<string, string>> =>
 /** Creates a mutation context as the API layer does. Contexts with the same `key` represent the same request. */
 const createMutation = (key: string, overrides: Partial<AuditedMutationContext<JobCaller>> = {}) => {
   const notes: { target?: string; before?: unknown; after?: unknown }[] = [];
-  const change: AuditedMutationContext<JobCaller> = {
+  const mutation: AuditedMutationContext<JobCaller> = {
     actor: { name: 'ada', role: 'admin', scopes: null },
     idempotency: { seed: (label) => createHash('sha256').update(`${key} ${label}`).digest(), isRetry: false },
     audit: { change: (note) => void notes.push(note) },
     signal,
     ...overrides,
   };
-  return { change, noted: () => Object.assign({}, ...notes) as { target?: string; before?: unknown; after?: unknown } };
+  return {
+    change: mutation,
+    noted: () => Object.assign({}, ...notes) as { target?: string; before?: unknown; after?: unknown },
+  };
 };
 const service = (overrides: Partial<RecordRestoreDeps> = {}) => createRecordRestoreService({ ...deps, ...overrides });
 const applyPlan = async (
@@ -283,10 +286,10 @@ describe('users', () => {
     await store().remove(bob.user, { admins: { stored: admins, ids: ['ada'] } }, { signal });
     const plan = await service().plan({ name: NAME, paths: ['access/users/bob'] }, signal);
     expect(plan.records).toMatchObject([{ action: 'create', path: 'access/users/bob', liveRevision: null }]);
-    const { change, noted } = createMutation('u1');
+    const { change: mutation, noted } = createMutation('u1');
     const { restore } = await service().apply(
       { name: NAME, paths: ['access/users/bob'], revision: plan.live.revision },
-      change,
+      mutation,
     );
     const restored = await store().byName('name-bob', signal);
     expect(restored?.user.value).toMatchObject({ displayName: 'Bob', role: 'admin' });

@@ -9,7 +9,7 @@ import type { KeyValue } from '@quorate/etcd/api';
 import { pathToKey } from '../../../platform/store/walk-records';
 import type { AdminChange, KeyWrite } from './evaluation';
 import { toKeyValue } from './parts';
-import type { RefreshDeps } from './refresh';
+import type { RefreshDeps } from './recheck-live-records';
 import { evaluateRecord, getEditFingerprint, getValueAfterUndo, requireJobPermissions } from './restorable-records';
 import type { RecordRestoresStore, RestoreProgressRecord, StoredPart, StoredRestore, UndoRecord } from './store';
 

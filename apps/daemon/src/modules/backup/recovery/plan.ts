@@ -10,7 +10,7 @@ import type { SurvivorReport } from '@quorate/core/recovery/survivor-report';
 export type PeerState = Omit<Survivor, 'isSelf'> & { readonly replicaUrl: string | null };
 
 /**
- * * This replica's report (`local`), the state of the other members, and the highest generation that this host knows to
+ * This replica's report (`local`), the state of the other members, and the highest generation that this host knows to
  * be taken.
  */
 export type ClusterSurvey = {

@@ -59,8 +59,8 @@ type ApplyInput = { readonly confirm: string; readonly acceptLoss: boolean };
 export type RecoveryService = StandAside & {
   readonly report: (signal: AbortSignal) => Promise<RecoveryReport>;
   readonly plan: (signal: AbortSignal) => Promise<RecoveryPlanOutput>;
-  readonly apply: (input: ApplyInput, by: RecoveryRequester, signal: AbortSignal) => Promise<RecoveryStatus>;
-  readonly undo: (input: { readonly confirm: string }, by: RecoveryRequester) => Promise<RecoveryStatus>;
+  readonly apply: (input: ApplyInput, requester: RecoveryRequester, signal: AbortSignal) => Promise<RecoveryStatus>;
+  readonly undo: (input: { readonly confirm: string }, requester: RecoveryRequester) => Promise<RecoveryStatus>;
   readonly status: () => Promise<RecoveryStatus>;
   /**
    * Returns whether a recovery or an undo is about to switch the data. In that case, no other replica can take over
@@ -92,19 +92,19 @@ export const createRecoveryService = (deps: RecoveryServiceDeps): RecoveryServic
     ...standAside,
     report: async (signal) => listMembers(await deps.surveyCluster(signal)),
     plan: async (signal) => buildRecoveryPlan(await deps.surveyCluster(signal)),
-    apply: async (input, by, signal) => {
+    apply: async (input, requester, signal) => {
       const reason = rejection();
       if (reason !== null) throw rejectionError(reason);
       isStarting = true;
       try {
-        await startRecovery(deps, { ...input, by }, signal);
+        await startRecovery(deps, { ...input, by: requester }, signal);
       } finally {
         isStarting = false;
       }
       return status();
     },
-    undo: async ({ confirm }, by) => {
-      await startUndo(deps, { confirm, by });
+    undo: async ({ confirm }, requester) => {
+      await startUndo(deps, { confirm, by: requester });
       return status();
     },
     status,
@@ -215,7 +215,7 @@ const rebuildAndRestart = async (
 
 const startUndo = async (
   deps: RecoveryServiceDeps,
-  { confirm, by }: { readonly confirm: string; readonly by: RecoveryRequester },
+  { confirm, by: requester }: { readonly confirm: string; readonly by: RecoveryRequester },
 ): Promise<void> => {
   const blocker = await findUndoBlocker(deps);
   const latest = deps.journal.current();
@@ -226,12 +226,12 @@ const startUndo = async (
     );
   const { memberName, toGeneration } = latest.wish;
   assertConfirmed(confirm, `${memberName}-g${toGeneration}`);
-  await deps.journal.begin({ kind: 'undo', by, wish: latest.wish });
+  await deps.journal.begin({ kind: 'undo', by: requester, wish: latest.wish });
   deps.restartSoon();
 };
 
 const buildStatus = async (deps: RecoveryServiceDeps, rejection: string | null): Promise<RecoveryStatus> => {
-  const undoRefusal = await findUndoBlocker(deps);
+  const undoRejection = await findUndoBlocker(deps);
   const latest = deps.journal.current();
   const canConfirm = latest?.kind === 'recover' && latest.outcome === 'done';
   return {
@@ -241,7 +241,7 @@ const buildStatus = async (deps: RecoveryServiceDeps, rejection: string | null):
     neededMs: deps.neededMs,
     refusal: rejection,
     recovery: latest === null ? null : await describeRecovery(deps.dataDir, latest),
-    undoRefusal,
+    undoRefusal: undoRejection,
     undoConfirmation: canConfirm ? `${latest.wish.memberName}-g${latest.wish.toGeneration}` : null,
   };
 };

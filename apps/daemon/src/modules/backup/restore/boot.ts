@@ -24,8 +24,8 @@ export type BootDeps = {
  * phase `returning` switches back. A restore that was still preparing is aborted: it cannot have been committed,
  * because a commit requires every replica to be prepared.
  *
- * A prepared replica, including the coordinator, starts with its existing data. `follow.ts` then gets the outcome from
- * the other replicas or from etcd.
+ * A prepared replica, including the coordinator, starts with its existing data. `resolve-outcome.ts` then gets the
+ * outcome from the other replicas or from etcd.
  *
  * @throws AppError `DATA_DIR_CORRUPT` if neither the previous nor the restored data exists.
  */

@@ -12,10 +12,10 @@ import type { RestoreOrder, RestoreProgress } from '@quorate/core/restore/wire';
 import type { Clock } from '@quorate/kit/clock';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import type { Logger } from '@quorate/kit/logger';
-import type { FetchProgress } from './follow';
 import type { Journal } from './journal';
 import type { OutcomeRegister } from './outcome-register';
 import { isRetryableRestoreError, type Participant } from './participant';
+import type { FetchProgress } from './resolve-outcome';
 
 export type CoordinateDeps = {
   readonly journal: Journal;
@@ -74,7 +74,7 @@ export const coordinateRestore = async (
     return abortOnAllReplicas(deps, { id: operation.id, others, reason: toAppError(thrown).message }, signal);
   }
   const isDecided = await deps.register.decide(operation, signal).catch((error: unknown) => {
-    // The commit may have succeeded. Do nothing until the outcome is known, which `follow.ts` polls for.
+    // The commit may have succeeded. Do nothing until the outcome is known, which `resolve-outcome.ts` polls for.
     if (!signal.aborted)
       deps.logger.warn(
         { id: operation.id, chain: errorChain(error) },

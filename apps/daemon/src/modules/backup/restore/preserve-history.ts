@@ -279,11 +279,11 @@ const writePendingEntries = async (
 ): Promise<boolean> => {
   if (drafts.length === 0) return true;
   const { kvs } = await etcd.range({ prefix: keys.auditPending }, toCallOptions(options));
-  const known = new Set(kvs.map((kv) => serializeDraft(toDraft(kv))));
+  const existingEntries = new Set(kvs.map((kv) => serializeDraft(toDraft(kv))));
   for (const draft of drafts) {
     const text = serializeDraft(draft);
-    if (known.has(text)) continue;
-    known.add(text);
+    if (existingEntries.has(text)) continue;
+    existingEntries.add(text);
     const key = keys.auditPendingEntry(
       `${Date.parse(draft.at).toString(16).padStart(12, '0')}-${sha256Hex(text).slice(0, 16)}`,
     );

@@ -5,9 +5,9 @@ import { isRestoreInProgress, type RestoreRecord, type RestoreRequester } from '
 import type { ForwardedRestore, RestoreReadiness } from '@quorate/core/restore/wire';
 import type { Feed } from '@quorate/kit/feed';
 import type { CoordinateDeps } from './coordinate';
-import type { FollowerDeps } from './follow';
 import type { Participant, ParticipantDeps } from './participant';
 import { type PlanDeps, planRestore } from './plan';
+import type { FollowerDeps } from './resolve-outcome';
 import { hasPreviousData } from './swap';
 
 export type RestoreServiceDeps = ParticipantDeps &

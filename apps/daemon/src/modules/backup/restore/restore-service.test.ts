@@ -16,12 +16,12 @@ import type { OutcomeRecord } from './store';
 import { RESTORE_ID, restoreOperation } from './testing/records';
 
 const NAME = 'quorate-20260606T031500Z.db';
-const by = {
+const requester = {
   actor: { kind: 'session' as const, name: 'ada', id: 'u1', role: 'admin' },
   from: '192.0.2.7',
   requestId: 'r1',
 };
-const makeRequest = (digit = 'a'): RestoreRequest => ({ id: digit.repeat(16), by });
+const makeRequest = (digit = 'a'): RestoreRequest => ({ id: digit.repeat(16), by: requester });
 let directory: string;
 let lifetime: AbortController;
 let signal: AbortSignal;
@@ -208,7 +208,7 @@ describe('a restore request', () => {
     const service = await createService('n0', { findReplicaWithBackup: async () => 'n1' });
     expect((await service.plan(NAME, signal)).name).toBe(NAME);
     await apply(service);
-    expect(latest).toMatchObject({ coordinator: 'n1', asker: by });
+    expect(latest).toMatchObject({ coordinator: 'n1', asker: requester });
   });
 });
 
@@ -216,8 +216,8 @@ it('accepts a second abort of the same restore', async () => {
   const service = await createService('n0');
   await createService('n1');
   const { id } = await apply(service);
-  await service.abort(id, by, signal);
-  await service.abort(id, by, signal);
+  await service.abort(id, requester, signal);
+  await service.abort(id, requester, signal);
   expect(latest).toMatchObject({ id, outcome: 'aborted' });
 });
 

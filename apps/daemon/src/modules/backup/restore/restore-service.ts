@@ -12,9 +12,9 @@ import {
 } from '@quorate/core/restore/operation';
 import type { ForwardedRestore, RestoreOrder, RestoreProgress } from '@quorate/core/restore/wire';
 import { createFeed } from '@quorate/kit/feed';
-import { createFollower, fetchPeerStates, tryAbortInEtcd } from './follow';
 import { isSwitchingData } from './journal-status';
 import { createParticipant } from './participant';
+import { createFollower, fetchPeerStates, tryAbortInEtcd } from './resolve-outcome';
 import {
   canUndoRestore,
   getLocalReadiness,
@@ -86,7 +86,8 @@ export const createRestoreService = (deps: RestoreServiceDeps) => {
       startRestore(context, name, request),
     undo: (input: { readonly id: string; readonly confirm: string }, request: RestoreRequest) =>
       startUndo(context, input, request),
-    abort: (id: string, by: RestoreRequester, signal: AbortSignal) => abort(context, { id, by }, signal),
+    abort: (id: string, requester: RestoreRequester, signal: AbortSignal) =>
+      abort(context, { id, by: requester }, signal),
     status: async (signal: AbortSignal): Promise<RestoreStatusOutput> => {
       const pending = await findUnjournaledRequest(context, signal);
       const isRejected = pending?.phase === 'aborted';
@@ -192,7 +193,7 @@ const toRejectedStatus = ({ operation, reason }: RestoreRecord): RestoreStatusOu
  */
 const abort = async (
   context: RestoreContext,
-  { id, by }: { readonly id: string; readonly by: RestoreRequester },
+  { id, by: requester }: { readonly id: string; readonly by: RestoreRequester },
   signal: AbortSignal,
 ): Promise<void> => {
   const local = context.journal.current();
@@ -209,10 +210,13 @@ const abort = async (
   );
   if (committedPeer !== undefined) throw alreadyCommittedError(committedPeer.name);
   if (record.phase !== 'preparing' && record.phase !== 'prepared') throw alreadyCommittedError(context.selfName);
-  const reason = `aborted by ${by.actor.name}`;
-  if (context.hasQuorum() && (await tryAbortInEtcd(context, { ...record, reason, endedBy: by }, signal)) === 'decided')
+  const reason = `aborted by ${requester.actor.name}`;
+  if (
+    context.hasQuorum() &&
+    (await tryAbortInEtcd(context, { ...record, reason, endedBy: requester }, signal)) === 'decided'
+  )
     throw alreadyCommittedError('the record in etcd');
-  await context.participant.abort(id, reason, by);
+  await context.participant.abort(id, reason, requester);
 };
 
 const buildStatus = async (

@@ -6,9 +6,9 @@ import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error
 import type { RestoreOperation, RestorePhase, RestoreRecord } from '@quorate/core/restore/operation';
 import { buildRestoreCompletion, toJournalRecord } from './completion';
 import { coordinateRestore } from './coordinate';
-import { fetchPeerStates } from './follow';
 import { findHighestRevision, nextGeneration } from './high-water-marks';
 import { listVoters } from './plan';
+import { fetchPeerStates } from './resolve-outcome';
 import {
   canUndoRestore,
   planLocally,

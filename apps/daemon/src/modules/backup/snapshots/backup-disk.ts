@@ -21,19 +21,23 @@ export type KnownDisk = {
 /**
  * Checks that the file system that held the backup directory is still mounted. Writes nothing below a missing mount.
  *
- * @param known - The result of the previous check, or null if the directory has not been used before.
+ * @param knownDisk - The result of the previous check, or null if the directory has not been used before.
  * @returns What to remember for the next check.
  * @throws AppError `BACKUP_DIR_UNUSABLE` if the disk is not mounted.
  */
 export const checkBackupDisk = async (
   { dir, dataDir }: { readonly dir: string; readonly dataDir: string },
-  known: KnownDisk | null,
+  knownDisk: KnownDisk | null,
 ): Promise<KnownDisk> => {
   const mountPoint = await findMountPoint(dir);
-  if (known !== null && hasLostMount(known, mountPoint, isInside(dir, dataDir)) && !(await consumeAcceptFile(dir))) {
-    const disk = known.mountPoint ?? dir;
+  if (
+    knownDisk !== null &&
+    hasLostMount(knownDisk, mountPoint, isInside(dir, dataDir)) &&
+    !(await consumeAcceptFile(dir))
+  ) {
+    const disk = knownDisk.mountPoint ?? dir;
     throw new AppError('BACKUP_DIR_UNUSABLE', {
-      message: `the backup disk for ${dir} is not mounted${known.mountPoint == null ? '' : ` at ${disk}`}`,
+      message: `the backup disk for ${dir} is not mounted${knownDisk.mountPoint == null ? '' : ` at ${disk}`}`,
       hint:
         `Mount the disk ("mount ${disk}"). Backups will then resume automatically. To use another directory, run "quorate backup policy set --dir DIR". ` +
         `If you removed the disk permanently, run "mkdir -p ${dir} && touch ${join(dir, ACCEPT_FILE)}".`,
@@ -50,9 +54,9 @@ export const isBelowMountPoint = (dir: string, { mountPoint }: KnownDisk): boole
   mountPoint != null && (dir === mountPoint || isInside(dir, mountPoint));
 
 /** When a disk is unmounted, its directory falls back to a file system that is mounted further up. */
-const hasLostMount = (known: KnownDisk, current: string, isInDataDir: boolean): boolean => {
-  if (known.mountPoint === undefined) return known.isOnOwnDisk && current === sep && !isInDataDir;
-  return known.mountPoint !== null && isInside(known.mountPoint, current);
+const hasLostMount = (knownDisk: KnownDisk, current: string, isInDataDir: boolean): boolean => {
+  if (knownDisk.mountPoint === undefined) return knownDisk.isOnOwnDisk && current === sep && !isInDataDir;
+  return knownDisk.mountPoint !== null && isInside(knownDisk.mountPoint, current);
 };
 
 const isInside = (path: string, parent: string): boolean => path !== parent && path.startsWith(join(parent, sep));

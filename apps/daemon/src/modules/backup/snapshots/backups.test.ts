@@ -10,12 +10,12 @@ import type { FoundSnapshot } from './store';
 import { makeCatalogRecord } from './testing/backup-fixtures';
 
 const signal = new AbortController().signal;
-const change: MutationContext = {
+const mutation: MutationContext = {
   actor: { name: 'ada' },
   idempotency: { seed: (label) => Buffer.from(label), isRetry: false },
   signal,
 };
-const name = (at: number): string => formatSnapshotName(Date.UTC(2026, 5, 6) + at * 1_000);
+const name = (index: number): string => formatSnapshotName(Date.UTC(2026, 5, 6) + index * 1_000);
 
 const state = (
   replica: string,
@@ -39,7 +39,7 @@ const state = (
   nextAtMs: null,
 });
 const reachableReplicas = (...names: string[]) =>
-  names.map((one, at) => ({ name: one, isReachable: true, isLeader: at === 0 }));
+  names.map((entry, index) => ({ name: entry, isReachable: true, isLeader: index === 0 }));
 
 describe('chooseSnapshotReplica', () => {
   const choose = (
@@ -152,11 +152,11 @@ const setUp = (found: readonly FoundSnapshot[], replicas = reachableReplicas('n1
       requestDeletion: async ({ replica, name: deletedName }) => {
         deletionRequests.push(replica);
         // Reachable replicas execute the deletion immediately.
-        if (replicas.some((one) => one.name === replica && one.isReachable))
-          records = records.filter((one) => one.replica !== replica || one.name !== deletedName);
+        if (replicas.some((entry) => entry.name === replica && entry.isReachable))
+          records = records.filter((entry) => entry.replica !== replica || entry.name !== deletedName);
       },
       removeRecord: async ({ replica, name: deletedName }) => {
-        records = records.filter((one) => one.replica !== replica || one.name !== deletedName);
+        records = records.filter((entry) => entry.replica !== replica || entry.name !== deletedName);
       },
     },
     clock: {
@@ -165,7 +165,7 @@ const setUp = (found: readonly FoundSnapshot[], replicas = reachableReplicas('n1
         nowMs += ms;
       },
     },
-    view: () => ({ clusterId: 'c1', generation: 1 }),
+    getLineage: () => ({ clusterId: 'c1', generation: 1 }),
     replicas: () => replicas,
     enqueue: async (enqueued, { idempotencyKey }) => {
       jobs.push({ job: enqueued, key: idempotencyKey });
@@ -174,11 +174,11 @@ const setUp = (found: readonly FoundSnapshot[], replicas = reachableReplicas('n1
   };
   return { backups: createBackups(deps), jobs, wishes: deletionRequests };
 };
-const found = (replica: string, at: number, sha = 'ab'): FoundSnapshot => ({
+const found = (replica: string, index: number, sha = 'ab'): FoundSnapshot => ({
   replica,
-  name: name(at),
+  name: name(index),
   modRevision: 1n,
-  record: makeCatalogRecord({ name: name(at), sha256: sha.repeat(32) }),
+  record: makeCatalogRecord({ name: name(index), sha256: sha.repeat(32) }),
 });
 
 describe('createBackups', () => {
@@ -191,15 +191,18 @@ describe('createBackups', () => {
       { ...found('n1', 4), record: null },
     ]);
     const first = await backups.list({ limit: 2 }, signal);
-    expect([first.snapshots.map((one) => one.name), first.nextCursor]).toEqual([[name(3), name(2), name(2)], name(2)]);
+    expect([first.snapshots.map((entry) => entry.name), first.nextCursor]).toEqual([
+      [name(3), name(2), name(2)],
+      name(2),
+    ]);
     const rest = await backups.list({ limit: 2, cursor: name(2) }, signal);
-    expect([rest.snapshots.map((one) => one.name), rest.nextCursor]).toEqual([[name(1)], null]);
+    expect([rest.snapshots.map((entry) => entry.name), rest.nextCursor]).toEqual([[name(1)], null]);
   });
 
   it('enqueues snapshot and verification jobs for the chosen replica, with idempotency keys', async () => {
     const { backups, jobs } = setUp([found('n1', 1)]);
-    await backups.create({ replica: null }, change);
-    await backups.verify({ name: name(1), replica: null }, change);
+    await backups.create({ replica: null }, mutation);
+    await backups.verify({ name: name(1), replica: null }, mutation);
     expect(
       jobs.map(({ job: enqueued, key }) => [
         enqueued.kind,
@@ -211,7 +214,7 @@ describe('createBackups', () => {
       ['backup.snapshot', { origin: 'on-demand' }, 'n2', 'backup.snapshot'],
       ['backup.verify', { name: name(1) }, 'n1', 'backup.verify'],
     ]);
-    await expect(backups.verify({ name: name(9), replica: null }, change)).rejects.toMatchObject({
+    await expect(backups.verify({ name: name(9), replica: null }, mutation)).rejects.toMatchObject({
       code: 'NOT_FOUND',
     });
   });
@@ -219,21 +222,21 @@ describe('createBackups', () => {
   it('deletes on all replicas without waiting for unreachable ones', async () => {
     const replicas = [...reachableReplicas('n1'), { name: 'n2', isReachable: false, isLeader: false }];
     const { backups, wishes: deletionRequests } = setUp([found('n1', 1), found('n2', 1)], replicas);
-    expect(await backups.remove({ name: name(1), replica: null, force: false }, change)).toEqual({
+    expect(await backups.remove({ name: name(1), replica: null, force: false }, mutation)).toEqual({
       deleted: ['n1'],
       waiting: ['n2'],
     });
     expect(deletionRequests).toEqual(['n1', 'n2']);
-    await expect(backups.remove({ name: name(1), replica: 'n3', force: false }, change)).rejects.toThrow(
+    await expect(backups.remove({ name: name(1), replica: 'n3', force: false }, mutation)).rejects.toThrow(
       'n3 has no copy',
     );
     // The record of a removed replica is deleted directly, without a deletion request.
     const gone = setUp([found('old', 2)], replicas);
-    expect([await gone.backups.remove({ name: name(2), replica: null, force: false }, change), gone.wishes]).toEqual([
+    expect([await gone.backups.remove({ name: name(2), replica: null, force: false }, mutation), gone.wishes]).toEqual([
       { deleted: ['old'], waiting: [] },
       [],
     ]);
-    await expect(backups.remove({ name: name(7), replica: null, force: false }, change)).rejects.toMatchObject({
+    await expect(backups.remove({ name: name(7), replica: null, force: false }, mutation)).rejects.toMatchObject({
       code: 'NOT_FOUND',
     });
   });

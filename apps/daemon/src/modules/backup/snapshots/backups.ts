@@ -1,6 +1,9 @@
 /**
- * Implements the API operations on cluster backups: list, show, create, verify, fetch and delete. The operations only
- * enqueue jobs or store deletion requests. The replicas that have the files do the work.
+ * Implements the API operations on cluster backups. List, show and status read the backup catalog in etcd, through
+ * caching readers that the background loops also use. Create, verify and fetch enqueue a job, and delete stores a
+ * deletion request, so that the replicas that have the files do the work.
+ *
+ * In the catalog, the `replica` field of a copy is its location: the name of a replica or of a bucket location.
  */
 import type {
   BackupStatus,
@@ -30,7 +33,8 @@ import type { BackupsStore, FoundSnapshot } from './store';
 export type BackupsDeps = {
   readonly store: Pick<BackupsStore, 'list' | 'readCached' | 'states' | 'requestDeletion' | 'removeRecord'>;
   readonly clock: Pick<Clock, 'now' | 'sleep'>;
-  readonly view: () => Omit<CatalogView, 'isReachable'>;
+  /** Returns the cluster's ID and generation, which determine whether a snapshot belongs to this cluster. */
+  readonly getLineage: () => Omit<CatalogView, 'isReachable'>;
   /** Returns the cluster's replicas, as seen by this replica. */
   readonly replicas: () => readonly BackupReplica[];
   readonly enqueue: (
@@ -55,13 +59,17 @@ export const createBackups = (deps: BackupsDeps) => ({
    */
   create: async (
     { replica }: { readonly replica: string | null },
-    change: MutationContext,
+    mutation: MutationContext,
   ): Promise<{ jobId: string }> => {
-    const taker = chooseSnapshotReplica(await deps.store.states(change.signal), {
+    const snapshotReplica = chooseSnapshotReplica(await deps.store.states(mutation.signal), {
       replicas: deps.replicas(),
       requested: replica,
     });
-    return enqueue(deps, { kind: 'backup.snapshot', payload: { origin: 'on-demand' }, replica: taker }, change);
+    return enqueue(
+      deps,
+      { kind: 'backup.snapshot', payload: { origin: 'on-demand' }, replica: snapshotReplica },
+      mutation,
+    );
   },
   /**
    * Enqueues a verification job.
@@ -69,10 +77,10 @@ export const createBackups = (deps: BackupsDeps) => ({
    */
   verify: async (
     { name, replica }: { readonly name: string; readonly replica: string | null },
-    change: MutationContext,
+    mutation: MutationContext,
   ): Promise<{ jobId: string }> => {
-    const copy = chooseVerifyReplica(await requireSnapshot(deps, name, change.signal), replica);
-    return enqueue(deps, { kind: 'backup.verify', payload: { name }, replica: copy }, change);
+    const verifyReplica = chooseVerifyReplica(await requireSnapshot(deps, name, mutation.signal), replica);
+    return enqueue(deps, { kind: 'backup.verify', payload: { name }, replica: verifyReplica }, mutation);
   },
   /**
    * Enqueues a job that downloads a snapshot from the object store.
@@ -80,21 +88,22 @@ export const createBackups = (deps: BackupsDeps) => ({
    */
   fetch: async (
     { name, replica }: { readonly name: string; readonly replica: string | null },
-    change: MutationContext,
+    mutation: MutationContext,
   ): Promise<{ jobId: string }> => {
-    const snapshot = await requireSnapshot(deps, name, change.signal);
-    const fetcher = chooseFetchReplica(snapshot, {
-      states: await deps.store.states(change.signal),
+    const snapshot = await requireSnapshot(deps, name, mutation.signal);
+    const fetchReplica = chooseFetchReplica(snapshot, {
+      states: await deps.store.states(mutation.signal),
       replicas: deps.replicas(),
       requested: replica,
     });
-    return enqueue(deps, { kind: 'backup.fetch', payload: { name }, replica: fetcher }, change);
+    return enqueue(deps, { kind: 'backup.fetch', payload: { name }, replica: fetchReplica }, mutation);
   },
   /**
    * Requests the deletion of a snapshot, and waits briefly for the reachable replicas.
    * @throws AppError `NOT_FOUND` if there is no such copy, or `CONFLICT` if the deletion requires `force`.
    */
-  remove: (input: DeleteInput, change: MutationContext): Promise<DeleteResult> => removeSnapshot(deps, input, change),
+  remove: (input: DeleteInput, mutation: MutationContext): Promise<DeleteResult> =>
+    removeSnapshot(deps, input, mutation),
 });
 
 export type Backups = ReturnType<typeof createBackups>;
@@ -108,7 +117,7 @@ export const readBackupStates = async (
   return (await store.states(signal)).filter(({ replica }) => !isReplicaRemoved(replica));
 };
 
-type SnapshotReaderDeps = Pick<BackupsDeps, 'view' | 'replicas'> & {
+type SnapshotReaderDeps = Pick<BackupsDeps, 'getLineage' | 'replicas'> & {
   readonly store: Pick<BackupsStore, 'list' | 'states'>;
 };
 type SnapshotReader = (signal: AbortSignal) => Promise<readonly Snapshot[]>;
@@ -122,15 +131,15 @@ export const listClusterSnapshots = (deps: SnapshotReaderDeps, signal: AbortSign
  * changes. `list` replaces `store.list` as the source of the records.
  */
 export const createSnapshotReader = (
-  { store, view, replicas }: SnapshotReaderDeps,
+  { store, getLineage, replicas }: SnapshotReaderDeps,
   list = store.list,
 ): SnapshotReader => {
   const listLocations = memoizeLast((found: readonly FoundSnapshot[]) => [
     ...new Set(found.map(({ replica }) => replica)),
   ]);
-  let last: {
+  let cached: {
     readonly found: readonly FoundSnapshot[];
-    readonly viewKey: string;
+    readonly cacheKey: string;
     readonly snapshots: readonly Snapshot[];
   } | null = null;
   return async (signal) => {
@@ -143,35 +152,42 @@ export const createSnapshotReader = (
     const members = replicas();
     const isReachable = (location: string): boolean =>
       isOffSite(location)
-        ? configuredBuckets.some((one) => isSameBucket(one, location))
-        : members.some((one) => one.name === location && one.isReachable);
+        ? configuredBuckets.some((bucket) => isSameBucket(bucket, location))
+        : members.some((member) => member.name === location && member.isReachable);
     const reachable = new Set(locations.filter(isReachable));
     const isReplicaRemoved = createRemovedReplicaPredicate(members);
-    const viewKey = JSON.stringify([view(), [...reachable], locations.filter(isReplicaRemoved)]);
-    if (last?.found === found && last.viewKey === viewKey) return last.snapshots;
+    const cacheKey = JSON.stringify([getLineage(), [...reachable], locations.filter(isReplicaRemoved)]);
+    if (cached?.found === found && cached.cacheKey === cacheKey) return cached.snapshots;
     const entries = found.flatMap(({ replica, record }) => (record === null ? [] : [{ replica, record }]));
-    last = {
+    cached = {
       found,
-      viewKey,
+      cacheKey,
       snapshots: mergeCopies(entries, {
-        ...view(),
+        ...getLineage(),
         isReachable: (location) => reachable.has(location),
         isReplicaRemoved,
       }),
     };
-    return last.snapshots;
+    return cached.snapshots;
   };
 };
 
-/** Creates a caching `computeBackupStatus`. It rescans the snapshots only if they changed or the selection expired. */
+/**
+ * Creates a caching version of `computeBackupStatus`. The status depends on only a few snapshots, such as the newest
+ * verified one. They are selected again if the list has changed, if the clock has moved backward, or if a timestamp
+ * that was in the future may have become valid.
+ */
 export const createStatusCalculator = (): typeof computeBackupStatus => {
-  let last:
-    | (ReturnType<typeof selectStatusSnapshots> & { readonly of: readonly Snapshot[]; readonly sinceMs: number })
+  let cached:
+    | (ReturnType<typeof selectStatusSnapshots> & {
+        readonly allSnapshots: readonly Snapshot[];
+        readonly sinceMs: number;
+      })
     | null = null;
   return (states, snapshots, nowMs) => {
-    if (last?.of !== snapshots || nowMs < last.sinceMs || nowMs > last.untilMs)
-      last = { ...selectStatusSnapshots(snapshots, nowMs), of: snapshots, sinceMs: nowMs };
-    return computeBackupStatus(states, last.snapshots, nowMs);
+    if (cached?.allSnapshots !== snapshots || nowMs < cached.sinceMs || nowMs > cached.untilMs)
+      cached = { ...selectStatusSnapshots(snapshots, nowMs), allSnapshots: snapshots, sinceMs: nowMs };
+    return computeBackupStatus(states, cached.snapshots, nowMs);
   };
 };
 
@@ -215,7 +231,7 @@ const createQueries = (deps: BackupsDeps) => {
      * @throws AppError `NOT_FOUND` if no location has the snapshot.
      */
     show: async (name: string, signal: AbortSignal): Promise<Snapshot> =>
-      (await readSnapshots(signal)).find((one) => one.name === name) ?? requireSnapshot(deps, name, signal),
+      (await readSnapshots(signal)).find((snapshot) => snapshot.name === name) ?? requireSnapshot(deps, name, signal),
     status: async (signal: AbortSignal): Promise<BackupStatus> => {
       const [states, snapshots] = await Promise.all([readBackupStates(deps, signal), readSnapshots(signal)]);
       return computeStatus(states, snapshots, deps.clock.now());
@@ -228,7 +244,7 @@ const createQueries = (deps: BackupsDeps) => {
  */
 const requireSnapshot = async (deps: BackupsDeps, name: string, signal: AbortSignal): Promise<Snapshot> => {
   const listByName = async (listSignal: AbortSignal) =>
-    (await deps.store.list(listSignal)).filter((one) => one.name === name);
+    (await deps.store.list(listSignal)).filter((snapshot) => snapshot.name === name);
   const [found] = await createSnapshotReader(deps, listByName)(signal);
   if (found !== undefined) return found;
   throw new AppError('NOT_FOUND', {
@@ -274,7 +290,7 @@ const removeSnapshot = async (
         { signal },
       );
   }
-  const reachable = new Set(deps.replicas().flatMap((location) => (location.isReachable ? [location.name] : [])));
+  const reachable = new Set(deps.replicas().flatMap((member) => (member.isReachable ? [member.name] : [])));
   const deadlineMs = deps.clock.now() + DELETION_TIMEOUT_MS;
   for (;;) {
     const remaining = new Set(

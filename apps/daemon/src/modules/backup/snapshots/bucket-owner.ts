@@ -46,19 +46,19 @@ export type OwnerDeps = {
  * Checks the owner file and writes a new nonce. Call this before changing anything in the folder.
  * @throws AppError `CONFLICT` if another cluster writes to the folder. The caller must not change anything then.
  */
-export const renewOwnership = async (deps: OwnerDeps, pass: ExternalPass): Promise<void> => {
+export const renewOwnership = async (deps: OwnerDeps, externalPass: ExternalPass): Promise<void> => {
   const { objects, marks, current, replica, runsSinceMs, clock } = deps;
   const key = current.folder + OWNER_FILE;
   // Read the file first. Replicas record a nonce in etcd before they write it, so the second read includes it.
-  const owner = parseJsonOrNull(OwnerSchema, await objects.getText(key, pass));
-  const knownNonces = await marks.marksAt(current.place, pass);
+  const owner = parseJsonOrNull(OwnerSchema, await objects.getText(key, externalPass));
+  const knownNonces = await marks.marksAt(current.place, externalPass);
   const writeNewNonce = async (): Promise<void> => {
     const nonce = randomHex(8);
-    await marks.addMark(current.place, nonce, { signal: pass });
+    await marks.addMark(current.place, nonce, { signal: externalPass });
     await objects.putText(
       key,
       formatJson({ v: 1, nonce, replica, runsSinceMs, atMs: clock.now() } satisfies z.output<typeof OwnerSchema>),
-      pass,
+      externalPass,
     );
   };
   // An unreadable file is from an interrupted write. If another cluster writes here, it will write a complete file.
@@ -67,7 +67,7 @@ export const renewOwnership = async (deps: OwnerDeps, pass: ExternalPass): Promi
   const description = `replica ${owner.replica} of another cluster with the same cluster ID (running since ${formatTime(owner.runsSinceMs)}) is writing backups to ${current.place}`;
   // Overwrite the file, so that the newer cluster also detects the conflict.
   if (!isOlder) await writeNewNonce();
-  await deps.onCompetingCluster({ place: current.place, what: description, isOlder }, pass);
+  await deps.onCompetingCluster({ place: current.place, what: description, isOlder }, externalPass);
   throw new AppError('CONFLICT', {
     message: description,
     hint: 'Run "quorate status" to see the failing health checks.',

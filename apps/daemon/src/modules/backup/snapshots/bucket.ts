@@ -47,12 +47,12 @@ const STALE_MS = 24 * 3_600_000;
 export const uploadSnapshotCopy = async (
   deps: BucketDeps,
   { name, sha256, sizeBytes }: Upload,
-  pass: ExternalPass,
+  externalPass: ExternalPass,
 ): Promise<boolean> => {
   const { objects, store, dir, replica, logger } = deps;
   const { place, folder } = deps.current;
   const findVerifiedLocalRecord = async (): Promise<CatalogRecord | null> => {
-    const record = (await store.find(replica, name, pass))?.record ?? null;
+    const record = (await store.find(replica, name, externalPass))?.record ?? null;
     return record?.manifest.sha256 === sha256 && record.verification !== null && isVerified(record.verification)
       ? record
       : null;
@@ -62,23 +62,23 @@ export const uploadSnapshotCopy = async (
   // If the file is missing, the catalog sync removes its record.
   if (record === null || !fileExists) return false;
   const limit = createRateLimit(deps.bytesPerSecond, deps.clock);
-  await objects.putText(folder + manifestFileName(name), formatJson(record.manifest), pass);
-  await objects.putText(folder + verificationFileName(name), formatJson(record.verification), pass);
+  await objects.putText(folder + manifestFileName(name), formatJson(record.manifest), externalPass);
+  await objects.putText(folder + verificationFileName(name), formatJson(record.verification), externalPass);
   const startedAt = deps.clock.monotonic();
   await objects.putFile(
     folder + name,
     { path: join(dir, name), sizeBytes, sha256 },
-    { pace: (bytes) => limit(bytes, pass), signal: pass },
+    { pace: (bytes) => limit(bytes, externalPass), signal: externalPass },
   );
   if ((await findVerifiedLocalRecord()) === null) {
-    await removeSnapshotObjects(objects, folder + name, pass);
+    await removeSnapshotObjects(objects, folder + name, externalPass);
     return false;
   }
   const { manifest, verification, currentAtMs } = record;
   await store.change(
     { replica: place, name },
     (before) => before ?? { v: 1, manifest, verification, copiedFrom: replica, currentAtMs },
-    { signal: pass },
+    { signal: externalPass },
   );
   logger.info(
     { name, place, bytes: sizeBytes, ms: Math.round(deps.clock.monotonic() - startedAt) },
@@ -88,30 +88,30 @@ export const uploadSnapshotCopy = async (
 };
 
 /** Deletes the snapshot first. Orphaned metadata is cleaned up later, but a snapshot without metadata would not be. */
-const removeSnapshotObjects = async (objects: ObjectStore, key: string, pass: ExternalPass): Promise<void> => {
+const removeSnapshotObjects = async (objects: ObjectStore, key: string, externalPass: ExternalPass): Promise<void> => {
   for (const objectKey of [key, manifestFileName(key), verificationFileName(key)])
-    await objects.remove(objectKey, pass);
+    await objects.remove(objectKey, externalPass);
 };
 
 /** Deletes the given copies and their catalog records, regardless of retention. */
 export const removeCopies = async (
   deps: BucketDeps,
   copies: readonly { readonly at: BucketLocation; readonly name: string }[],
-  pass: ExternalPass,
+  externalPass: ExternalPass,
 ): Promise<void> => {
   for (const { at, name } of copies) {
-    if (parseSnapshotTime(name) !== null) await removeSnapshotObjects(deps.objects, at.folder + name, pass);
-    await deps.store.removeRecord({ replica: at.place, name }, { signal: pass });
+    if (parseSnapshotTime(name) !== null) await removeSnapshotObjects(deps.objects, at.folder + name, externalPass);
+    await deps.store.removeRecord({ replica: at.place, name }, { signal: externalPass });
     deps.logger.info({ name, place: at.place }, 'deleted a backup from the object store');
   }
 };
 
 /** Updates the catalog to match the bucket, and removes abandoned uploads and orphaned metadata files. */
-export const syncBucket = async (deps: BucketDeps, pass: ExternalPass): Promise<void> => {
+export const syncBucket = async (deps: BucketDeps, externalPass: ExternalPass): Promise<void> => {
   const { objects, current, clock } = deps;
   const staleBeforeMs = clock.now() - STALE_MS;
-  await objects.abortIncompleteUploads(`${current.folder}quorate-`, { beforeMs: staleBeforeMs, signal: pass });
-  const objectsByName = await syncLocationRecords(deps, current, pass);
+  await objects.abortIncompleteUploads(`${current.folder}quorate-`, { beforeMs: staleBeforeMs, signal: externalPass });
+  const objectsByName = await syncLocationRecords(deps, current, externalPass);
   for (const [name, { modifiedAtMs }] of objectsByName) {
     const snapshotName = name.replace(/(\.verification)?\.json$/, '');
     const isOrphaned =
@@ -119,9 +119,9 @@ export const syncBucket = async (deps: BucketDeps, pass: ExternalPass): Promise<
       parseSnapshotTime(snapshotName) !== null &&
       !objectsByName.has(snapshotName) &&
       modifiedAtMs < staleBeforeMs;
-    if (isOrphaned) await objects.remove(current.folder + name, pass);
+    if (isOrphaned) await objects.remove(current.folder + name, externalPass);
   }
-  for (const location of deps.former) await syncLocationRecords(deps, location, pass);
+  for (const location of deps.former) await syncLocationRecords(deps, location, externalPass);
 };
 
 /** Updates one location's catalog records without changing the bucket. Returns the objects by name. */

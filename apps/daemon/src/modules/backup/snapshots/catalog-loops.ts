@@ -84,7 +84,7 @@ const startReplicationLoop = (context: SnapshotContext, { place: destination, ve
   const store = context.stores.backups;
   const logger = context.logger.child({ component: 'backup' });
   const readSnapshots = createSnapshotReader(
-    { store, view: () => getLineage(context), replicas: () => getBackupReplicas(context) },
+    { store, getLineage: () => getLineage(context), replicas: () => getBackupReplicas(context) },
     store.readCached,
   );
   let snapshotCount = 0;

@@ -39,7 +39,7 @@ describe('scanForChanges', () => {
 
   it('assumes a change without opening a watch if the history is long', async () => {
     const before = await put(keys.ca);
-    for (let at = 0n; at < REVISIONS_MAX; at += 100n)
+    for (let offset = 0n; offset < REVISIONS_MAX; offset += 100n)
       await Promise.all(Array.from({ length: 100 }, () => put(keys.backupState('n1'))));
     expect(await scan(before + 1n)).toMatchObject({ isChanged: false });
     const watch = () => expect.unreachable('no watch should be opened');
@@ -73,7 +73,7 @@ describe('scanForChanges', () => {
 describe('createBookkeepingPredicate', () => {
   const idOf = (queue: string, replica: string | null): string =>
     `${queueIdOfClass({ queue, kind: null, replica })}0a5${'0'.repeat(17)}`;
-  const own = idOf('backup', null);
+  const backupJobId = idOf('backup', null);
   const targeted = idOf('backup', 'n1');
   const foreign = idOf('default', null);
   const elsewhere = idOf('backup', 'n9');
@@ -93,8 +93,8 @@ describe('createBookkeepingPredicate', () => {
     [
       'backup jobs',
       [
-        keys.jobs.live(own),
-        keys.jobs.waiting(own),
+        keys.jobs.live(backupJobId),
+        keys.jobs.waiting(backupJobId),
         keys.jobs.finished('succeeded', targeted),
         keys.jobs.logs(targeted),
       ],
@@ -103,15 +103,15 @@ describe('createBookkeepingPredicate', () => {
     [
       'pages of the backup queue',
       [
-        keys.jobs.page(getPageName(own)),
-        `${keys.jobs.pageCompletions(getPageName(own))}0`,
-        keys.jobs.own(own),
-        keys.jobs.open(own),
+        keys.jobs.page(getPageName(backupJobId)),
+        `${keys.jobs.pageCompletions(getPageName(backupJobId))}0`,
+        keys.jobs.own(backupJobId),
+        keys.jobs.open(backupJobId),
       ],
       true,
     ],
     ['pages of other queues', [keys.jobs.page(getPageName(foreign))], false],
-    ['the backup queue', [keys.jobs.queue(own.slice(0, 7)), keys.jobs.queue(targeted.slice(0, 7))], true],
+    ['the backup queue', [keys.jobs.queue(backupJobId.slice(0, 7)), keys.jobs.queue(targeted.slice(0, 7))], true],
     ['jobs of other queues', [keys.jobs.live(foreign), keys.jobs.finished('failed', foreign)], false],
     ['jobs for unknown replicas', [keys.jobs.live(elsewhere)], false],
     [

@@ -29,7 +29,7 @@ export const chooseSnapshotReplica = (
       `replica ${requested} has not yet reported that it is ready to create backups${formatCandidates(candidates)}`,
     );
   }
-  const replicasByName = new Map(replicas.map((one) => [one.name, one]));
+  const replicasByName = new Map(replicas.map((candidate) => [candidate.name, candidate]));
   const rank = ({ replica, policy }: BackupState): readonly number[] => [
     Number(replicasByName.get(replica)?.isStandby === true),
     Number(replicasByName.get(replica)?.isLeader === true),
@@ -37,7 +37,10 @@ export const chooseSnapshotReplica = (
   ];
   const best = candidates
     .filter(({ replica }) => replicasByName.get(replica)?.isReachable === true)
-    .toSorted((one, other) => compareRanks(rank(one), rank(other)) || (other.freeBytes ?? 0) - (one.freeBytes ?? 0))[0];
+    .toSorted(
+      (candidate, other) =>
+        compareRanks(rank(candidate), rank(other)) || (other.freeBytes ?? 0) - (candidate.freeBytes ?? 0),
+    )[0];
   if (best !== undefined) return best.replica;
   throw notReadyError(
     candidates.length === 0
@@ -89,7 +92,8 @@ export const chooseFetchReplica = (
       message: `backup ${name} is not in the object store; copies exist only on: ${copies.map(({ replica }) => replica).join(', ')}`,
       data: { name },
     });
-  const isReachable = (replica: string) => replicas.some((one) => one.name === replica && one.isReachable);
+  const isReachable = (replica: string) =>
+    replicas.some((candidate) => candidate.name === replica && candidate.isReachable);
   const ranked = locations
     .flatMap((location) => rankUploaders(location, states, isReachable))
     .toSorted((a, b) => Number(a.isFailing) - Number(b.isFailing));

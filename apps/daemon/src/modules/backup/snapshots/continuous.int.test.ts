@@ -23,7 +23,7 @@ import { listSegments, replaySegments } from './segments';
 import { makeManifest } from './testing/backup-fixtures';
 
 const signal = createTestPass(new AbortController().signal);
-const LOCATION = { place: 's3:b@store', folder: 'c1/', changes: 'c1.changes/' };
+const LOCATION = { place: 's3:b@store', folder: 'c1/', segmentFolder: 'c1.changes/' };
 const POLL_OPTIONS = { timeout: 15_000, interval: 30 };
 const key = clusterKeyFromBytes(randomBytes(32));
 /** A clock that sleeps for only a tenth of the requested time. */
@@ -35,7 +35,7 @@ let s3: TestStore;
 let objects: ObjectStore;
 let snapshots: Snapshot[];
 const stops: (() => Promise<unknown>)[] = [];
-const open = () =>
+const connect = () =>
   openObjectStore({
     ...s3,
     bucket: 'backups',
@@ -53,7 +53,7 @@ beforeAll(async () => {
 afterAll(() => Promise.all([source?.stop(), target?.stop()]));
 beforeEach(async () => {
   s3 = await startTestStore({ address: '127.0.142.3', bucket: 'backups' });
-  objects = await open();
+  objects = await connect();
   snapshots = [];
 });
 afterEach(async () => {
@@ -73,7 +73,7 @@ const put = (name: string, value: string | Buffer = name, lease = 0n): Op => ({
 const waitForUpload = (revision: bigint) =>
   expect
     .poll(
-      async () => (await listSegments(objects, LOCATION.changes, signal)).some(({ last }) => last >= revision),
+      async () => (await listSegments(objects, LOCATION.segmentFolder, signal)).some(({ last }) => last >= revision),
       POLL_OPTIONS,
     )
     .toBe(true);
@@ -83,7 +83,7 @@ const readTestKeys = async ({ client }: TestEtcd) =>
   );
 const replay = async (after: string) =>
   replaySegments(
-    { objects, key, folder: LOCATION.changes, generation: 1 },
+    { objects, key, folder: LOCATION.segmentFolder, generation: 1 },
     { etcd: target.client, after: BigInt(after) },
     signal,
   );
@@ -113,7 +113,7 @@ const takeSnapshot = async (): Promise<void> => {
 const start = (replica: string) => {
   const controller = new AbortController();
   const baseDeps = {
-    open,
+    openObjectStore: connect,
     takeSnapshot,
     clock,
     replica,
@@ -123,8 +123,8 @@ const start = (replica: string) => {
     clusterKey: () => key,
   };
   const fakeDeps = {
-    place: async () => LOCATION,
-    claim: async () => undefined,
+    getLocation: async () => LOCATION,
+    renewOwnership: async () => undefined,
     snapshots: async () => snapshots,
     onStatusChange: () => undefined,
     elections: () => Readable.from([]),
@@ -175,7 +175,9 @@ describe('continuous backup', () => {
       async (name: string) =>
         objects.putText(
           name,
-          `${await objects.getText(name, signal)}`.replace(/.(?=.{9}$)/, (one) => (one === 'A' ? 'B' : 'A')),
+          `${await objects.getText(name, signal)}`.replace(/.(?=.{9}$)/, (character) =>
+            character === 'A' ? 'B' : 'A',
+          ),
           signal,
         ),
       /is corrupt/,
@@ -186,10 +188,10 @@ describe('continuous backup', () => {
     const revisions: bigint[] = [];
     for (const name of ['a', 'b', 'c'])
       await waitForUpload(revisions[revisions.push(await write(put(name))) - 1] ?? 0n);
-    const second = (await listSegments(objects, LOCATION.changes, signal)).find(
+    const second = (await listSegments(objects, LOCATION.segmentFolder, signal)).find(
       ({ last }) => last >= (revisions[1] ?? 0n),
     );
-    await breakSegment(LOCATION.changes + (second ? segmentName(second) : ''));
+    await breakSegment(LOCATION.segmentFolder + (second ? segmentName(second) : ''));
     expect(await replay(after)).toMatchObject({
       upToRevision: String((second?.first ?? 0n) - 1n),
       stopped: expect.stringMatching(expectedReason),
@@ -203,7 +205,7 @@ describe('continuous backup', () => {
     const before = await write(put('before'));
     await write({ kind: 'put', key: keys.clusterKey, value: Buffer.from('{}') });
     await waitForUpload(await write(put('after')));
-    const from = { objects, key, folder: LOCATION.changes, generation: 1, keepsKeys: true };
+    const from = { objects, key, folder: LOCATION.segmentFolder, generation: 1, keepsKeys: true };
     const replayed = await replaySegments(from, { etcd: target.client, after: BigInt(after) }, signal);
     expect(replayed).toMatchObject({
       upToRevision: String(before),
@@ -241,7 +243,7 @@ describe('continuous backup', () => {
     await expect
       .poll(
         async () =>
-          (await listSegments(objects, LOCATION.changes, signal)).filter(
+          (await listSegments(objects, LOCATION.segmentFolder, signal)).filter(
             ({ last }) => last <= (baseRevisions[1] ?? 0n),
           ),
         POLL_OPTIONS,

@@ -24,21 +24,29 @@ import type { BucketLocation } from './bucket';
 import { type ContinuousStore, isProgressUpdate, type Revision } from './continuous-store';
 import { encodeSegment, listBucketSnapshots, listSegments } from './segments';
 
+/** A location in the object store, with the key prefix under which the segments of continuous backup are stored. */
+type UploadLocation = BucketLocation & { readonly segmentFolder: string };
+
 export type ContinuousDeps = {
   readonly store: ContinuousStore;
   readonly gate: Pick<ExternalGate, 'pass'>;
+  /** The name of this replica. */
   readonly replica: string;
   readonly generation: number;
   readonly clock: Pick<Clock, 'now' | 'monotonic' | 'sleep'>;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   readonly clusterKey: () => ClusterKey | null;
-  readonly open: () => Promise<ObjectStore>;
+  readonly openObjectStore: () => Promise<ObjectStore>;
   /**
-   * Returns the upload location, where `changes` is the segment folder. Returns null if another cluster writes there.
+   * Returns the location to upload to, or null if another cluster writes there.
    */
-  readonly place: (signal: AbortSignal) => Promise<(BucketLocation & { readonly changes: string }) | null>;
+  readonly getLocation: (signal: AbortSignal) => Promise<UploadLocation | null>;
   /** Renews this cluster's ownership of the location. Throws if another cluster writes there. */
-  readonly claim: (objects: ObjectStore, own: BucketLocation, pass: ExternalPass) => Promise<void>;
+  readonly renewOwnership: (
+    objects: ObjectStore,
+    location: BucketLocation,
+    externalPass: ExternalPass,
+  ) => Promise<void>;
   /** Returns all snapshots in the catalog, newest first. */
   readonly snapshots: (signal: AbortSignal) => Promise<readonly Snapshot[]>;
   /** Creates a base snapshot, which is then verified and uploaded like any other snapshot. */
@@ -56,8 +64,9 @@ const REQUEST_TIMEOUT_MS = 15_000;
 /** The target size of a segment. Revisions are never split, so a segment can be larger. */
 const SEGMENT_BYTES = 2 * 1024 * 1024;
 /**
- * If only the progress record changes, upload at this interval anyway. It is much shorter than etcd's history, so that
- * another replica can always continue from the last segment.
+ * The upload interval of an idle cluster. Saving the progress record creates etcd revisions, but these do not trigger
+ * an upload. They are still uploaded at this interval, long before etcd compacts them, so that another replica can
+ * always continue from the last segment.
  */
 const IDLE_UPLOAD_INTERVAL_MS = 5 * 60_000;
 /** A new base snapshot is created when the current one exceeds both limits, so that the replay time stays bounded. */
@@ -70,9 +79,13 @@ const MAX_CACHED_LEASES = 10_000;
 
 type UploadSession = ContinuousDeps & {
   readonly objects: ObjectStore;
-  readonly at: BucketLocation & { readonly changes: string };
-  readonly pass: ExternalPass;
-  /** The current progress, which the tasks of the session update in place. It is saved every few seconds. */
+  readonly location: UploadLocation;
+  /** The abort signal of the session. It also permits requests to systems outside the cluster (see `ExternalGate`). */
+  readonly externalPass: ExternalPass;
+  /**
+   * The current progress, which the tasks of the session update in place. It is saved every few seconds. The segments
+   * cover the revisions above `after`, up to and including `upTo`, and `place` is the name of the bucket location.
+   */
   readonly progress: ContinuousRecord;
 };
 
@@ -82,26 +95,26 @@ type UploadSession = ContinuousDeps & {
  */
 export const runContinuousBackup = async (deps: ContinuousDeps, parentPass: ExternalPass): Promise<void> => {
   const { store, clock } = deps;
-  if (deps.clusterKey() === null || (await deps.place(parentPass)) === null) return;
+  if (deps.clusterKey() === null || (await deps.getLocation(parentPass)) === null) return;
   const lock = await waitForLock(deps, parentPass);
   const controller = new AbortController();
-  const pass = AbortSignal.any([parentPass, controller.signal]) as ExternalPass;
-  setMaxListeners(0, pass);
+  const externalPass = AbortSignal.any([parentPass, controller.signal]) as ExternalPass;
+  setMaxListeners(0, externalPass);
   const renewLock = async (): Promise<void> => {
     // Ignore renewal errors. Without a quorum no other replica can take the lock, and local revisions are still useful.
-    while (await lock.keep(pass).catch(() => true)) await clock.sleep(LOCK_RENEW_INTERVAL_MS, pass);
+    while (await lock.keep(externalPass).catch(() => true)) await clock.sleep(LOCK_RENEW_INTERVAL_MS, externalPass);
   };
   const running = [renewLock()];
   running[0]?.catch(() => undefined);
   let progress: ContinuousRecord | null = null;
   let objects: ObjectStore | null = null;
   try {
-    const at = await deps.place(pass);
-    if (at === null) return;
-    progress = await loadProgress(deps, at.place, pass);
-    objects = await deps.open();
-    const session: UploadSession = { ...deps, objects, at, pass, progress };
-    await deps.claim(objects, at, deps.gate.pass(withTimeout(pass, REQUEST_TIMEOUT_MS)));
+    const location = await deps.getLocation(externalPass);
+    if (location === null) return;
+    progress = await loadProgress(deps, location.place, externalPass);
+    objects = await deps.openObjectStore();
+    const session: UploadSession = { ...deps, objects, location, externalPass, progress };
+    await deps.renewOwnership(objects, location, deps.gate.pass(withTimeout(externalPass, REQUEST_TIMEOUT_MS)));
     running.push(uploadForever(session), reportProgress(session), pruneSegments(session));
     await Promise.race(running);
   } catch (error) {
@@ -142,17 +155,17 @@ const waitForLock = async ({ store, replica, elections }: ContinuousDeps, signal
 
 const loadProgress = async (
   { store, replica, generation, clock }: ContinuousDeps,
-  place: string,
+  locationName: string,
   signal: AbortSignal,
 ): Promise<ContinuousRecord> => {
-  const found = await store.find(signal);
-  if (found?.place === place && found.generation === generation) return { ...found, replica, lagMs: 0 };
+  const saved = await store.find(signal);
+  if (saved?.place === locationName && saved.generation === generation) return { ...saved, replica, lagMs: 0 };
   const revision = String((await store.latestRevision(signal)).revision);
   const atMs = clock.now();
   return {
     v: 1,
     replica,
-    place,
+    place: locationName,
     generation,
     after: revision,
     upTo: revision,
@@ -166,12 +179,12 @@ const loadProgress = async (
 };
 
 const uploadForever = async (session: UploadSession): Promise<never> => {
-  const { progress, store, logger, pass } = session;
+  const { progress, store, logger, externalPass } = session;
   for (;;) {
     await uploadUntilGap(session).catch((error: unknown) => {
       if (!isEtcdFailure(error, 'compacted')) throw error;
     });
-    const revision = String((await store.latestRevision(pass)).revision);
+    const revision = String((await store.latestRevision(externalPass)).revision);
     logger.warn(
       { upTo: progress.upTo, now: revision },
       'etcd history was compacted before it was backed up; restarting continuous backup from a new base backup',
@@ -182,13 +195,13 @@ const uploadForever = async (session: UploadSession): Promise<never> => {
 
 /** Uploads new revisions every second. Returns when it finds a gap in the history. */
 const uploadUntilGap = async (session: UploadSession): Promise<void> => {
-  const { progress, store, clock, pass } = session;
+  const { progress, store, clock, externalPass } = session;
   const controller = new AbortController();
-  const history = store.history(BigInt(progress.upTo), AbortSignal.any([pass, controller.signal]));
+  const history = store.history(BigInt(progress.upTo), AbortSignal.any([externalPass, controller.signal]));
   const leaseExpiries = new Map<bigint, number>();
   let pending: Revision[] = [];
   let bytes: number = 0;
-  let seen: bigint = BigInt(progress.upTo);
+  let lastReadRevision: bigint = BigInt(progress.upTo);
   let uploadedAt: number = clock.monotonic();
   const flush = async (completeAtMs: number | null): Promise<void> => {
     await uploadSegment(session, { revisions: pending, completeAtMs, leaseExpiries });
@@ -199,10 +212,10 @@ const uploadUntilGap = async (session: UploadSession): Promise<void> => {
   /** Reads the next batch of revisions. Returns false if a revision is missing. */
   const readNextBatch = async (): Promise<boolean> => {
     const next = await raceAbort(history.next(), AbortSignal.timeout(REQUEST_TIMEOUT_MS));
-    pass.throwIfAborted();
+    externalPass.throwIfAborted();
     for (const entry of next.done ? [] : next.value) {
-      if (entry.revision !== seen + 1n) return false;
-      seen = entry.revision;
+      if (entry.revision !== lastReadRevision + 1n) return false;
+      lastReadRevision = entry.revision;
       pending.push(entry);
       for (const { key, value } of entry.changes) bytes += key.length + (value?.length ?? 0);
       if (bytes >= SEGMENT_BYTES) await flush(null);
@@ -213,8 +226,8 @@ const uploadUntilGap = async (session: UploadSession): Promise<void> => {
     for (;;) {
       const checkedAtMs = clock.now();
       const startedAt = clock.monotonic();
-      const { revision: newest, isConfirmed } = await store.latestRevision(pass);
-      while (seen < newest) if (!(await readNextBatch())) return;
+      const { revision: latestRevision, isConfirmed } = await store.latestRevision(externalPass);
+      while (lastReadRevision < latestRevision) if (!(await readNextBatch())) return;
       const isDue =
         clock.monotonic() - uploadedAt > IDLE_UPLOAD_INTERVAL_MS ||
         pending.some(({ changes }) => !changes.every(isProgressUpdate));
@@ -225,7 +238,7 @@ const uploadUntilGap = async (session: UploadSession): Promise<void> => {
           completeAtMs: checkedAtMs,
           lagMs: Math.max(progress.lagMs, clock.now() - (progress.completeAtMs ?? checkedAtMs)),
         });
-      await clock.sleep(Math.max(0, startedAt + UPLOAD_INTERVAL_MS - clock.monotonic()), pass);
+      await clock.sleep(Math.max(0, startedAt + UPLOAD_INTERVAL_MS - clock.monotonic()), externalPass);
     }
   } finally {
     controller.abort();
@@ -242,7 +255,7 @@ const uploadSegment = async (
   session: UploadSession,
   { revisions, completeAtMs, leaseExpiries }: SegmentContent,
 ): Promise<void> => {
-  const { objects, store, clock, pass, generation } = session;
+  const { objects, store, clock, externalPass, generation } = session;
   const first = revisions[0]?.revision;
   const last = revisions.at(-1)?.revision;
   const key = session.clusterKey();
@@ -260,35 +273,35 @@ const uploadSegment = async (
     ),
   )) {
     if (isEtcdResponding && !leaseExpiries.has(lease)) {
-      const left = await store.leaseTimeToLive(lease, pass).catch(() => null);
-      if (left === null) isEtcdResponding = false;
-      else leaseExpiries.set(lease, clock.monotonic() + left * 1_000);
+      const ttlSeconds = await store.leaseTimeToLive(lease, externalPass).catch(() => null);
+      if (ttlSeconds === null) isEtcdResponding = false;
+      else leaseExpiries.set(lease, clock.monotonic() + ttlSeconds * 1_000);
     }
-    const end = leaseExpiries.get(lease);
+    const expiresAt = leaseExpiries.get(lease);
     leases[String(lease)] =
-      end === undefined ? UNKNOWN_LEASE_SECONDS : Math.max(0, Math.ceil((end - clock.monotonic()) / 1_000));
+      expiresAt === undefined ? UNKNOWN_LEASE_SECONDS : Math.max(0, Math.ceil((expiresAt - clock.monotonic()) / 1_000));
   }
   const segment = { generation, first, last };
   const text = await encodeSegment(key, segment, { revisions, completeAtMs, leases });
   await objects.putText(
-    session.at.changes + segmentName(segment),
+    session.location.segmentFolder + segmentName(segment),
     text,
-    session.gate.pass(withTimeout(pass, REQUEST_TIMEOUT_MS)),
+    session.gate.pass(withTimeout(externalPass, REQUEST_TIMEOUT_MS)),
   );
   session.progress.upTo = String(last);
 };
 
 /** Saves the progress record periodically and ensures that a base snapshot exists. Returns if the location changes. */
 const reportProgress = async (session: UploadSession): Promise<void> => {
-  const { progress, store, clock, pass } = session;
+  const { progress, store, clock, externalPass } = session;
   let reportedAt = Number.NEGATIVE_INFINITY;
   let reportedState = '';
   let notifiedStatus = '';
-  let lastBaseAttempt = { after: '', at: 0 };
+  let lastBaseAttempt = { after: '', startedAt: 0 };
   const reportOnce = async (): Promise<boolean> => {
-    if ((await session.place(pass))?.place !== progress.place) return false;
+    if ((await session.getLocation(externalPass))?.place !== progress.place) return false;
     const after = progress.after;
-    const usable = (await session.snapshots(pass)).filter(
+    const usable = (await session.snapshots(externalPass)).filter(
       (snapshot) =>
         snapshot.isOfThisCluster &&
         snapshot.generation === progress.generation &&
@@ -296,7 +309,11 @@ const reportProgress = async (session: UploadSession): Promise<void> => {
         BigInt(snapshot.revision ?? -1) >= BigInt(after),
     );
     if (after !== progress.after) return true;
-    progress.base = usable.find(({ copies }) => copies.some(({ replica }) => replica === progress.place))?.name ?? null;
+    // The base is the newest usable snapshot with a copy in this bucket. For such a copy, the catalog stores the name
+    // of the bucket location in the `replica` field.
+    progress.base =
+      usable.find(({ copies }) => copies.some(({ replica: locationName }) => locationName === progress.place))?.name ??
+      null;
     // Include the time since the last complete upload, because an upload may be hanging.
     const report = {
       ...progress,
@@ -305,7 +322,7 @@ const reportProgress = async (session: UploadSession): Promise<void> => {
     };
     progress.lagMs = 0;
     reportedAt = clock.monotonic();
-    await store.saveProgress(report, pass);
+    await store.saveProgress(report, externalPass);
     if (notifiedStatus !== `${report.base} ${report.problem}`) session.onStatusChange();
     notifiedStatus = `${report.base} ${report.problem}`;
     const newest = usable.find(({ copies }) => copies.some(({ isReachable }) => isReachable));
@@ -315,19 +332,19 @@ const reportProgress = async (session: UploadSession): Promise<void> => {
       BigInt(progress.upTo) - BigInt(newest.revision ?? 0) > MAX_BASE_AGE.revisions;
     if (
       (newest !== undefined && !isBaseTooOld) ||
-      (lastBaseAttempt.after === after && clock.monotonic() - lastBaseAttempt.at < BASE_RETRY_DELAY_MS)
+      (lastBaseAttempt.after === after && clock.monotonic() - lastBaseAttempt.startedAt < BASE_RETRY_DELAY_MS)
     )
       return true;
-    lastBaseAttempt = { after, at: clock.monotonic() };
+    lastBaseAttempt = { after, startedAt: clock.monotonic() };
     // Create the snapshot in the background, so that a slow or failed snapshot does not block this loop.
-    void session.takeSnapshot(pass).catch((error: unknown) => {
-      if (isElectionError(error)) lastBaseAttempt = { after: '', at: 0 };
-      else if (!pass.aborted)
+    void session.takeSnapshot(externalPass).catch((error: unknown) => {
+      if (isElectionError(error)) lastBaseAttempt = { after: '', startedAt: 0 };
+      else if (!externalPass.aborted)
         session.logger.warn({ err: error }, 'failed to create a new base backup for continuous backup');
     });
     return true;
   };
-  for (; ; await clock.sleep(UPLOAD_INTERVAL_MS, pass)) {
+  for (; ; await clock.sleep(UPLOAD_INTERVAL_MS, externalPass)) {
     const currentState = `${progress.after} ${progress.problem} ${progress.completeAtMs === null}`;
     if (
       progress.base !== null &&
@@ -349,25 +366,27 @@ const isElectionError = (error: unknown): boolean =>
  * catalog. After a failure, the segments remain until the base changes again.
  */
 const pruneSegments = async (session: UploadSession): Promise<never> => {
-  const { objects, at, progress, clock, logger, pass } = session;
-  for (let base: string | null = null; ; await clock.sleep(UPLOAD_INTERVAL_MS, pass)) {
+  const { objects, location, progress, clock, logger, externalPass } = session;
+  for (let base: string | null = null; ; await clock.sleep(UPLOAD_INTERVAL_MS, externalPass)) {
     if (progress.base === null || progress.base === base) continue;
     base = progress.base;
     try {
-      const stored = (await listBucketSnapshots(objects, at.folder, pass)).filter(({ folder }) => folder === at.folder);
-      const known = stored.flatMap(({ manifest }) =>
+      const stored = (await listBucketSnapshots(objects, location.folder, externalPass)).filter(
+        ({ folder }) => folder === location.folder,
+      );
+      const snapshotPositions = stored.flatMap(({ manifest }) =>
         manifest?.cluster && manifest.revision
           ? [{ generation: manifest.cluster.generation, revision: BigInt(manifest.revision) }]
           : [],
       );
-      if (known.length < stored.length) continue;
-      const obsolete = (await listSegments(objects, at.changes, pass)).filter(
-        createObsoleteSegmentFilter(known, progress.generation),
+      if (snapshotPositions.length < stored.length) continue;
+      const obsolete = (await listSegments(objects, location.segmentFolder, externalPass)).filter(
+        createObsoleteSegmentFilter(snapshotPositions, progress.generation),
       );
-      for (const segment of obsolete) await objects.remove(at.changes + segmentName(segment), pass);
+      for (const segment of obsolete) await objects.remove(location.segmentFolder + segmentName(segment), externalPass);
       if (obsolete.length > 0) logger.info({ segments: obsolete.length }, 'deleted old continuous backup segments');
     } catch (error) {
-      pass.throwIfAborted();
+      externalPass.throwIfAborted();
       logger.warn({ chain: errorChain(error) }, 'failed to delete old continuous backup segments');
     }
   }

@@ -32,7 +32,7 @@ type PolicyDeps = {
   readonly policies: Pick<BackupPolicyStore, 'find' | 'put' | 'remove'>;
   readonly store: Pick<BackupsStore, 'list' | 'states'>;
   readonly clock: Pick<Clock, 'now'>;
-  readonly view: () => Omit<CatalogView, 'isReachable'>;
+  readonly getLineage: () => Omit<CatalogView, 'isReachable'>;
   readonly replicas: () => readonly BackupReplica[];
   /** The replica that handles the request: its configuration, its explicitly set keys (`said`) and its directory. */
   readonly self: {
@@ -58,7 +58,7 @@ export const createPolicyEditor = (deps: PolicyDeps) => ({
    */
   get: async (signal: AbortSignal): Promise<BackupPolicy> => {
     const found = await deps.policies.find(signal);
-    if (found?.row === null)
+    if (found?.record === null)
       throw new AppError('RECORD_UNREADABLE', {
         message: 'this version of Quorate cannot read the stored backup policy',
         hint: 'Run "quorate backup policy reset" to revert to the configuration files, then set the policy again.',
@@ -72,13 +72,13 @@ export const createPolicyEditor = (deps: PolicyDeps) => ({
    * @throws AppError `STALE_EDIT` if `ifMatch` is outdated, `INVALID_INPUT`, or `CLUSTER_KEY_MISSING` if a secret
    *   cannot be encrypted.
    */
-  set: (input: SetBackupPolicy, change: MutationContext): Promise<PolicyChanged> => setPolicy(deps, input, change),
+  set: (input: SetBackupPolicy, mutation: MutationContext): Promise<PolicyChanged> => setPolicy(deps, input, mutation),
   /**
    * Deletes the policy, if there is one.
    * @throws AppError `STALE_EDIT` if `ifMatch` is outdated.
    */
-  reset: (input: ResetBackupPolicy, change: MutationContext): Promise<PolicyChanged> =>
-    resetPolicy(deps, input, change),
+  reset: (input: ResetBackupPolicy, mutation: MutationContext): Promise<PolicyChanged> =>
+    resetPolicy(deps, input, mutation),
 });
 
 const NO_POLICY_ETAG = '0';
@@ -92,16 +92,16 @@ const setPolicy = async (
   const edit = idempotency.seed('set backup policy').readBigUInt64BE(0).toString();
   for (;;) {
     const found = await deps.policies.find(signal);
-    const before = found?.row ?? null;
+    const before = found?.record ?? null;
     if (before?.edit === edit && idempotency.isRetry)
       return { before: null, after: await describePolicy(deps, found, signal) };
     requireMatch(ifMatch, found);
-    const place = applyDestinationChanges(deps, before?.place ?? {}, { dir, s3, ping_url });
+    const destination = applyDestinationChanges(deps, before?.place ?? {}, { dir, s3, ping_url });
     const record = {
       ...before,
       v: 1,
       isBelowFiles: true,
-      place,
+      place: destination,
       rules: toRulesText(rules),
       setBy: actor.name,
       setAtMs: deps.clock.now(),
@@ -111,7 +111,7 @@ const setPolicy = async (
     if (result.ok)
       return {
         before: toAuditValue(deps, before),
-        after: await describePolicy(deps, { modRevision: result.revision, row: record }, signal),
+        after: await describePolicy(deps, { modRevision: result.revision, record }, signal),
       };
   }
 };
@@ -186,12 +186,12 @@ const resetPolicy = async (
       return { before: null, after: await describePolicy(deps, null, signal) };
     requireMatch(ifMatch, found);
     if (found === null || (await deps.policies.remove(found.modRevision, { signal })).ok)
-      return { before: toAuditValue(deps, found?.row ?? null), after: await describePolicy(deps, null, signal) };
+      return { before: toAuditValue(deps, found?.record ?? null), after: await describePolicy(deps, null, signal) };
   }
 };
 
 const requireMatch = (ifMatch: string | undefined, found: FoundBackupPolicy | null): void => {
-  const etag = found === null ? NO_POLICY_ETAG : (found.row?.edit ?? null);
+  const etag = found === null ? NO_POLICY_ETAG : (found.record?.edit ?? null);
   if (ifMatch === undefined || ifMatch === etag) return;
   throw new AppError('STALE_EDIT', { message: 'the backup policy was modified by another request', data: { etag } });
 };
@@ -218,7 +218,7 @@ const getPingHost = (clusterKey: () => ClusterKey | null, encrypted: string): st
 };
 
 /** Returns the policy without its secrets, for the audit log. */
-const toAuditValue = (deps: PolicyDeps, record: FoundBackupPolicy['row']): object | null =>
+const toAuditValue = (deps: PolicyDeps, record: FoundBackupPolicy['record']): object | null =>
   record === null ? null : { ...record.rules, ...redactDestination(deps, record.place ?? {}) };
 
 const describePolicy = async (
@@ -228,7 +228,7 @@ const describePolicy = async (
 ): Promise<BackupPolicy> => {
   const { replica: self, file, said: explicitKeys } = deps.self;
   const states = await readBackupStates(deps, signal);
-  const record = found?.row ?? null;
+  const record = found?.record ?? null;
   const localRules = toRulesText(file);
   const files = [
     localRules,
@@ -286,7 +286,7 @@ const preview = async (
     states: storedStates.map((state) => ({ ...state, policy: proposedPolicy(state) })),
     entries: list.flatMap(({ replica, record }) => (record === null ? [] : [{ replica, record }])),
     view: {
-      ...deps.view(),
+      ...deps.getLineage(),
       isReachable: (replica) => replicas.some(({ name, isReachable }) => name === replica && isReachable),
     },
   });

@@ -85,7 +85,7 @@ type ResolvedPolicy = {
 
 /** Creates the holder of the effective policy. Pass each version of the cluster policy to `applyClusterPolicy`. */
 export const createEffectivePolicy = (deps: PolicyDeps) => {
-  const { file, said, logger } = deps;
+  const { file, said: explicitKeys, logger } = deps;
   const resolved = createFeed<ResolvedPolicy | null>(null);
   let memory = deps.memory?.clusterId === deps.cluster().clusterId ? deps.memory : null;
 
@@ -97,19 +97,19 @@ export const createEffectivePolicy = (deps: PolicyDeps) => {
         logger.warn({ chain: errorChain(error) }, 'failed to save a local copy of the backup policy'),
       );
   };
-  const isExplicit = (key: string): boolean => isExplicitKey(said, key);
+  const isExplicit = (key: string): boolean => isExplicitKey(explicitKeys, key);
   /**
    * Resolves the effective policy. An unreadable record changes nothing. If the record is unreadable at startup, all
    * snapshots are kept.
    */
   const resolve = (found: FoundBackupPolicy | null): ResolvedPolicy => {
-    if (found !== null && found.row === null) {
+    if (found !== null && found.record === null) {
       logger.error({}, "this version of Quorate cannot read the cluster's backup policy");
       return (
         resolved.get() ?? { config: { ...file, retention: Number.MAX_SAFE_INTEGER }, edit: UNREADABLE, wanted: null }
       );
     }
-    return applyRetentionGuard(found === null ? file : mergeWithConfig(deps, found), found?.row?.edit ?? null);
+    return applyRetentionGuard(found === null ? file : mergeWithConfig(deps, found), found?.record?.edit ?? null);
   };
   const applyRetentionGuard = (config: BackupConfig, edit: string | null): ResolvedPolicy => {
     const { retention: wanted } = toPlanningPolicy(config, config.dir);
@@ -138,7 +138,7 @@ export const createEffectivePolicy = (deps: PolicyDeps) => {
 
   return {
     file,
-    said,
+    said: explicitKeys,
     now,
     /** Returns the encoding and the rate limit for new snapshots. */
     getWriteOptions: () => {
@@ -157,12 +157,12 @@ export const createEffectivePolicy = (deps: PolicyDeps) => {
     /** Applies the cluster policy (null if there is none) immediately. Call `remember` afterward to save the result. */
     applyClusterPolicy: (found: FoundBackupPolicy | null): void => {
       const before = resolved.get();
-      if (before !== null && before.edit === (found === null ? null : (found.row?.edit ?? before.edit))) return;
+      if (before !== null && before.edit === (found === null ? null : (found.record?.edit ?? before.edit))) return;
       const after = resolve(found);
       resolved.set(after);
       if (before !== null || after.edit !== null)
         logger.info(
-          { by: found?.row?.setBy ?? null, source: after.edit === null ? 'file' : 'cluster' },
+          { by: found?.record?.setBy ?? null, source: after.edit === null ? 'file' : 'cluster' },
           'applied the backup policy',
         );
     },
@@ -174,12 +174,12 @@ export const createEffectivePolicy = (deps: PolicyDeps) => {
      * @throws AppError `BACKUP_DIR_UNUSABLE` if the disk that held the directory is not mounted.
      */
     requireMounted: async (dir: string): Promise<void> => {
-      const known = findKnownDisk(dir);
+      const knownDisk = findKnownDisk(dir);
       const disk = await checkDisk(dir);
-      if (known === null || memory?.dir !== known.dir) return;
+      if (knownDisk === null || memory?.dir !== knownDisk.dir) return;
       // An administrator has accepted the loss of the disk, which also held the previous directory.
-      const isDiskGone = !isBelowMountPoint(disk.mountPoint ?? '', known);
-      if (known.dir === dir || isDiskGone) await rememberDir(known.dir, disk);
+      const isDiskGone = !isBelowMountPoint(disk.mountPoint ?? '', knownDisk);
+      if (knownDisk.dir === dir || isDiskGone) await rememberDir(knownDisk.dir, disk);
     },
     /** Records that this replica's backups are now stored in `dir`. Throws as `requireMounted` does. */
     useDir: async (dir: string): Promise<void> => rememberDir(dir, await checkDisk(dir)),
@@ -200,13 +200,13 @@ const isExplicitKey = (explicitKeys: ExplicitKeys, key: string): boolean =>
   Object.keys(explicitKeys).some((entry) => entry === key || entry.startsWith(`${key}.`));
 
 /** Applies the cluster policy to the configuration, except for the keys that the configuration overrides. */
-const mergeWithConfig = ({ file, said }: PolicyDeps, { row }: FoundBackupPolicy): BackupConfig => {
-  if (row === null) return file;
-  const rules = Object.entries(parsePolicyRules(row)).filter(
-    ([key]) => row.isBelowFiles !== true || !isExplicitKey(said, key),
+const mergeWithConfig = ({ file, said: explicitKeys }: PolicyDeps, { record }: FoundBackupPolicy): BackupConfig => {
+  if (record === null) return file;
+  const rules = Object.entries(parsePolicyRules(record)).filter(
+    ([key]) => record.isBelowFiles !== true || !isExplicitKey(explicitKeys, key),
   );
-  const place = Object.entries(row.place ?? {}).filter(([key]) => !isExplicitKey(said, key));
-  return { ...file, ...Object.fromEntries([...rules, ...place]) };
+  const destinationEntries = Object.entries(record.place ?? {}).filter(([key]) => !isExplicitKey(explicitKeys, key));
+  return { ...file, ...Object.fromEntries([...rules, ...destinationEntries]) };
 };
 
 const toRetentionKeys = ({ newest, hourly, daily, weekly, monthly }: BackupMemory['retention']) => ({

@@ -154,12 +154,12 @@ const expectCopied = async (dir: string, manifest: Manifest): Promise<void> => {
   const targetDir = await makeDir(`${dir.slice(root.length + 1)}-there`);
   const store = createBackupsStore(etcd.client);
   await store.change({ replica: 'n1', name: manifest.name }, () => makeCatalogRecord(manifest), { signal });
-  const view = () => ({ clusterId: 'c1', generation: 2 });
+  const getLineage = () => ({ clusterId: 'c1', generation: 2 });
   const replicas = () => ['n1', 'n2'].map((name) => ({ name, isReachable: true, isLeader: false }));
   const verified: string[] = [];
   const deps = {
     store,
-    snapshots: (by: AbortSignal) => listClusterSnapshots({ store, view, replicas }, by),
+    snapshots: (readSignal: AbortSignal) => listClusterSnapshots({ store, getLineage, replicas }, readSignal),
     fetch: async function* (_from: string, name: string) {
       yield* (await openForPeer(dir, name)).stream;
     },

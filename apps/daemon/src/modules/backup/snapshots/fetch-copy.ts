@@ -32,7 +32,7 @@ export const fetchCopy = async (
     onProgress,
     signal,
   }: {
-    readonly onProgress: (at: { readonly bytes: number; readonly ofBytes: number }) => void;
+    readonly onProgress: (progress: { readonly bytes: number; readonly ofBytes: number }) => void;
     readonly signal: AbortSignal;
   },
 ): Promise<FetchResult> => {
@@ -51,10 +51,10 @@ export const fetchCopy = async (
   const downloadWithProgress = async function* (
     _from: string,
     fileName: string,
-    at: AbortSignal,
+    progress: AbortSignal,
   ): AsyncGenerator<Uint8Array> {
     let bytes = 0;
-    for await (const chunk of objects.get(folder + fileName, at)) {
+    for await (const chunk of objects.get(folder + fileName, progress)) {
       bytes += chunk.length;
       onProgress({ bytes, ofBytes: sizeBytes });
       yield chunk;

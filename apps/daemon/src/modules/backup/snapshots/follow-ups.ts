@@ -39,7 +39,7 @@ const CONTINUOUS_RETRY_MS = { baseMs: 2_000, maxMs: 15_000 };
 
 type FollowUpOptions = Pick<ContinuousDeps, 'takeSnapshot' | 'onStatusChange'> & {
   readonly state: LocalBackupState;
-  readonly place: BackupDestination;
+  readonly destination: BackupDestination;
 };
 
 /** Returns the initial follow-up states for the steps that are configured. */
@@ -51,7 +51,7 @@ export const initialFollowUpStates = ({ s3, ping_url: pingUrl }: Pick<BackupConf
 /** Starts the loops for the configured follow-up steps. The loops stop when the destination's signal aborts. */
 export const startFollowUps = (
   context: SnapshotContext,
-  { state, place: destination, ...callbacks }: FollowUpOptions,
+  { state, destination, ...callbacks }: FollowUpOptions,
 ): void => {
   const { backupPolicy: policy, clock, clusterKey } = context;
   const store = context.stores.backups;
@@ -103,7 +103,7 @@ export const startFollowUps = (
     bytesPerSecond: () => policy.now().rate_limit,
     store,
     state,
-    snapshots: createSnapshotReader({ store, view: () => getLineage(context), replicas }),
+    snapshots: createSnapshotReader({ store, getLineage: () => getLineage(context), replicas }),
     replicas,
     onFailed: () => context.backupMonitor.countFollowUpFailure('off-site'),
   });
@@ -131,15 +131,15 @@ const startContinuous = (context: SnapshotContext, { s3, owner, signal, ...callb
   const { open, replica, logger } = createBucketDeps(context, s3);
   const deps: ContinuousDeps = {
     ...callbacks,
-    ...{ open, replica, logger, clock, clusterKey, gate, generation },
+    ...{ openObjectStore: open, replica, logger, clock, clusterKey, gate, generation },
     store: createContinuousStore(context.etcd),
-    place: async (loopSignal) => {
+    getLocation: async (loopSignal) => {
       const { current, isContested } = await getBucketLocations(context, s3, loopSignal);
       return isContested
         ? null
         : {
             ...current,
-            changes: getSegmentFolder(
+            segmentFolder: getSegmentFolder(
               current.folder,
               getLineageFolder(s3, { clusterId: context.ca().clusterId, lineage: '' }),
             ),
@@ -153,10 +153,11 @@ const startContinuous = (context: SnapshotContext, { s3, owner, signal, ...callb
         wasLeader = isLeading;
       }
     },
-    claim: (objects, current, pass) => renewOwnership({ ...owner, objects, current, replica, clock }, pass),
+    renewOwnership: (objects, current, externalPass) =>
+      renewOwnership({ ...owner, objects, current, replica, clock }, externalPass),
     snapshots: createSnapshotReader({
       store: context.stores.backups,
-      view: () => getLineage(context),
+      getLineage: () => getLineage(context),
       replicas: () => getBackupReplicas(context),
     }),
   };
@@ -170,7 +171,7 @@ const startContinuous = (context: SnapshotContext, { s3, owner, signal, ...callb
       await context.untilServing(loopSignal);
       // Only voters upload, because a standby would receive the changes later.
       if (context.observer.feed.get().servedBy.role === 'voter')
-        await gate.during(loopSignal, (pass) => runContinuousBackup(deps, pass));
+        await gate.during(loopSignal, (externalPass) => runContinuousBackup(deps, externalPass));
     },
   });
 };
@@ -242,13 +243,13 @@ export const createVmBackupSettings = (context: SnapshotContext) => {
         runsSinceMs,
         current,
       };
-      const claim = async (objects: ObjectStore, pass: ExternalPass): Promise<void> => {
+      const claim = async (objects: ObjectStore, externalPass: ExternalPass): Promise<void> => {
         if (isContested)
           throw new AppError('CONFLICT', {
             message: `another cluster is writing backups to ${current.place}`,
             hint: 'Run "quorate status" to see the failing health checks.',
           });
-        await renewOwnership({ ...owner, objects }, pass);
+        await renewOwnership({ ...owner, objects }, externalPass);
       };
       return {
         current: toVmLocation(current),

@@ -106,7 +106,8 @@ describe('a process that is killed while it creates snapshots', () => {
         // writes.
         if (entries.includes(manifestFileName(name)))
           expect((await readManifest(name)).sha256).toBe(createHash('sha256').update(bytes).digest('hex'));
-        else expect(parseSnapshotTime(name)).toBe(Math.max(...names.map((one) => parseSnapshotTime(one) ?? 0)));
+        else
+          expect(parseSnapshotTime(name)).toBe(Math.max(...names.map((fileName) => parseSnapshotTime(fileName) ?? 0)));
         await removeSnapshot(dir, name);
       }
     }

@@ -22,7 +22,7 @@ const makeSnapshotBytes = (): Buffer => {
 it('moveSnapshots moves snapshots with their metadata, and leaves corrupt files, unrelated files and name conflicts', async () => {
   const from = join(root, 'from');
   const to = join(root, 'to');
-  const [good, corrupt, conflicting] = [0, 1, 2].map((at) => formatSnapshotName(at * 1_000)) as [
+  const [good, corrupt, conflicting] = [0, 1, 2].map((seconds) => formatSnapshotName(seconds * 1_000)) as [
     string,
     string,
     string,

@@ -57,12 +57,12 @@ const makeSnapshotBytes = (bytes: number): Buffer => {
   return Buffer.concat([content, createHash('sha256').update(content).digest()]);
 };
 /** The snapshots are dated weeks ago, because future-dated snapshots would be ignored. */
-const BEGIN_MS = Date.now() - 30 * 86_400_000;
-const nameAtHour = (at: number): string => formatSnapshotName(BEGIN_MS + at * 3_600_000);
-const passedVerification = (by: string): CatalogRecord['verification'] => ({
+const START_MS = Date.now() - 30 * 86_400_000;
+const nameAtHour = (hour: number): string => formatSnapshotName(START_MS + hour * 3_600_000);
+const passedVerification = (verifiedBy: string): CatalogRecord['verification'] => ({
   v: 1,
   atMs: 1,
-  by,
+  by: verifiedBy,
   checks: [{ check: 'footer', outcome: 'passed', detail: 'whole' }],
   found: { revision: '1', keys: {}, caFingerprint: null, dbSizeBytes: 1 },
   restoreMs: 1,
@@ -118,7 +118,8 @@ const createReplica = async (name: string, depOverrides: Partial<OffSiteDeps> = 
   const deps: OffSiteDeps = {
     store,
     state,
-    snapshots: (at) => listClusterSnapshots({ store, view: () => CLUSTER, replicas: () => replicas }, at),
+    snapshots: (readSignal) =>
+      listClusterSnapshots({ store, getLineage: () => CLUSTER, replicas: () => replicas }, readSignal),
     replicas: () => replicas,
     open: () => open(),
     places: async () => ({ current: OWN, former: [], earlier: `s3:${BUCKET}`, isContested: false }),
@@ -136,8 +137,12 @@ const createReplica = async (name: string, depOverrides: Partial<OffSiteDeps> = 
     onFailed: () => (failures += 1),
     ...depOverrides,
   };
-  const addSnapshot = async (at: number, content: Buffer, overrides: Partial<CatalogRecord> = {}): Promise<string> => {
-    const file = nameAtHour(at);
+  const addSnapshot = async (
+    hour: number,
+    content: Buffer,
+    overrides: Partial<CatalogRecord> = {},
+  ): Promise<string> => {
+    const file = nameAtHour(hour);
     const manifest = makeManifest({
       name: file,
       sizeBytes: content.length,
@@ -260,17 +265,17 @@ describe('uploaded snapshots', () => {
       `site/c1/${nameAtHour(0)}`,
     ];
     for (const key of foreign) await objects.putText(key, 'of somebody else', signal);
-    for (const at of [1, 2, 3]) await replica.addSnapshot(at, makeSnapshotBytes(1_000 + at));
+    for (const hour of [1, 2, 3]) await replica.addSnapshot(hour, makeSnapshotBytes(1_000 + hour));
     await replica.runPass();
-    for (const at of [4, 5]) await replica.addSnapshot(at, makeSnapshotBytes(1_000 + at));
+    for (const hour of [4, 5]) await replica.addSnapshot(hour, makeSnapshotBytes(1_000 + hour));
     await replica.runPass();
     await replica.runPass();
-    const left = await listBucketKeys();
-    expect(left.filter((key) => !foreign.includes(key) && key.endsWith('.db'))).toEqual(
-      [5, 4, 3].map((at) => `site/c1/${nameAtHour(at)}`).toSorted(),
+    const remainingKeys = await listBucketKeys();
+    expect(remainingKeys.filter((key) => !foreign.includes(key) && key.endsWith('.db'))).toEqual(
+      [5, 4, 3].map((hour) => `site/c1/${nameAtHour(hour)}`).toSorted(),
     );
-    expect(left).toEqual(expect.arrayContaining(foreign));
-    expect(left).toHaveLength(foreign.length + 9);
+    expect(remainingKeys).toEqual(expect.arrayContaining(foreign));
+    expect(remainingKeys).toHaveLength(foreign.length + 9);
     expect((await replica.store.listByReplica(LOCATION, signal)).map(({ name }) => name)).toEqual(
       [3, 4, 5].map(nameAtHour),
     );
@@ -326,27 +331,27 @@ describe('another cluster with the same identity', () => {
       for (const replica of ['n1', LOCATION]) await before.store.removeRecord({ replica, name }, { signal });
     const places = async () => ({ current: LATER, former: [OWN], earlier: `s3:${BUCKET}`, isContested: false });
     const after = await createReplica('n1', { places });
-    for (const at of [11, 12, 13, 14]) {
-      await after.addSnapshot(at, makeSnapshotBytes(1_000 + at));
+    for (const hour of [11, 12, 13, 14]) {
+      await after.addSnapshot(hour, makeSnapshotBytes(1_000 + hour));
       await after.runPass();
     }
     await after.runPass();
     expect((await listBucketKeys()).filter((key) => key.endsWith('.db'))).toEqual([
-      ...[12, 13, 14].map((at) => `${LATER.folder}${nameAtHour(at)}`),
+      ...[12, 13, 14].map((hour) => `${LATER.folder}${nameAtHour(hour)}`),
       ...old.map((name) => `${OWN.folder}${name}`),
     ]);
     expect((await after.store.listByReplica(LOCATION, signal)).map(({ name }) => name)).toEqual(old);
   });
 
   /** Fakes the store of a cluster's ownership nonces. A clone starts with a copy of the list. */
-  const fakeNonceStore = (known: string[]): OffSiteDeps['owner']['marks'] => ({
-    marksAt: async () => known,
-    addMark: async (_place, nonce) => void known.push(nonce),
+  const fakeNonceStore = (nonces: string[]): OffSiteDeps['owner']['marks'] => ({
+    marksAt: async () => nonces,
+    addMark: async (_place, nonce) => void nonces.push(nonce),
   });
 
   it('is detected by the cluster that writes second, and neither cluster deletes anything', async () => {
-    const known: string[] = [];
-    const owner = { ...(await createReplica('n1')).deps.owner, marks: fakeNonceStore(known) };
+    const nonces: string[] = [];
+    const owner = { ...(await createReplica('n1')).deps.owner, marks: fakeNonceStore(nonces) };
     const one = await createReplica('n1', { owner });
     await one.addSnapshot(1, makeSnapshotBytes(1_001));
     await one.runPass();
@@ -357,7 +362,7 @@ describe('another cluster with the same identity', () => {
         return {
           competitors,
           replica: await createReplica('n1', {
-            owner: { runsSinceMs, marks: fakeNonceStore([...known]), onCompetingCluster },
+            owner: { runsSinceMs, marks: fakeNonceStore([...nonces]), onCompetingCluster },
           }),
         };
       }),
@@ -464,9 +469,9 @@ describe('object store failures', { tags: ['extended'] }, () => {
 });
 
 describe('fetchCopy', { tags: ['extended'] }, () => {
-  const fetchTo = async (replica: Replica, name: string, at = signal) => {
+  const fetchTo = async (replica: Replica, name: string, hour = signal) => {
     const verified: string[] = [];
-    const seen: number[] = [];
+    const progressValues: number[] = [];
     const deps = {
       ...replica.deps,
       places: [OWN],
@@ -475,8 +480,11 @@ describe('fetchCopy', { tags: ['extended'] }, () => {
       retention,
       verify: async (file: string) => verified.push(file),
     };
-    const fetched = await fetchCopy(deps, name, { onProgress: ({ bytes }) => void seen.push(bytes), signal: at });
-    return { fetched, verified, seen };
+    const fetched = await fetchCopy(deps, name, {
+      onProgress: ({ bytes }) => void progressValues.push(bytes),
+      signal: hour,
+    });
+    return { fetched, verified, seen: progressValues };
   };
 
   it('downloads an identical file, enqueues its verification and protects it from retention', async () => {
@@ -485,8 +493,8 @@ describe('fetchCopy', { tags: ['extended'] }, () => {
     const content = makeSnapshotBytes(9_000_000);
     const name = await creator.addSnapshot(1, content);
     await creator.runPass();
-    const { fetched, verified, seen } = await fetchTo(other, name);
-    expect([fetched, verified, seen.at(-1)]).toEqual([
+    const { fetched, verified, seen: progressValues } = await fetchTo(other, name);
+    expect([fetched, verified, progressValues.at(-1)]).toEqual([
       { name, bytes: content.length, isNew: true },
       [name],
       content.length,

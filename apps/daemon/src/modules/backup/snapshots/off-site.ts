@@ -134,8 +134,10 @@ const planPass = async (
       nowMs,
     }),
     requestedDeletions: isMaintainer
-      ? [places.current, ...places.former].flatMap((at) =>
-          deletions.flatMap((request) => (request.replica === at.place ? [{ at, name: request.name }] : [])),
+      ? [places.current, ...places.former].flatMap((location) =>
+          deletions.flatMap((request) =>
+            request.replica === location.place ? [{ at: location, name: request.name }] : [],
+          ),
         )
       : [],
     // Retention applies only to the snapshots of the current lineage.

@@ -153,10 +153,12 @@ describe('replicas that start together with an empty catalog', () => {
     }
     await Promise.all(replicas.map((replica) => replica.runPass(signal)));
     await Promise.all(replicas.map((replica) => replica.runPass(signal)));
-    const taken = await Promise.all(
-      ['n1', 'n2', 'n3'].map(async (name) => (await readdir(join(dir, name))).filter((one) => one.endsWith('.db'))),
+    const filesByReplica = await Promise.all(
+      ['n1', 'n2', 'n3'].map(async (name) =>
+        (await readdir(join(dir, name))).filter((fileName) => fileName.endsWith('.db')),
+      ),
     );
-    expect(taken.flat()).toHaveLength(1);
+    expect(filesByReplica.flat()).toHaveLength(1);
   });
 });
 
@@ -166,8 +168,8 @@ describe('after a restore', () => {
 
   it('creates one backup after a delay, and keeps earlier snapshots for a week', async () => {
     const before = createFakeBackupReplica(etcd, dir, { startMs: restoredAt - 24 * HOUR_MS, generation: 1 });
-    for (let at = 0; at < 3; at += 1) {
-      await before.taker.take({ origin: 'on-demand', signal });
+    for (let index = 0; index < 3; index += 1) {
+      await before.snapshotCreator.take({ origin: 'on-demand', signal });
       before.advanceClock(HOUR_MS);
     }
     const old = await snapshots();
@@ -183,7 +185,7 @@ describe('after a restore', () => {
     await after.runPass(signal);
     expect(await snapshots()).toHaveLength(old.length + 1);
     after.advanceClock(7 * 24 * HOUR_MS);
-    await after.taker.prune(signal);
+    await after.snapshotCreator.prune(signal);
     expect(await snapshots()).toHaveLength(1);
   });
 });
@@ -232,14 +234,16 @@ describe('pruning', () => {
     for (const name of foreign) await writeFile(join(dir, name), '');
     await mkdir(join(dir, 'sub'));
     const replica = createFakeBackupReplica(etcd, dir, { policy: keepTwo });
-    const { name } = await replica.taker.take({ origin: 'on-demand', signal });
-    const kept = [names[2] ?? '', name];
-    expect((await readdir(dir)).sort()).toEqual([...foreign, 'sub', ...kept, ...kept.map(manifestFileName)].sort());
+    const { name } = await replica.snapshotCreator.take({ origin: 'on-demand', signal });
+    const retainedNames = [names[2] ?? '', name];
+    expect((await readdir(dir)).sort()).toEqual(
+      [...foreign, 'sub', ...retainedNames, ...retainedNames.map(manifestFileName)].sort(),
+    );
   });
 
   it('keeps the newest verified snapshot regardless of its age', async () => {
     const replica = createFakeBackupReplica(etcd, dir, { policy: keepTwo });
-    const { name: first } = await replica.taker.take({ origin: 'on-demand', signal });
+    const { name: first } = await replica.snapshotCreator.take({ origin: 'on-demand', signal });
     await replica.store.change(
       { replica: 'n1', name: first },
       (record) => record && { ...record, verification: passedVerification },
@@ -247,7 +251,7 @@ describe('pruning', () => {
     );
     for (let i = 0; i < 3; i += 1) {
       replica.advanceClock(HOUR_MS);
-      await replica.taker.take({ origin: 'on-demand', signal });
+      await replica.snapshotCreator.take({ origin: 'on-demand', signal });
     }
     expect((await snapshots())[0]).toBe(first);
     expect(await snapshots()).toHaveLength(3);
@@ -261,7 +265,7 @@ describe('pruning', () => {
     // A directory with that name cannot be deleted as a file.
     await mkdir(join(dir, undeletable));
     for (let i = 0; i < 2; i += 1) {
-      await replica.taker.take({ origin: 'on-demand', signal });
+      await replica.snapshotCreator.take({ origin: 'on-demand', signal });
       replica.advanceClock(HOUR_MS);
     }
     expect(await replica.store.state('n1', signal)).toMatchObject({

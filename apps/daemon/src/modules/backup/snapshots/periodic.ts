@@ -15,12 +15,12 @@ import { BACKUP_QUEUE } from './context';
 import type { LocalBackupState } from './local-state';
 import { listSnapshots } from './snapshot-dir';
 import type { BackupsStore } from './store';
-import type { BackupTaker } from './take-snapshot';
+import type { SnapshotCreator } from './take-snapshot';
 
 export type PeriodicDeps = {
   readonly store: Pick<BackupsStore, 'list' | 'states' | 'change' | 'tryLockBackup'>;
   readonly state: LocalBackupState;
-  readonly taker: Pick<BackupTaker, 'take' | 'prune'>;
+  readonly snapshotCreator: Pick<SnapshotCreator, 'take' | 'prune'>;
   readonly idleDetector: IdleDetector;
   readonly clock: Pick<Clock, 'now' | 'sleep'>;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
@@ -46,18 +46,18 @@ const LOCK = { ttlSeconds: 30, keepMs: 8_000 };
  * records the error that determines the retry time.
  */
 export const createScheduledBackupPass = (deps: PeriodicDeps) => {
-  const { state, clock, taker } = deps;
+  const { state, clock, snapshotCreator } = deps;
   const { replica } = state.now();
   const startedMs = clock.now();
-  let known: ClusterRecords = { states: [], found: [] };
+  let clusterRecords: ClusterRecords = { states: [], found: [] };
 
   const evaluateSchedule = async (signal: AbortSignal) => {
     const { policy, lastSuccessAtMs } = state.now();
     const { generationSinceMs } = deps.cluster();
     // Without a quorum, continue with the last known records.
-    known = await readClusterRecords(deps, signal).catch(() => known);
-    const localCopies = known.found.filter((one) => one.replica === replica);
-    const counted = policy.each ? localCopies : known.found;
+    clusterRecords = await readClusterRecords(deps, signal).catch(() => clusterRecords);
+    const localCopies = clusterRecords.found.filter((copy) => copy.replica === replica);
+    const counted = policy.each ? localCopies : clusterRecords.found;
     // Also count a success that is not in the catalog yet, unless it is from before a restore.
     const ownSuccess = lastSuccessAtMs === null || lastSuccessAtMs < generationSinceMs ? [] : [lastSuccessAtMs];
     const takenAtMs = [...counted.map(({ record }) => record.currentAtMs), ...ownSuccess];
@@ -66,7 +66,7 @@ export const createScheduledBackupPass = (deps: PeriodicDeps) => {
     const plan = planBackup({
       nowMs: clock.now(),
       local: state.now(),
-      states: known.states,
+      states: clusterRecords.states,
       replicas: deps.replicas(),
       takenAtMs,
       sinceMs,
@@ -80,11 +80,11 @@ export const createScheduledBackupPass = (deps: PeriodicDeps) => {
     const isUnchanged = await deps.idleDetector.isUnchangedSince(getRevision(newest), signal).catch(() => false);
     if (!policy.enabled || !plan.isDue) {
       state.setNextBackupTime(policy.enabled ? plan.nextAtMs : null);
-      await taker.prune(signal);
+      await snapshotCreator.prune(signal);
       return state.publish(signal);
     }
     if (isUnchanged && newest !== null && (await markAsCurrent(deps, newest, signal))) return state.publish(signal);
-    const take = async (): Promise<void> => void (await taker.take({ origin: 'scheduled', signal }));
+    const take = async (): Promise<void> => void (await snapshotCreator.take({ origin: 'scheduled', signal }));
     if (policy.each) return take();
     // Check again, because the previous lock holder may have just created the snapshot.
     await withBackupLock(
@@ -190,7 +190,7 @@ const markAsCurrent = async (
  */
 export const createIdleDetector = (etcd: Parameters<typeof scanForChanges>[0], replicas: () => readonly string[]) => {
   let base: bigint | null = null;
-  let seen: Changes = { isChanged: true, upTo: 0n };
+  let lastChanges: Changes = { isChanged: true, upTo: 0n };
   return {
     /**
      * Returns true if only bookkeeping keys changed after `revision`. Returns false for null, which means no snapshot.
@@ -199,15 +199,15 @@ export const createIdleDetector = (etcd: Parameters<typeof scanForChanges>[0], r
       if (revision === null) return false;
       if (revision !== base) {
         base = revision;
-        seen = { isChanged: false, upTo: revision };
+        lastChanges = { isChanged: false, upTo: revision };
       }
-      if (!seen.isChanged)
-        seen = await scanForChanges(
+      if (!lastChanges.isChanged)
+        lastChanges = await scanForChanges(
           etcd,
-          { from: seen.upTo + 1n, isInternal: createBookkeepingPredicate(BACKUP_QUEUE, replicas()) },
+          { from: lastChanges.upTo + 1n, isInternal: createBookkeepingPredicate(BACKUP_QUEUE, replicas()) },
           signal,
         );
-      return !seen.isChanged;
+      return !lastChanges.isChanged;
     },
   };
 };

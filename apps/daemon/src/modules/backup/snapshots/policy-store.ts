@@ -10,8 +10,8 @@ import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';
 import { type CommitOptions, type CommitResult, commit } from '../../../platform/store/txn';
 
-/** The stored policy with its revision. `row` is the decoded record, or null if the record is unreadable. */
-export type FoundBackupPolicy = { readonly modRevision: bigint; readonly row: BackupPolicyRecord | null };
+/** The stored policy with its revision. `record` is null if the stored value is unreadable. */
+export type FoundBackupPolicy = { readonly modRevision: bigint; readonly record: BackupPolicyRecord | null };
 
 const KEY = keys.backupPolicy;
 const codec = createCodec(
@@ -54,9 +54,9 @@ const unchanged = (expected: bigint): Compare => ({ kind: 'mod-revision', key: K
 
 const decodePolicy = (kv: KeyValue): FoundBackupPolicy => {
   try {
-    return { modRevision: kv.modRevision, row: codec.decode(kv).value };
+    return { modRevision: kv.modRevision, record: codec.decode(kv).value };
   } catch (error) {
-    if (error instanceof AppError) return { modRevision: kv.modRevision, row: null };
+    if (error instanceof AppError) return { modRevision: kv.modRevision, record: null };
     throw error;
   }
 };

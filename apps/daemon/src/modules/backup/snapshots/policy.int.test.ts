@@ -54,10 +54,10 @@ const makeEditor = (file: BackupConfig, said = {}) =>
     policies: createBackupPolicyStore(etcd.client),
     store: createBackupsStore(etcd.client),
     clock: { now: () => Date.UTC(2026, 5, 7) },
-    view: () => ({ clusterId: 'c1', generation: 2 }),
+    getLineage: () => ({ clusterId: 'c1', generation: 2 }),
     replicas: () => ['n1', 'n2'].map((name) => ({ name, isReachable: true, isLeader: false })),
     self: { replica: 'n1', file, said, dir: () => file.dir },
-    validateDir: (wanted) => (wanted === '/etcd' ? 'must lie outside the data of etcd' : null),
+    validateDir: (requestedDir) => (requestedDir === '/etcd' ? 'must lie outside the data of etcd' : null),
     clusterKey,
   });
 const makeChange = (): MutationContext => {
@@ -159,7 +159,7 @@ describe('the backup policy', () => {
 
 describe('the destination settings of a policy', () => {
   const s3 = { endpoint: 'https://s3.example.com', bucket: 'acme', access_key_id: 'AK' };
-  const stored = async () => (await createBackupPolicyStore(etcd.client).find(signal))?.row ?? null;
+  const stored = async () => (await createBackupPolicyStore(etcd.client).find(signal))?.record ?? null;
 
   it('store secrets encrypted, never return them, and keep them when an edit omits them', async () => {
     const editor = makeEditor(config());
@@ -172,11 +172,11 @@ describe('the destination settings of a policy', () => {
     expect(after.place).toMatchObject({ dir: '/mnt/backups', s3: { bucket: 'acme' }, pingHost: 'hc.example.com' });
     expect(JSON.stringify([after, await stored()])).not.toContain('hidden');
     await editor.set(makeInput({ retention: 3, s3: { ...s3, bucket: 'other' } }), makeChange());
-    const place = (await stored())?.place;
-    expect(place).toMatchObject({ dir: '/mnt/backups', s3: { bucket: 'other' } });
+    const destination = (await stored())?.place;
+    expect(destination).toMatchObject({ dir: '/mnt/backups', s3: { bucket: 'other' } });
     expect([
-      decryptPolicySecret(clusterKey, place?.s3?.secret_access_key ?? '', 's3'),
-      decryptPolicySecret(clusterKey, place?.ping_url ?? '', 'ping'),
+      decryptPolicySecret(clusterKey, destination?.s3?.secret_access_key ?? '', 's3'),
+      decryptPolicySecret(clusterKey, destination?.ping_url ?? '', 'ping'),
     ]).toEqual(['hidden', ping_url]);
     expect((await editor.set(makeInput({ dir: null, s3: null, ping_url: null }), makeChange())).after.place).toEqual({
       dir: null,
@@ -248,20 +248,20 @@ describe('a replica that follows the policy', () => {
       await replica.runPass(signal);
       replica.advanceClock(6 * HOUR_MS);
     }
-    const taken = await snapshots();
-    expect(taken).toHaveLength(3);
+    const createdSnapshots = await snapshots();
+    expect(createdSnapshots).toHaveLength(3);
 
     const editor = makeEditor(config());
     const rules = { enabled: true, retention: 1, interval: '1d' };
     const { removed } = await editor.preview(PreviewBackupPolicyInputSchema.parse(rules), signal);
-    expect(removed).toEqual(taken.slice(0, 2).map((name) => ({ name, from: ['n1'], isLast: true })));
+    expect(removed).toEqual(createdSnapshots.slice(0, 2).map((name) => ({ name, from: ['n1'], isLast: true })));
     const { after } = await editor.set(makeInput(rules), makeChange());
     expect(after.replicas[0]).toMatchObject({ replica: 'n1', isFollowing: false });
     await expect.poll(() => effective.now().retention).toBe(1);
     await replica.runPass(signal);
-    expect(await snapshots()).toEqual(taken.slice(2));
+    expect(await snapshots()).toEqual(createdSnapshots.slice(2));
     expect((await replica.store.state('n1', signal))?.nextAtMs).toBe(
-      (parseSnapshotTime(taken[2] ?? '') ?? 0) + 24 * HOUR_MS,
+      (parseSnapshotTime(createdSnapshots[2] ?? '') ?? 0) + 24 * HOUR_MS,
     );
     expect((await editor.get(signal)).replicas[0]).toMatchObject({ replica: 'n1', isFollowing: true });
 

@@ -36,7 +36,7 @@ import { createLocalBackupState, type LocalBackupState } from './local-state';
 import { createIdleDetector, createScheduledBackupPass } from './periodic';
 import { type BackupPolicyStore, createBackupPolicyStore } from './policy-store';
 import { cleanUpRemovedReplicas } from './sync-catalog';
-import { type BackupRequest, createBackupTaker, createTakeDeps } from './take-snapshot';
+import { type BackupRequest, createSnapshotCreator, createTakeDeps } from './take-snapshot';
 import { createTransfers } from './transfers';
 import { verifyLocalSnapshot } from './verify-snapshot';
 
@@ -81,7 +81,7 @@ export const startSnapshotService = (
       signal,
     });
   };
-  const taker = createBackupTaker({
+  const snapshotCreator = createSnapshotCreator({
     snapshotDeps: createTakeDeps(context),
     cluster: () => getLineage(context),
     store,
@@ -105,7 +105,7 @@ export const startSnapshotService = (
         data: { isFinal: true },
       });
     await policy.waitUntilLoaded(request.signal);
-    return taker.take(request);
+    return snapshotCreator.take(request);
   };
   const jobKinds = [
     backupVerifyKind({ verify: createVerifyHandler(context) }),
@@ -120,8 +120,8 @@ export const startSnapshotService = (
     startCatalogLoops(context, { place: destination, verify });
     const takeSnapshot = (signal: AbortSignal) =>
       destination.ready.then(() => take({ origin: 'scheduled', requestedAtMs: clock.now(), signal }));
-    startFollowUps(context, { state, place: destination, takeSnapshot, onStatusChange: () => statusLoop?.wake() });
-    scheduleLoop = startPeriodic(context, destination, { state, taker });
+    startFollowUps(context, { state, destination, takeSnapshot, onStatusChange: () => statusLoop?.wake() });
+    scheduleLoop = startPeriodic(context, destination, { state, snapshotCreator });
   });
   const shutDown = async () => {
     stop();
@@ -145,7 +145,7 @@ const createBackupsApi = (context: SnapshotContext, enqueue: EnqueueOne) => {
   const localSecret = randomBytes(32);
   const backups = createBackups({
     store,
-    view: () => getLineage(context),
+    getLineage: () => getLineage(context),
     replicas: () => getBackupReplicas(context),
     clock,
     enqueue: (job, options) => enqueue(job, { identity: options.by, ...options }),
@@ -183,7 +183,7 @@ const createPolicyApi = (context: SnapshotContext, policies: BackupPolicyStore) 
     policies,
     store: context.stores.backups,
     clock: context.clock,
-    view: () => getLineage(context),
+    getLineage: () => getLineage(context),
     replicas: () => getBackupReplicas(context),
     self: { replica: context.self().name, file, said: explicitKeys, dir: () => now().dir },
     validateDir: (dir) => checkSnapshotDir(dir, context.config)[0]?.rule ?? null,
@@ -235,7 +235,7 @@ const createVerifyHandler = (context: SnapshotContext) => {
   };
 };
 
-type ScheduleDeps = Pick<Parameters<typeof createScheduledBackupPass>[0], 'state' | 'taker'>;
+type ScheduleDeps = Pick<Parameters<typeof createScheduledBackupPass>[0], 'state' | 'snapshotCreator'>;
 
 const startPeriodic = (context: SnapshotContext, { ready, signal }: BackupDestination, deps: ScheduleDeps): Loop => {
   const { backupPolicy: policy } = context;
@@ -292,7 +292,7 @@ const watchPolicy = (
 const startStatusLoops = (context: SnapshotContext, state: LocalBackupState): Loop => {
   const deps = {
     store: context.stores.backups,
-    view: () => getLineage(context),
+    getLineage: () => getLineage(context),
     replicas: () => getBackupReplicas(context),
   };
   const readSnapshots = createSnapshotReader(deps, deps.store.readCached);

@@ -207,7 +207,7 @@ describe('cleanUpRemovedReplicas', () => {
     const cleanUp = async () => {
       await cleanUpRemovedReplicas(
         { store, replicas },
-        await listClusterSnapshots({ store, replicas, view: () => ({ clusterId: 'c1', generation: 1 }) }, signal),
+        await listClusterSnapshots({ store, replicas, getLineage: () => ({ clusterId: 'c1', generation: 1 }) }, signal),
         signal,
       );
       return (await store.list(signal))

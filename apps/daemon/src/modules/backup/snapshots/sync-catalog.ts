@@ -112,8 +112,9 @@ const syncFile = async (
 ): Promise<boolean> => {
   const { store, replica, clock, logger } = deps;
   const key = { replica, name: file.name };
-  const known = found?.record ?? null;
-  const manifest = file.manifest ?? (known?.manifest.sizeBytes === file.sizeBytes ? known.manifest : null);
+  const existingRecord = found?.record ?? null;
+  const manifest =
+    file.manifest ?? (existingRecord?.manifest.sizeBytes === file.sizeBytes ? existingRecord.manifest : null);
   if (manifest === null) {
     if (clock.now() - file.modifiedAtMs < SETTLED_MS) return false;
     const placeholder = createPlaceholderManifest(file, await deps.inspect(join(deps.dir, file.name), signal));
@@ -123,7 +124,7 @@ const syncFile = async (
     logger.info({ name: file.name }, 'discovered an etcd snapshot without a manifest in the backup directory');
     return true;
   }
-  const updated = reconcileRecord(known, { file, manifest, replica });
+  const updated = reconcileRecord(existingRecord, { file, manifest, replica });
   if (updated !== undefined)
     await store.change(key, (previous) => reconcileRecord(previous, { file, manifest, replica }), { signal });
   return true;

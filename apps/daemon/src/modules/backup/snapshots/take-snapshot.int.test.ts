@@ -48,10 +48,10 @@ describe('a successful snapshot', () => {
   });
 
   it('is complete, has mode 0600 and has a matching signed manifest', async () => {
-    const seen: number[] = [];
+    const progressValues: number[] = [];
     const manifest = await takeSnapshot(createTestTakeDeps(etcd), {
       ...defaultOptions(),
-      onProgress: ({ bytes, ofBytes }) => seen.push(bytes / ofBytes),
+      onProgress: ({ bytes, ofBytes }) => progressValues.push(bytes / ofBytes),
     });
     const bytes = await readFile(join(dir, manifest.name));
     expect((await readdir(dir)).sort()).toEqual([manifest.name, manifestFileName(manifest.name)]);
@@ -64,8 +64,8 @@ describe('a successful snapshot', () => {
       cluster: { replica: 'n1', generation: 2, memberId: (await etcd.client.status()).memberId.toString(16) },
     });
     expect(bytes.subarray(-32)).toEqual(createHash('sha256').update(bytes.subarray(0, -32)).digest());
-    expect(seen.at(-1)).toBe(1);
-    expect(seen).toEqual(seen.toSorted((a, b) => a - b));
+    expect(progressValues.at(-1)).toBe(1);
+    expect(progressValues).toEqual(progressValues.toSorted((a, b) => a - b));
 
     const read = ManifestSchema.parse(JSON.parse(await readFile(join(dir, manifestFileName(manifest.name)), 'utf8')));
     expect(read).toEqual(manifest);

@@ -39,7 +39,7 @@ import {
 import type { BackupsStore } from './store';
 import { createSnapshotFileKey, publishSnapshot, type StoredFile, writeSnapshotFromEtcd } from './write-snapshot';
 
-type TakerDeps = {
+type SnapshotCreatorDeps = {
   readonly snapshotDeps: TakeDeps;
   /** Returns the cluster's ID and current generation. */
   readonly cluster: () => Lineage;
@@ -66,7 +66,7 @@ type TakerDeps = {
 export type BackupRequest = Pick<TakeOptions, 'origin' | 'onProgress' | 'signal'>;
 
 /** Creates the object that creates and prunes this replica's snapshots, one operation at a time. */
-export const createBackupTaker = (deps: TakerDeps) => {
+export const createSnapshotCreator = (deps: SnapshotCreatorDeps) => {
   const { state, logger } = deps;
   const runExclusively = createMutex();
   const { replica } = state.now();
@@ -120,8 +120,8 @@ export const createBackupTaker = (deps: TakerDeps) => {
   /** Deletes the oldest unprotected snapshot, except the newest one. Returns false if there is none to delete. */
   const removeOldest = async (signal: AbortSignal): Promise<boolean> => {
     const { dir } = state.now().policy;
-    const held = await findProtected(signal);
-    const oldest = (await listOwnSnapshots(deps, dir, signal)).slice(0, -1).find((name) => !held.has(name));
+    const protectedNames = await findProtected(signal);
+    const oldest = (await listOwnSnapshots(deps, dir, signal)).slice(0, -1).find((name) => !protectedNames.has(name));
     if (oldest === undefined) return false;
     await removeSnapshot(dir, oldest);
     await deps.store.removeRecord({ replica, name: oldest }, { signal });
@@ -139,11 +139,14 @@ export const createBackupTaker = (deps: TakerDeps) => {
   const prune = async (signal: AbortSignal, justCreated?: string): Promise<void> => {
     try {
       const nowMs = deps.snapshotDeps.clock.now();
-      const held = new Set([...(await findProtected(signal)), ...(justCreated === undefined ? [] : [justCreated])]);
+      const protectedNames = new Set([
+        ...(await findProtected(signal)),
+        ...(justCreated === undefined ? [] : [justCreated]),
+      ]);
       const { dir, retention } = state.now().policy;
       await deps.snapshotDeps.requireMounted(dir);
       const removed = await pruneSnapshots(
-        { dir, names: await listOwnSnapshots(deps, dir, signal), retention, held, nowMs },
+        { dir, names: await listOwnSnapshots(deps, dir, signal), retention, held: protectedNames, nowMs },
         (name) => deps.store.removeRecord({ replica, name }, { signal }),
       );
       if (removed.length > 0) logger.info({ removed }, 'deleted old backups');
@@ -169,10 +172,14 @@ export const createBackupTaker = (deps: TakerDeps) => {
     prune: (signal: AbortSignal): Promise<void> => runExclusively(() => prune(signal), signal),
   };
 };
-export type BackupTaker = ReturnType<typeof createBackupTaker>;
+export type SnapshotCreator = ReturnType<typeof createSnapshotCreator>;
 
 /** Lists the snapshots that this replica may delete. A suspended clone may delete only the ones that it created. */
-const listOwnSnapshots = async (deps: TakerDeps, dir: string, signal: AbortSignal): Promise<readonly string[]> => {
+const listOwnSnapshots = async (
+  deps: SnapshotCreatorDeps,
+  dir: string,
+  signal: AbortSignal,
+): Promise<readonly string[]> => {
   const names = await listSnapshots(dir);
   if (!deps.isSuspendedClone()) return names;
   const { replica } = deps.state.now();
@@ -202,7 +209,7 @@ const withRetentionAdvice = async (
 };
 
 const reportFailure = async (
-  { state, logger, recordEvent, metrics }: TakerDeps,
+  { state, logger, recordEvent, metrics }: SnapshotCreatorDeps,
   error: unknown,
   signal: AbortSignal,
 ): Promise<void> => {
@@ -241,10 +248,10 @@ type PruneOptions = {
 
 /** Deletes what retention does not keep, oldest first, and returns the names. Calls `onRemoved` after each deletion. */
 const pruneSnapshots = async (
-  { dir, names, retention, held, nowMs }: PruneOptions,
+  { dir, names, retention, held: protectedNames, nowMs }: PruneOptions,
   onRemoved: (name: string) => Promise<void>,
 ): Promise<readonly string[]> => {
-  const removable = planPrune(names, retention, { nowMs, held });
+  const removable = planPrune(names, retention, { nowMs, held: protectedNames });
   for (const name of removable) {
     await removeSnapshot(dir, name);
     await onRemoved(name);

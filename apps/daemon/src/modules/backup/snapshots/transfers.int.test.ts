@@ -83,15 +83,15 @@ describe('pullCopies', () => {
     const deps: PullDeps = {
       requireMounted: async () => undefined,
       store: at.store,
-      snapshots: (by) =>
+      snapshots: (readSignal) =>
         listClusterSnapshots(
           {
             store: at.store,
-            view: () => cluster,
+            getLineage: () => cluster,
             replicas: () =>
               [at.local, at.remote].map((replica) => ({ name: replica, isReachable: true, isLeader: false })),
           },
-          by,
+          readSignal,
         ),
       fetch: async function* (_from, name) {
         yield* (await openForPeer(at.remoteDir, name)).stream;

@@ -174,12 +174,12 @@ describe('a modified file', () => {
 
 describe('a modified manifest', () => {
   const withManifest = async (
-    change: Partial<Manifest>,
+    overrides: Partial<Manifest>,
     key: typeof clusterKey | null = clusterKey,
   ): Promise<Verification> => {
     await writeFile(
       `${file}.json`,
-      JSON.stringify(key === null ? { ...manifest, ...change } : signManifest({ ...manifest, ...change }, key)),
+      JSON.stringify(key === null ? { ...manifest, ...overrides } : signManifest({ ...manifest, ...overrides }, key)),
     );
     return verify();
   };

@@ -55,7 +55,7 @@ export type VerifyDeps = {
 };
 type VerifyHooks = {
   readonly onCheck?: (result: CheckResult) => void;
-  readonly onProgress?: (at: { readonly percent: number; readonly words: string }) => void;
+  readonly onProgress?: (progress: { readonly percent: number; readonly words: string }) => void;
 };
 
 /**

@@ -96,12 +96,12 @@ const peekStream = async (
 ): Promise<{ readonly head: Buffer; readonly replay: AsyncIterable<Uint8Array> }> => {
   const rest = stream[Symbol.asyncIterator]();
   const chunks: Buffer[] = [];
-  for (let left = bytes; left > 0; ) {
+  for (let remainingBytes = bytes; remainingBytes > 0; ) {
     const next = await rest.next();
     if (next.done === true) break;
     // Copy the chunk, because the source may reuse its buffer for the next one.
     chunks.push(Buffer.from(next.value));
-    left -= next.value.length;
+    remainingBytes -= next.value.length;
   }
   async function* replay(): AsyncGenerator<Uint8Array> {
     yield* chunks;

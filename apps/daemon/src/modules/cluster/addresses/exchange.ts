@@ -81,9 +81,9 @@ export const recordAnnouncement = (
     (member.name !== '' && member.name !== peer.memberName)
   )
     throw new AppError('FORBIDDEN', { message: `${peer.memberName} is not member ${announced.id} of this cluster` });
-  const known = { ...announced, id: member.id };
-  deps.addressBook.learn(known);
-  return known;
+  const announcement = { ...announced, id: member.id };
+  deps.addressBook.learn(announcement);
+  return announcement;
 };
 
 /**

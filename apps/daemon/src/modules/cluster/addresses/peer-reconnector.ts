@@ -35,7 +35,9 @@ export const createPeerReconnector = ({
       addressBook,
     );
   const startRelay = async (): Promise<string> => {
-    const { url, close } = await startPeerRelay((wanted) => plan().routes.get(formatAddress(wanted)) ?? null);
+    const { url, close } = await startPeerRelay(
+      (requestedAddress) => plan().routes.get(formatAddress(requestedAddress)) ?? null,
+    );
     closer.push('peer relay', close);
     return url;
   };

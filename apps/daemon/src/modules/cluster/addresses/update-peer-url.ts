@@ -10,7 +10,7 @@ export type UpdatePeerUrlDeps = {
 };
 
 /**
- * Enough attempts to move a conflicting member, update the target and verify the result, with room for concurrent
+ * Enough attempts to move a conflicting member, update the target and verify the result, plus a margin for concurrent
  * changes.
  */
 const MAX_ATTEMPTS = 5;

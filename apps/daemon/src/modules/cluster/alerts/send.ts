@@ -27,19 +27,19 @@ export type AlertDelivery = {
 };
 
 /**
- * Sends the alert. Rejects with the abort reason if `pass` is aborted.
+ * Sends the alert. Rejects with the abort reason if `externalPass` is aborted.
  *
  * @throws AppError `HOST_UNREACHABLE` if the connection fails or times out.
  * @throws AppError `HOST_REFUSED` if the receiver responds with an error status.
  */
-export const sendAlert = async (delivery: AlertDelivery, pass: ExternalPass): Promise<void> => {
+export const sendAlert = async (delivery: AlertDelivery, externalPass: ExternalPass): Promise<void> => {
   const url = new URL(delivery.target.url);
   const isMail = delivery.channel.kind === 'mail';
   const destination = isMail ? url.host : describeDestination(url, delivery.proxySettings);
   try {
-    await (isMail ? sendMail : sendHttp)(delivery, withPassTimeout(pass, SEND_TIMEOUT_MS));
+    await (isMail ? sendMail : sendHttp)(delivery, withPassTimeout(externalPass, SEND_TIMEOUT_MS));
   } catch (error) {
-    pass.throwIfAborted();
+    externalPass.throwIfAborted();
     if (isAppError(error, 'HOST_REFUSED') || isProxyFailure(error)) throw error;
     const reason = describeCertificateFailure(error) ?? describeRootCause(error);
     const hint = (isMail ? getMailHint(error, delivery) : null) ?? DEFAULT_HINT;

@@ -215,7 +215,7 @@ const createNotifier =
       cluster: { id: context.clusterId, quorum: context.observer.feed.get().quorum.summary, url },
       sentBy,
     };
-    const pass = context.gate.pass(signal);
+    const externalPass = context.gate.pass(signal);
     // Without quorum, the delivery result is not stored. The next delivery updates it.
     const recordResult = async (failure: string | null): Promise<void> => {
       if (failure === channel.failure || context.observer.feed.get().leaderId === null) return;
@@ -236,7 +236,7 @@ const createNotifier =
           nowMs: context.clock.now(),
           proxySettings: context.proxySettings,
         },
-        pass,
+        externalPass,
       );
     } catch (error) {
       await recordResult(`sending from ${sentBy} failed: ${toAppError(error).message}`);

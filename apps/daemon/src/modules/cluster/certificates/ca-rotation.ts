@@ -88,7 +88,7 @@ export const createCaRotation = (deps: CaRotationDeps) => {
      * @throws AppError `CONFLICT`, `CA_KEY_MISSING` or `CONFIRMATION_REQUIRED` if the rotation cannot start.
      */
     start: async (
-      { by, confirm, id, hold = false }: StartCaRotationOptions,
+      { by: actorName, confirm, id, hold = false }: StartCaRotationOptions,
       signal: AbortSignal,
     ): Promise<CaRotation> => {
       const { ca } = deps;
@@ -108,7 +108,7 @@ export const createCaRotation = (deps: CaRotationDeps) => {
           to: { certPem: next.certPem, fingerprint: next.fingerprint },
           turn: null,
           startedAtMs: nowMs,
-          startedBy: by,
+          startedBy: actorName,
           phaseAtMs: nowMs,
           ...(hold ? { isHeld: true } : {}),
         };
@@ -120,7 +120,7 @@ export const createCaRotation = (deps: CaRotationDeps) => {
         deps.recordEvent({
           type: 'ca.rotation-started',
           subject: id,
-          detail: `Started by ${by}. The CA ${next.fingerprint} will replace ${ca().fingerprint}.`,
+          detail: `Started by ${actorName}. The CA ${next.fingerprint} will replace ${ca().fingerprint}.`,
         });
         return rotation;
       } finally {
@@ -147,7 +147,7 @@ export const createCaRotation = (deps: CaRotationDeps) => {
      * @throws AppError `NOT_FOUND` if no rotation is in progress.
      * @throws AppError `CONFLICT` if it is too late to abort.
      */
-    abort: (by: string, signal: AbortSignal): Promise<CaRotation> => abort(deps, by, signal),
+    abort: (actorName: string, signal: AbortSignal): Promise<CaRotation> => abort(deps, actorName, signal),
 
     /**
      * Checks that a host may join. A joining host trusts only one CA, which a rotation would replace.
@@ -193,7 +193,7 @@ const resume = async ({ store, clock }: CaRotationDeps, signal: AbortSignal): Pr
   }
 };
 
-const abort = async (deps: CaRotationDeps, by: string, signal: AbortSignal): Promise<CaRotation> => {
+const abort = async (deps: CaRotationDeps, actorName: string, signal: AbortSignal): Promise<CaRotation> => {
   const stored = await deps.store.get({ signal });
   if (stored === null || !isRotating(stored.value))
     throw new AppError('NOT_FOUND', { message: 'no CA rotation is in progress' });
@@ -209,7 +209,7 @@ const abort = async (deps: CaRotationDeps, by: string, signal: AbortSignal): Pro
     throw new AppError('CONFLICT', {
       message: 'the CA rotation advanced while the request was being processed; check its status and retry',
     });
-  deps.recordEvent({ type: 'ca.rotation-aborted', subject: rotation.id, detail: `Aborted by ${by}` });
+  deps.recordEvent({ type: 'ca.rotation-aborted', subject: rotation.id, detail: `Aborted by ${actorName}` });
   return next;
 };
 

@@ -52,10 +52,7 @@ export type RebuildDeps = {
  * only checks that a rebuild is possible. After a request with a ticket, every start of the replica continues the join.
  */
 export const createRebuildHandler =
-  (
-    { corrupt, observer, restart, self }: CorruptionContext,
-    { scheduleRejoin: joinAnew }: Pick<RebuildDeps, 'scheduleRejoin'>,
-  ) =>
+  ({ corrupt, observer, restart, self }: CorruptionContext, { scheduleRejoin }: Pick<RebuildDeps, 'scheduleRejoin'>) =>
   async ({ ticket }: RebuildRequest, peer: PeerIdentity): Promise<RebuildResponse> => {
     const { name } = self();
     const caller = observer.members().find((member) => member.name === peer.memberName);
@@ -67,7 +64,7 @@ export const createRebuildHandler =
         hint: 'To replace the replica anyway, remove it from the cluster first.',
       });
     if (ticket === null) return { name };
-    await joinAnew(ticket);
+    await scheduleRejoin(ticket);
     restart('rebuilt', RESTART_AFTER_MS);
     return { name };
   };

@@ -7,7 +7,7 @@ import type { EnqueueJob } from '@quorate/core/api/jobs';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import type { Member } from '@quorate/core/cluster/member';
 import { reportDependableQuorum } from '@quorate/core/cluster/quorum';
-import { DATABASE_WARN_RATIO } from '@quorate/core/health/evaluate';
+import { DATABASE_WARN_RATIO } from '@quorate/core/health/storage-checks';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 

@@ -9,7 +9,7 @@ import type { DefragmentResult, PeerDefragmentState, PeerDefragmentStep } from '
 import type { Member } from '@quorate/core/cluster/member';
 import { reportDependableQuorum } from '@quorate/core/cluster/quorum';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { DATABASE_WARN_RATIO } from '@quorate/core/health/evaluate';
+import { DATABASE_WARN_RATIO } from '@quorate/core/health/storage-checks';
 import { formatElapsed } from '@quorate/core/text/format';
 import type { EtcdClient } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';

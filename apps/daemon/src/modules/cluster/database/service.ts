@@ -90,9 +90,9 @@ export const createMaintenanceService = (context: MaintenanceContext, deps: Main
       callSignal,
     );
   };
-  const by = `reclaim ${self().name}`;
+  const lockOwner = `reclaim ${self().name}`;
   const acquireLock = (callSignal: AbortSignal) =>
-    context.stores.maintenance.acquireLock({ ttlSeconds: LOCK_TTL_SECONDS, by }, callSignal);
+    context.stores.maintenance.acquireLock({ ttlSeconds: LOCK_TTL_SECONDS, by: lockOwner }, callSignal);
   const runner = createDefragmentationRunner({
     etcd,
     clock,

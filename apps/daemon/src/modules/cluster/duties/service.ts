@@ -17,7 +17,7 @@ import type { ServiceContext } from '../../../platform/context';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { createFitnessMeter, type FitnessContext } from './fitness';
 import { type LeadershipLoopContext, type LeadershipLoopDeps, startLeadershipLoop } from './leadership-loop';
-import { createSafetyChecks, findMember, type SafetyContext, type SafetyDeps } from './safety';
+import { createSafetyChecks, findMember, type SafetyContext, type SafetyDeps } from './safe-restart';
 
 type DutiesContext = FitnessContext & SafetyContext & LeadershipLoopContext & Pick<ServiceContext, 'events'>;
 

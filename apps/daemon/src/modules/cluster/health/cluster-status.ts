@@ -11,7 +11,7 @@ import { evaluateHealthChecks } from '@quorate/core/health/evaluate';
 import type { HealthView } from '@quorate/core/health/health-view';
 import type { JoinRecord } from '@quorate/core/join/join-record';
 import { isJoinLive, type JoinProgress } from '@quorate/core/join/saga';
-import type { ClusterFacts, PeerReport } from './facts';
+import type { ClusterFacts, PeerReport } from './cluster-facts';
 import type { CachedMember } from './member-cache';
 
 /**

@@ -18,10 +18,10 @@ import { createFeed, type Feed } from '@quorate/kit/feed';
 import type { DutiesStore } from '../duties/store';
 import type { JoinsStore } from '../join/store';
 import { listFormerPublicUrls, type ReplicaRecord, type ReplicasStore } from '../membership/replicas-store';
+import type { ClusterFacts, PeerReport } from './cluster-facts';
 import { buildClusterStatus, UNREACHABLE_MS } from './cluster-status';
-import { createContacts } from './contacts';
-import type { ClusterFacts, PeerReport } from './facts';
 import { type CachedMember, createMemberSaver } from './member-cache';
+import { createContacts } from './member-poller';
 
 export type ObserverDeps = {
   readonly etcd: Pick<EtcdClient, 'status' | 'memberList'>;

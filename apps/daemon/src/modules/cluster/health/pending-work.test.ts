@@ -1,4 +1,4 @@
-import { buildHealthCheck } from '@quorate/core/health/catalog';
+import { buildHealthCheck } from '@quorate/core/health/message-catalog';
 import { expect, it } from 'vitest';
 import type { QueueCounts } from '../../jobs/store/read-store';
 import { createPendingWorkMonitor } from './pending-work';

@@ -24,8 +24,8 @@ import type { EtcdMember } from '@quorate/etcd/api';
 import { parseEndpointUrl, parsePeerUrl } from '@quorate/host/addresses';
 import { dialBack } from '@quorate/host/dial-back';
 import type { Clock } from '@quorate/kit/clock';
+import { isCompetingReservation } from './admission-order';
 import type { RunClusterChecks } from './cluster-side';
-import { isCompetingReservation } from './queue';
 
 export type ClusterChecksDeps = {
   readonly clock: Pick<Clock, 'now'>;

@@ -23,7 +23,7 @@ import type { Failpoint } from '@quorate/kit/failpoint';
 import type { Logger } from '@quorate/kit/logger';
 import type { PeerIdentity } from '@quorate/pki/types';
 import type { Stored } from '../../../platform/store/records';
-import { findJoinsAhead, positionInQueue, requireFreeUse } from './queue';
+import { findJoinsAhead, positionInQueue, requireFreeUse } from './admission-order';
 import { applyProgressReport, buildReservation, shouldPersist } from './record-updates';
 import type { JoinsStore } from './store';
 import { verifyJoinToken } from './tokens';

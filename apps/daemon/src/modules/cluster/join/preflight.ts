@@ -111,7 +111,7 @@ const findDisks = async ({
 };
 
 const measureSpace = (directories: readonly string[]): Promise<DiskSpace[]> =>
-  Promise.all(directories.map(async (place) => ({ place, freeBytes: await freeBytes(place) })));
+  Promise.all(directories.map(async (directory) => ({ place: directory, freeBytes: await freeBytes(directory) })));
 
 /** Checks that existing etcd data can be set aside. That is done with a rename, which cannot cross file systems. */
 const checkLocalData = async ({ paths }: JoiningHost): Promise<JoinCheck> => {

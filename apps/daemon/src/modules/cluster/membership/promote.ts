@@ -4,7 +4,7 @@ import { planPromotion } from '@quorate/core/cluster/membership-plan';
 import { previewPromotion } from '@quorate/core/cluster/preview-change';
 import { toQuorumMember } from '@quorate/core/cluster/quorum';
 import { AppError } from '@quorate/core/errors/app-error';
-import { applyPromotion, type MembershipDeps } from './membership';
+import { applyPromotion, type MembershipDeps } from './membership-loop';
 import { observeMembership } from './observe';
 
 /**

@@ -159,12 +159,12 @@ const readStandbyStatus = async (
   };
 };
 
-const toRejoin = ({ name, reason, generation, state, askedAtMs, by }: RejoinRecord): Rejoin => ({
+const toRejoin = ({ name, reason, generation, state, askedAtMs: requestedAtMs, by }: RejoinRecord): Rejoin => ({
   name,
   reason,
   generation,
   state,
-  askedAt: new Date(askedAtMs).toISOString(),
+  askedAt: new Date(requestedAtMs).toISOString(),
   by,
 });
 

@@ -128,10 +128,10 @@ export const removeMember = async (
   return { removedId: input.id, before, after, revokedCertificates };
 };
 
-const toRemovalEvent = ({ member, after }: RemovalPreview, by: string) => ({
+const toRemovalEvent = ({ member, after }: RemovalPreview, actorName: string) => ({
   type: member.role === 'learner' ? ('learner.evicted' as const) : ('member.removed' as const),
   subject: member.name || member.id,
-  detail: `Removed by ${by}. Cluster status: ${after.summary}`,
+  detail: `Removed by ${actorName}. Cluster status: ${after.summary}`,
 });
 
 /** Transfers leadership, so that the removal causes no election. The removal continues if the transfer fails. */

@@ -25,7 +25,7 @@ import {
   transferLeadershipForPeer,
   transferLocalLeadership,
 } from './leadership';
-import { type MembershipDeps, runMembershipRound } from './membership';
+import { type MembershipDeps, runMembershipRound } from './membership-loop';
 import { promoteMember } from './promote';
 import { createRejoins, type Rejoins } from './rejoins';
 import { previewMemberRemoval, removeMember } from './removal';

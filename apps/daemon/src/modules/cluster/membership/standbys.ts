@@ -37,7 +37,7 @@ type Actor = { readonly name: string };
 type StandbysDeps = {
   readonly remove: (
     input: { readonly id: string; readonly force: boolean },
-    by: Actor,
+    actor: Actor,
     signal: AbortSignal,
   ) => Promise<{ readonly after: QuorumReport }>;
   readonly onChange: () => void;
@@ -64,10 +64,10 @@ const updateDuties = (
   }, signal);
 
 const findStandby = ({ standbys = [] }: Duties, name: string) => standbys.find((standby) => standby.name === name);
-const promotionEvent = (name: string, by: Actor): NewEvent => ({
+const promotionEvent = (name: string, actor: Actor): NewEvent => ({
   type: 'member.promoted',
   subject: name,
-  detail: `Promoted from standby to voter by ${by.name}`,
+  detail: `Promoted from standby to voter by ${actor.name}`,
 });
 
 /** Records the learner of a join as a standby. The function is idempotent. */
@@ -111,14 +111,14 @@ export const createStandbys = (context: StandbysContext, { remove, onChange }: S
    */
   const demoteVoter = async (
     { id, name }: Member,
-    { by, successor }: { by: Actor; successor?: Member },
+    { by: actor, successor }: { by: Actor; successor?: Member },
     signal: AbortSignal,
   ) => {
     const newEvents: NewEvent[] = [
       {
         type: 'member.changed',
         subject: name,
-        detail: `Demoted from voter to standby by ${by.name}${successor ? `, to be replaced by ${successor.name}` : ''}`,
+        detail: `Demoted from voter to standby by ${actor.name}${successor ? `, to be replaced by ${successor.name}` : ''}`,
       },
     ];
     const { publicKeySha256 } =
@@ -131,12 +131,12 @@ export const createStandbys = (context: StandbysContext, { remove, onChange }: S
         successor
           ? {
               duties: withStandby(withDemotion(duties), successor.name, null),
-              newEvents: [promotionEvent(successor.name, by), ...newEvents],
+              newEvents: [promotionEvent(successor.name, actor), ...newEvents],
             }
           : { duties: withDemotion(duties), newEvents },
       signal,
     );
-    return remove({ id, force: true }, by, signal);
+    return remove({ id, force: true }, actor, signal);
   };
   const applyStep = async (step: StandbyStep, signal: AbortSignal): Promise<unknown> => {
     if (step.kind === 'forget')
@@ -157,12 +157,12 @@ export const createStandbys = (context: StandbysContext, { remove, onChange }: S
 
   return {
     /** Promotes a standby to a voter. Throws `MEMBER_NOT_READY` if the standby cannot be promoted yet. */
-    promote: async (member: Member, by: Actor, signal: AbortSignal): Promise<PromoteMemberOutput> => {
+    promote: async (member: Member, actor: Actor, signal: AbortSignal): Promise<PromoteMemberOutput> => {
       const blocker = findPromotionBlocker(member, config.membership.promote_max_lag);
       if (blocker !== null) throw notReady(member.name, blocker);
       const preview = previewPromotion(members().map(toQuorumMember), member.id);
       await promoteInEtcd(member, signal);
-      await removeStandbyEntry(member.name, [promotionEvent(member.name, by)], signal);
+      await removeStandbyEntry(member.name, [promotionEvent(member.name, actor)], signal);
       onChange();
       return { promotedId: member.id, name: member.name, wasVoter: false, ...preview };
     },
@@ -171,9 +171,9 @@ export const createStandbys = (context: StandbysContext, { remove, onChange }: S
      *
      * @throws AppError `MEMBER_NOT_FOUND`, `CONFLICT`, `MEMBER_REMOVE_REFUSED` or `MEMBER_REMOVE_UNSAFE`.
      */
-    demote: async ({ id, force }: DemoteMemberInput, by: Actor, signal: AbortSignal): Promise<DemoteMemberOutput> => {
-      const { member, before } = requireDemotable(context, { id, force });
-      return { name: member.name, before, after: (await demoteVoter(member, { by }, signal)).after };
+    demote: async (input: DemoteMemberInput, actor: Actor, signal: AbortSignal): Promise<DemoteMemberOutput> => {
+      const { member, before } = requireDemotable(context, { id: input.id, force: input.force });
+      return { name: member.name, before, after: (await demoteVoter(member, { by: actor }, signal)).after };
     },
     /** Applies the standby failover policy until no step remains. Does nothing unless this replica is the leader. */
     reconcile: async (signal: AbortSignal): Promise<void> => {

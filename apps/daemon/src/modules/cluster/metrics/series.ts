@@ -78,8 +78,8 @@ export const summarize = (samples: readonly Sample[]): MetricsPoint | null => {
 
 /** Returns the highest latency, or null if any read failed, because a failed read is worse than a slow one. */
 const worstLatency = (values: readonly (number | null)[]): number | null => {
-  const known = values.filter((value) => value !== null);
-  return known.length < values.length || known.length === 0 ? null : Math.max(...known);
+  const presentValues = values.filter((value) => value !== null);
+  return presentValues.length < values.length || presentValues.length === 0 ? null : Math.max(...presentValues);
 };
 
 const mean = (values: readonly number[]): number | null =>

@@ -75,7 +75,7 @@ export const prepareMember = async (
 ): Promise<PreparedMember> => {
   const ca = await loadCa(settings, plan);
   const trust = await readTrust(settings.caFiles.certFile, ca);
-  const clusterKey = await loadClusterKey(settings, plan);
+  const clusterKey = await loadLocalClusterKey(settings, plan);
   const existing = await readIdentity(settings.dataDir);
   const identity: Identity = {
     v: 1,
@@ -160,7 +160,7 @@ const loadCa = async (settings: MemberSettings, plan: BootPlan): Promise<Cluster
  * Loads the cluster key, which is created together with the CA. A member without one gets it after its etcd has started
  * (see `reconcile-cluster-key.ts`).
  */
-const loadClusterKey = ({ clusterKeyFile }: MemberSettings, plan: BootPlan): Promise<StoredClusterKey | null> =>
+const loadLocalClusterKey = ({ clusterKeyFile }: MemberSettings, plan: BootPlan): Promise<StoredClusterKey | null> =>
   plan.kind === 'new-single' ? loadOrCreateClusterKey(clusterKeyFile) : readClusterKey(clusterKeyFile);
 
 /**

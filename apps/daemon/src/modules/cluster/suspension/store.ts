@@ -101,13 +101,19 @@ export const createSuspensionStore = (etcd: Etcd) => ({
     );
   },
   /**
-   * Deletes a moved replica's record if the replica `by` was in the cluster before the move, which shows that this is
-   * still the original cluster.
+   * Deletes a moved replica's record if the replica `replicaName` was in the cluster before the move, which shows that
+   * this is still the original cluster.
    */
-  confirmMoved: async ({ memberId, createRevision }: MovedReplica, by: string, write: WriteOptions): Promise<void> => {
+  confirmMoved: async (
+    { memberId, createRevision }: MovedReplica,
+    replicaName: string,
+    write: WriteOptions,
+  ): Promise<void> => {
     const voucher =
-      by === memberId ? null : await confirmedRead(etcd, () => etcd.get(keys.replica(by), { signal: write.signal }));
-    if (by !== memberId && (voucher === null || voucher.createRevision >= createRevision)) return;
+      replicaName === memberId
+        ? null
+        : await confirmedRead(etcd, () => etcd.get(keys.replica(replicaName), { signal: write.signal }));
+    if (replicaName !== memberId && (voucher === null || voucher.createRevision >= createRevision)) return;
     const key = keys.movedReplica(memberId);
     await commit(
       { etcd },
@@ -116,19 +122,25 @@ export const createSuspensionStore = (etcd: Etcd) => ({
     );
   },
 
-  /** Returns the nonces of the owner marks that this cluster has written to the location `place`, oldest first. */
-  marksAt: async (place: string, signal: AbortSignal): Promise<readonly string[]> => {
+  /**
+   * Returns the nonces of the owner marks that this cluster has written to the location `locationName`, oldest first.
+   */
+  marksAt: async (locationName: string, signal: AbortSignal): Promise<readonly string[]> => {
     const kv = await confirmedRead(etcd, () => etcd.get(keys.placeMark, { signal }));
-    const known = kv === null ? null : tryDecode(marksCodec, kv);
-    return known?.place === place ? known.nonces : [];
+    const storedMarks = kv === null ? null : tryDecode(marksCodec, kv);
+    return storedMarks?.place === locationName ? storedMarks.nonces : [];
   },
   /** Remembers the nonce of an owner mark. Call this before the mark is written to the location. */
-  addMark: async (place: string, nonce: string, write: WriteOptions): Promise<void> => {
+  addMark: async (locationName: string, nonce: string, write: WriteOptions): Promise<void> => {
     for (;;) {
       const kv = await confirmedRead(etcd, () => etcd.get(keys.placeMark, { signal: write.signal }));
-      const known = kv === null ? null : tryDecode(marksCodec, kv);
-      const nonces = [...(known?.place === place ? known.nonces : []), nonce].slice(-MAX_MARKS);
-      const put: Op = { kind: 'put', key: keys.placeMark, value: marksCodec.encode({ v: 1, place, nonces }) };
+      const storedMarks = kv === null ? null : tryDecode(marksCodec, kv);
+      const nonces = [...(storedMarks?.place === locationName ? storedMarks.nonces : []), nonce].slice(-MAX_MARKS);
+      const put: Op = {
+        kind: 'put',
+        key: keys.placeMark,
+        value: marksCodec.encode({ v: 1, place: locationName, nonces }),
+      };
       const unchanged = { kind: 'mod-revision' as const, key: keys.placeMark, equals: kv?.modRevision ?? 0n };
       if ((await commit({ etcd }, { compares: [unchanged], then: [put] }, write)).ok) return;
     }

@@ -127,9 +127,9 @@ export const createSuspensionService = (deps: SuspensionDeps) => {
      */
     initialize: async ({ isRestoredInPlace, isRecovered }: DataOrigin, signal: AbortSignal): Promise<void> => {
       const localState = await localFile.read();
-      const known = localState?.row ?? null;
-      if (isRestoredInPlace && known !== null)
-        await store.change((record) => (isDeepStrictEqual(record, known) ? undefined : known), { signal });
+      const localRecord = localState?.row ?? null;
+      if (isRestoredInPlace && localRecord !== null)
+        await store.change((record) => (isDeepStrictEqual(record, localRecord) ? undefined : localRecord), { signal });
       if (isRecovered)
         await store.change(
           (record) => withRecoveryLineage(record, { generation: deps.generation, random: randomHex(3) }),

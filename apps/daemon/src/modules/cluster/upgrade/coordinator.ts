@@ -108,9 +108,11 @@ export const createUpgradeCoordinator = (deps: UpgradeDeps) => ({
    * Pauses the upgrade. A replica that is already restarting finishes, but no other restarts until `resume`.
    * @throws AppError `NOT_FOUND` if no upgrade is in progress.
    */
-  pause: (by: string, signal: AbortSignal): Promise<Upgrade> =>
+  pause: (actorName: string, signal: AbortSignal): Promise<Upgrade> =>
     updateUpgrade(deps, signal, (upgrade) =>
-      upgrade.held === null ? { ...upgrade, held: { by, why: `paused by ${by}`, atMs: deps.clock.now() } } : upgrade,
+      upgrade.held === null
+        ? { ...upgrade, held: { by: actorName, why: `paused by ${actorName}`, atMs: deps.clock.now() } }
+        : upgrade,
     ),
 
   /**

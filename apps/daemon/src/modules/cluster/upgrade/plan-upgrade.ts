@@ -58,8 +58,8 @@ export const buildUpgradePlan = async (
       programs: await deps.fetchPrograms(member.id, options.etcd, signal),
     })),
   );
-  const known = reports.flatMap(({ programs }) => programs ?? []);
-  const offers = known.map(({ name, quorate, etcd }) => ({
+  const reportedPrograms = reports.flatMap(({ programs }) => programs ?? []);
+  const offers = reportedPrograms.map(({ name, quorate, etcd }) => ({
     name,
     quorate,
     etcd: { running: etcd.running, found: etcd.found.flatMap(({ version }) => version ?? []) },
@@ -84,7 +84,7 @@ export const buildUpgradePlan = async (
     rounds: [...rounds],
     missing: [...missing],
     gates,
-    notes: collectNotes(known, rounds),
+    notes: collectNotes(reportedPrograms, rounds),
     confirm: rounds.length === 0 || findGateFailure(gates) !== null ? null : describeUpgradeTarget(rounds),
   };
 };

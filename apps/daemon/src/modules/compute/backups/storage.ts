@@ -34,8 +34,8 @@ type BackupStorage = {
 const TEXT_MAX_BYTES = 64 * 1024;
 
 /** Describes a backup location for messages. */
-export const describeLocation = (place: BackupLocation): string =>
-  place.kind === 'node' ? `storage pool ${place.pool.name} on node ${place.node}` : 'the object store';
+export const describeLocation = (location: BackupLocation): string =>
+  location.kind === 'node' ? `storage pool ${location.pool.name} on node ${location.node}` : 'the object store';
 
 /** Returns the volume for a backup file in a pool. */
 export const toBackupVolume = ({ pool }: Extract<BackupLocation, { kind: 'node' }>, name: string): Volume => ({
@@ -50,32 +50,36 @@ export const toBackupVolume = ({ pool }: Extract<BackupLocation, { kind: 'node' 
  */
 export const findNodeForPool = async (
   { links, pools }: BackupsDeps,
-  place: Extract<BackupLocation, { kind: 'node' }>,
+  location: Extract<BackupLocation, { kind: 'node' }>,
   signal: AbortSignal,
 ): Promise<string | null> => {
-  const pool = (await pools.usable(signal)).find((entry) => entry.place.name === place.pool.name);
-  const candidates = (pool?.nodes ?? []).flatMap(({ node }) => (pool?.isShared || node === place.node ? [node] : []));
+  const pool = (await pools.usable(signal)).find((entry) => entry.place.name === location.pool.name);
+  const candidates = (pool?.nodes ?? []).flatMap(({ node }) =>
+    pool?.isShared || node === location.node ? [node] : [],
+  );
   const linked = candidates.filter((node) => links.connectedNodes().includes(node));
-  return linked.find((node) => node === place.node) ?? linked[0] ?? candidates[0] ?? null;
+  return linked.find((node) => node === location.node) ?? linked[0] ?? candidates[0] ?? null;
 };
 
 /** Returns the file operations for a backup location. */
-export const getBackupStorage = (deps: BackupsDeps, place: BackupLocation): BackupStorage =>
-  place.kind === 'node' ? createPoolStorage(deps, place) : createBucketStorage(deps, place.bucket);
+export const getBackupStorage = (deps: BackupsDeps, location: BackupLocation): BackupStorage =>
+  location.kind === 'node' ? createPoolStorage(deps, location) : createBucketStorage(deps, location.bucket);
 
-const createPoolStorage = (deps: BackupsDeps, place: Extract<BackupLocation, { kind: 'node' }>): BackupStorage => {
+const createPoolStorage = (deps: BackupsDeps, location: Extract<BackupLocation, { kind: 'node' }>): BackupStorage => {
   const { links, pools } = deps;
   const requireNode = async (signal: AbortSignal): Promise<string> =>
-    (await findNodeForPool(deps, place, signal)) ??
+    (await findNodeForPool(deps, location, signal)) ??
     Promise.reject(
-      new AppError('NODE_UNSCHEDULABLE', { message: `${describeLocation(place)} is no longer part of this cluster` }),
+      new AppError('NODE_UNSCHEDULABLE', {
+        message: `${describeLocation(location)} is no longer part of this cluster`,
+      }),
     );
   const read = async (name: string, signal: AbortSignal) =>
-    pools.readVolume({ node: await requireNode(signal), volume: toBackupVolume(place, name) }, signal);
+    pools.readVolume({ node: await requireNode(signal), volume: toBackupVolume(location, name) }, signal);
   return {
     put: async (name, bytes, run) =>
       pools.writeVolume(
-        { node: await requireNode(run.signal), volume: toBackupVolume(place, name), as: 'disk', ...bytes },
+        { node: await requireNode(run.signal), volume: toBackupVolume(location, name), as: 'disk', ...bytes },
         run,
       ),
     get: async function* (name, signal) {
@@ -86,15 +90,15 @@ const createPoolStorage = (deps: BackupsDeps, place: Extract<BackupLocation, { k
       return sizeBytes > TEXT_MAX_BYTES ? null : text(content);
     },
     remove: async (names, signal) => {
-      const node = await findNodeForPool(deps, place, signal);
+      const node = await findNodeForPool(deps, location, signal);
       if (node !== null)
         for (const name of names)
-          await links.call({ node, call: volumeCalls.remove }, { volume: toBackupVolume(place, name) }, { signal });
+          await links.call({ node, call: volumeCalls.remove }, { volume: toBackupVolume(location, name) }, { signal });
     },
     list: async (signal) => {
       const { volumes, isComplete } = await links.call(
         { node: await requireNode(signal), call: poolCalls.list },
-        { pool: place.pool },
+        { pool: location.pool },
         { signal },
       );
       return { names: volumes.map(({ name }) => name), isComplete };
@@ -102,17 +106,17 @@ const createPoolStorage = (deps: BackupsDeps, place: Extract<BackupLocation, { k
   };
 };
 
-const createBucketStorage = ({ clock, gate, policy }: BackupsDeps, place: string): BackupStorage => {
+const createBucketStorage = ({ clock, gate, policy }: BackupsDeps, locationName: string): BackupStorage => {
   const find = async (signal: AbortSignal) => {
     const bucket = await policy.bucket(signal);
-    const folder = bucket && [bucket.current, ...bucket.former].find((entry) => entry.place === place)?.folder;
+    const folder = bucket && [bucket.current, ...bucket.former].find((entry) => entry.place === locationName)?.folder;
     return bucket === null || folder === undefined || folder === null ? null : { ...bucket, folder };
   };
   const connect = async (signal: AbortSignal) => {
     const bucket = await find(signal);
     if (bucket === null)
       throw new AppError('CONFLICT', {
-        message: `the backup location ${place} is not the object store configured on this replica`,
+        message: `the backup location ${locationName} is not the object store configured on this replica`,
         hint: 'Check the object store settings with "quorate backup policy show".',
       });
     return { ...bucket, objects: await bucket.open() };
@@ -126,14 +130,14 @@ const createBucketStorage = ({ clock, gate, policy }: BackupsDeps, place: string
   };
   const withWritableBucket = (
     signal: AbortSignal,
-    change: (objects: ObjectStore, folder: string, pass: ExternalPass) => Promise<void>,
+    change: (objects: ObjectStore, folder: string, externalPass: ExternalPass) => Promise<void>,
   ) =>
     withBucket(signal, ({ objects, folder, claim }) =>
       claim(objects, gate.pass(signal)).then(() => change(objects, folder, gate.pass(signal))),
     );
   return {
     put: (name, bytes, { progress, signal }) =>
-      withWritableBucket(signal, async (objects, folder, pass) => {
+      withWritableBucket(signal, async (objects, folder, externalPass) => {
         const limit = createRateLimit((await policy.rules(signal)).bytesPerSecond, clock);
         let sent = 0;
         const pace = (byteCount: number): Promise<void> => {
@@ -144,7 +148,7 @@ const createBucketStorage = ({ clock, gate, policy }: BackupsDeps, place: string
           });
           return limit(byteCount, signal);
         };
-        await objects.putStream(folder + name, bytes, { pace, signal: pass });
+        await objects.putStream(folder + name, bytes, { pace, signal: externalPass });
       }),
     get: async function* (name, signal) {
       const { objects, folder } = await connect(signal);
@@ -158,10 +162,13 @@ const createBucketStorage = ({ clock, gate, policy }: BackupsDeps, place: string
     remove: async (names, signal) => {
       // Files in an object store that is no longer configured are left for its owner to delete.
       if ((await find(signal)) === null) return;
-      await withWritableBucket(signal, async (objects, folder, pass) => {
+      await withWritableBucket(signal, async (objects, folder, externalPass) => {
         for (const name of names) {
-          await objects.abortIncompleteUploads(folder + name, { beforeMs: Number.POSITIVE_INFINITY, signal: pass });
-          await objects.remove(folder + name, pass);
+          await objects.abortIncompleteUploads(folder + name, {
+            beforeMs: Number.POSITIVE_INFINITY,
+            signal: externalPass,
+          });
+          await objects.remove(folder + name, externalPass);
         }
       });
     },

@@ -13,7 +13,7 @@ import { localIpv4Networks } from '@quorate/host/local-addresses';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
-import { type ObjectStoreAddress, planProtection } from './protection';
+import { type ObjectStoreAddress, planProtection } from './protected-endpoints';
 import type { NetworkRulesStore } from './rules-store';
 
 /** The part of the service context that the update loop uses. */

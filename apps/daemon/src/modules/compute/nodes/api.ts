@@ -100,28 +100,28 @@ export const createNodesApi = (deps: Deps) => {
     },
     get: async (name: string, signal: AbortSignal): Promise<Node> =>
       describeOne((await requireNode(store, name, signal)).value, signal),
-    drain: async (name: string, change: AuditedMutationContext): Promise<DrainNodeOutput> => {
-      const record = await setScheduling(name, markDrained, change);
-      const tasks = [...(await deps.drain(name, change))];
-      return { node: await describeOne(record, change.signal), tasks };
+    drain: async (name: string, mutation: AuditedMutationContext): Promise<DrainNodeOutput> => {
+      const record = await setScheduling(name, markDrained, mutation);
+      const tasks = [...(await deps.drain(name, mutation))];
+      return { node: await describeOne(record, mutation.signal), tasks };
     },
     /**
      * Stops placing new VMs on a node, without migrating its VMs. Throws `CONFLICT` until every replica supports
      * cordoning.
      */
-    cordon: async (name: string, change: AuditedMutationContext): Promise<Node> => {
+    cordon: async (name: string, mutation: AuditedMutationContext): Promise<Node> => {
       requireFeature('node-cordon', deps.observer.feed.get().members);
-      return describeOne(await setScheduling(name, markCordoned, change), change.signal);
+      return describeOne(await setScheduling(name, markCordoned, mutation), mutation.signal);
     },
     /** Makes a cordoned or drained node schedulable again. */
-    uncordon: async (name: string, change: AuditedMutationContext): Promise<Node> =>
-      describeOne(await setScheduling(name, markSchedulable, change), change.signal),
+    uncordon: async (name: string, mutation: AuditedMutationContext): Promise<Node> =>
+      describeOne(await setScheduling(name, markSchedulable, mutation), mutation.signal),
     /**
      * Deletes a node and revokes its certificate. Throws `IN_USE`, `CONFIRMATION_REQUIRED`, or `CONFLICT` for a live
      * replica, which would register again immediately.
      */
-    remove: (input: RemoveNodeInput, change: AuditedMutationContext): Promise<RemoveNodeOutput> =>
-      remove(deps, input, change),
+    remove: (input: RemoveNodeInput, mutation: AuditedMutationContext): Promise<RemoveNodeOutput> =>
+      remove(deps, input, mutation),
   };
 };
 export type NodesApi = ReturnType<typeof createNodesApi>;

@@ -46,7 +46,7 @@ export const startPresence = (context: PresenceContext, { store, links, onChange
   const { heartbeat: everyMs } = context.config.node;
   // Subtract a second from two heartbeat intervals, because etcd checks for expired leases only twice a second.
   const ttlSeconds = Math.floor((2 * everyMs) / 1_000) - 1;
-  let known: KnownNodes | null = null;
+  let knownNodes: KnownNodes | null = null;
   let watchingSinceMs = 0;
   let hasSuspects = false;
 
@@ -62,7 +62,9 @@ export const startPresence = (context: PresenceContext, { store, links, onChange
 
   const markNotReady = async (runSignal: AbortSignal): Promise<void> => {
     const silent = () =>
-      [...(known?.records.values() ?? [])].filter(({ value }) => value.isAlive && !known?.leases.has(value.name));
+      [...(knownNodes?.records.values() ?? [])].filter(
+        ({ value }) => value.isAlive && !knownNodes?.leases.has(value.name),
+      );
     // After a restore, no node has a lease, so give the nodes one TTL to connect.
     const waitMs = watchingSinceMs + ttlSeconds * 1_000 - clock.monotonic();
     if (silent().length > 0 && waitMs > 0) await clock.sleep(waitMs, runSignal);
@@ -94,8 +96,8 @@ export const startPresence = (context: PresenceContext, { store, links, onChange
   const follow = async (runSignal: AbortSignal): Promise<void> => {
     await context.untilServing(runSignal);
     for await (const snapshot of store.follow(runSignal)) {
-      if (known === null) watchingSinceMs = clock.monotonic();
-      known = snapshot;
+      if (knownNodes === null) watchingSinceMs = clock.monotonic();
+      knownNodes = snapshot;
       const silent = [...snapshot.records.values()].filter(({ value }) => !value.isAlive && !value.isDrained);
       context.setUnresponsiveNodes(
         silent.map(({ value }) => ({ name: value.name, since: new Date(value.sinceMs).toISOString() })),
@@ -111,7 +113,7 @@ export const startPresence = (context: PresenceContext, { store, links, onChange
   };
   runLoop({ name: 'nodes', everyMs: RETRY_DELAY_MS, signal, logger, run: follow });
 
-  const getKnown = (): KnownNodes | null => known;
+  const getKnown = (): KnownNodes | null => knownNodes;
   return { heartbeat: createHeartbeatHandler(context, { store, ttlSeconds, getKnown }), getKnown };
 };
 
@@ -128,9 +130,9 @@ const createHeartbeatHandler = (context: PresenceContext, { store, ttlSeconds, g
 
   /** Renews the node's lease. Returns false if the record or the lease must be written instead. */
   const tryRenewLease = async (name: string, facts: NodeFacts, runSignal: AbortSignal): Promise<boolean> => {
-    const known = getKnown();
-    const record = known?.records.get(name)?.value;
-    const lease = known?.leases.get(name);
+    const knownNodes = getKnown();
+    const record = knownNodes?.records.get(name)?.value;
+    const lease = knownNodes?.leases.get(name);
     if (!record?.isAlive || lease === undefined) return false;
     if (
       areFactsUnchanged(record.facts, facts) ||

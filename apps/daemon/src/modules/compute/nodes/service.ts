@@ -157,7 +157,7 @@ export const startNodesService = (context: NodesContext, deps: NodesServiceDeps)
         wire.close();
         linked.delete(wire);
       };
-      context.gate.during(signal, (pass) => raceAbort(wire.closed, pass)).then(end, end);
+      context.gate.during(signal, (externalPass) => raceAbort(wire.closed, externalPass)).then(end, end);
       void watchCluster();
       void sendClusterInfo(caller.name, wire);
     };

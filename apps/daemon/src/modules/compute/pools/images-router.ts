@@ -47,14 +47,14 @@ export const imagesRouter = t.router({
     .input(AddImageInputSchema.strict())
     .output(ImageTaskSchema)
     .mutation(({ ctx, input, signal }) => {
-      const change = toMutationContext(ctx, signal);
+      const mutation = toMutationContext(ctx, signal);
       // A guest can read any file that is imported as an image, so the token also needs the files scope.
-      if (input.file !== undefined && !scopeAllows(change.actor.scopes, 'files'))
+      if (input.file !== undefined && !scopeAllows(mutation.actor.scopes, 'files'))
         throw new AppError('FORBIDDEN', {
-          message: `the API token ${change.actor.name} does not have the files scope`,
+          message: `the API token ${mutation.actor.name} does not have the files scope`,
           data: { neededScope: 'files' },
         });
-      return ctx.services.images.add(input, change);
+      return ctx.services.images.add(input, mutation);
     }),
 
   delete: operatorProcedure

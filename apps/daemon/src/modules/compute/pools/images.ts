@@ -67,10 +67,10 @@ export const createImagesApi = (deps: PoolsDeps) => {
     get: async (name: string, signal: AbortSignal): Promise<Image> =>
       (await list(signal)).images.find((entry) => entry.name === name) ?? Promise.reject(imageNotFoundError(name)),
     /** Starts an import. Throws `INVALID_INPUT`, `NOT_FOUND`, `CONFLICT`, `FILE_CORRUPT` or `QUOTA_EXCEEDED`. */
-    add: (input: AddImageInput, change: AuditedMutationContext): Promise<ImageTask> => add(deps, input, change),
+    add: (input: AddImageInput, mutation: AuditedMutationContext): Promise<ImageTask> => add(deps, input, mutation),
     /** Starts a deletion. Throws `NOT_FOUND`, `IN_USE` or `CONFIRMATION_REQUIRED`. */
-    remove: (input: DeleteImageInput, change: AuditedMutationContext): Promise<ImageTask> =>
-      remove(deps, input, change),
+    remove: (input: DeleteImageInput, mutation: AuditedMutationContext): Promise<ImageTask> =>
+      remove(deps, input, mutation),
   };
 };
 

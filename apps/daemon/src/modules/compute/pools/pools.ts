@@ -61,12 +61,12 @@ export const createPools = (deps: PoolsDeps) => {
   const describe = async (pools: readonly KnownPool[], signal: AbortSignal): Promise<Pool[]> => {
     const [{ vms }, scans] = await Promise.all([deps.vms.inventory(signal), store.scans.all(signal)]);
     return Promise.all(
-      pools.map(async ({ place, nodes, isShared, locksHold, createdAt, createdBy }) => ({
-        ...place,
+      pools.map(async ({ place: location, nodes, isShared, locksHold, createdAt, createdBy }) => ({
+        ...location,
         ...{ isShared, supportsLocks: locksHold, createdAt, createdBy },
-        nodes: await Promise.all(nodes.map((node) => fetchSpace(place, node, signal))),
-        vms: listVmsUsingPool(place.name, vms).map(({ value }) => value.spec.name),
-        lastScan: summarizeScans(scans.flatMap(({ value }) => (value.pool === place.name ? [value] : []))),
+        nodes: await Promise.all(nodes.map((node) => fetchSpace(location, node, signal))),
+        vms: listVmsUsingPool(location.name, vms).map(({ value }) => value.spec.name),
+        lastScan: summarizeScans(scans.flatMap(({ value }) => (value.pool === location.name ? [value] : []))),
       })),
     );
   };
@@ -79,10 +79,10 @@ export const createPools = (deps: PoolsDeps) => {
      */
     usable: async (signal: AbortSignal) =>
       Promise.all(
-        (await listPools(deps, signal)).map(async ({ place, isShared, locksHold, nodes }) => ({
-          ...{ place, isShared, locksHold },
+        (await listPools(deps, signal)).map(async ({ place: location, isShared, locksHold, nodes }) => ({
+          ...{ place: location, isShared, locksHold },
           nodes: await Promise.all(
-            nodes.map(async (node) => ({ node, freeBytes: await getFreeBytes(place, node, signal) })),
+            nodes.map(async (node) => ({ node, freeBytes: await getFreeBytes(location, node, signal) })),
           ),
         })),
       ),
@@ -91,10 +91,10 @@ export const createPools = (deps: PoolsDeps) => {
     }),
     /** Returns a pool with its current volumes. Throws `NOT_FOUND`. */
     get: async (name: string, signal: AbortSignal): Promise<GetPoolOutput> => {
-      const known = await findPool(deps, name, signal);
+      const existingPool = await findPool(deps, name, signal);
       const [pool, listings] = await Promise.all([
         show(name, signal),
-        listPoolVolumes(deps, { pool: known, timeoutMs: LIST_TIMEOUT_MS }, signal),
+        listPoolVolumes(deps, { pool: existingPool, timeoutMs: LIST_TIMEOUT_MS }, signal),
       ]);
       return {
         pool,
@@ -103,17 +103,17 @@ export const createPools = (deps: PoolsDeps) => {
       };
     },
     /** Creates a pool. Throws `CONFLICT`, `NOT_FOUND`, `QUOTA_EXCEEDED`, and the errors of `probePool`. */
-    create: (input: CreatePoolInput, change: AuditedMutationContext): Promise<Pool> =>
-      create(deps, input, change).then(() => show(input.name, change.signal)),
+    create: (input: CreatePoolInput, mutation: AuditedMutationContext): Promise<Pool> =>
+      create(deps, input, mutation).then(() => show(input.name, mutation.signal)),
     /**
      * Changes the nodes of a pool. Throws `NOT_FOUND`, `INVALID_INPUT`, `IN_USE`, `STALE_EDIT`, and the errors of
      * `probePool`.
      */
-    edit: (input: EditPoolInput, change: AuditedMutationContext): Promise<Pool> =>
-      edit(deps, input, change).then(() => show(input.name, change.signal)),
+    edit: (input: EditPoolInput, mutation: AuditedMutationContext): Promise<Pool> =>
+      edit(deps, input, mutation).then(() => show(input.name, mutation.signal)),
     /** Deletes a pool and keeps its directory. Throws `NOT_FOUND`, `CONFIRMATION_REQUIRED` or `IN_USE`. */
-    remove: (input: DeletePoolInput, change: AuditedMutationContext): Promise<{ name: string }> =>
-      remove(deps, input, change),
+    remove: (input: DeletePoolInput, mutation: AuditedMutationContext): Promise<{ name: string }> =>
+      remove(deps, input, mutation),
     /** Enqueues a scan of the pool. Throws `NOT_FOUND`. */
     scan: async (name: string, { actor, audit, idempotency, signal }: AuditedMutationContext): Promise<PoolTask> => {
       await findPool(deps, name, signal);
@@ -138,11 +138,11 @@ const listVmsUsingPool = (pool: string, vms: readonly StoredVm[]): readonly Stor
   );
 
 const summarizeScans = (scans: readonly ScanRecord[]): Pool['lastScan'] => {
-  const at = scans.map((scan) => scan.at).sort()[scans.length - 1];
-  return at === undefined
+  const lastScanAt = scans.map((scan) => scan.at).sort()[scans.length - 1];
+  return lastScanAt === undefined
     ? null
     : {
-        at,
+        at: lastScanAt,
         appeared: scans.flatMap(({ appeared }) => appeared).length,
         missing: scans.flatMap(({ missing }) => missing).length,
       };
@@ -159,8 +159,8 @@ const requireNodes = async (deps: PoolsDeps, nodes: readonly string[], signal: A
     });
 };
 
-const describePool = ({ place, nodes, isShared, locksHold }: PoolRecord): string =>
-  `${isShared ? 'Shared directory' : 'Directory'} ${place.path} on ${nodes.join(', ')}${locksHold === null ? '' : `; file locks ${locksHold ? 'work' : 'do not work'} across nodes`}`;
+const describePool = ({ place: location, nodes, isShared, locksHold }: PoolRecord): string =>
+  `${isShared ? 'Shared directory' : 'Directory'} ${location.path} on ${nodes.join(', ')}${locksHold === null ? '' : `; file locks ${locksHold ? 'work' : 'do not work'} across nodes`}`;
 
 const create = async (
   deps: PoolsDeps,
@@ -174,7 +174,7 @@ const create = async (
   });
   await requireNodes(deps, nodes, signal);
   const others = await listPools(deps, signal);
-  const same = others.find(({ place }) => place.name === name);
+  const same = others.find(({ place: location }) => location.name === name);
   audit.change({ target: name });
   if (same?.place.path === path && idempotency.isRetry) return;
   if (same !== undefined) throw existsError;
@@ -183,11 +183,11 @@ const create = async (
       message: `the limit of ${MAX_POOLS} storage pools has been reached`,
       hint: 'Delete a pool with "quorate pool delete NAME".',
     });
-  const place = { name, type: 'dir', path } as const;
+  const location = { name, type: 'dir', path } as const;
   const save = async (locksHold: boolean | null): Promise<void> => {
     const record: PoolRecord = {
       v: 1,
-      place,
+      place: location,
       nodes,
       isShared,
       locksHold,
@@ -207,7 +207,7 @@ const create = async (
     audit.change({ after: record });
     deps.events.record({ type: 'pool.created', subject: name, detail: describePool(record) });
   };
-  await probePool(deps, { place, nodes, isShared, save }, signal);
+  await probePool(deps, { place: location, nodes, isShared, save }, signal);
 };
 
 const findEditablePool = async ({ store }: PoolsDeps, name: string, signal: AbortSignal) => {
@@ -236,8 +236,10 @@ const requireUnused = async (
       message: `storage pool ${name} contains the disks of ${formatNames(users)}`,
       data: { vms: users },
     });
-  const backedUpVms = (await deps.backups.all(signal)).flatMap(({ value: { place, vm } }) =>
-    place.kind === 'node' && place.pool.name === name && nodes?.includes(place.node) !== false ? [vm.name] : [],
+  const backedUpVms = (await deps.backups.all(signal)).flatMap(({ value: { place: location, vm } }) =>
+    location.kind === 'node' && location.pool.name === name && nodes?.includes(location.node) !== false
+      ? [vm.name]
+      : [],
   );
   if (backedUpVms.length > 0)
     throw new AppError('IN_USE', {
@@ -298,7 +300,7 @@ const remove = async (
     const found = await findEditablePool(deps, name, signal);
     if (found === null && idempotency.isRetry) return { name };
     if (found === null) throw poolNotFoundError(name);
-    const { place, nodes } = found.value;
+    const { place: location, nodes } = found.value;
     const allocationGuard = await requireUnused(deps, { name, nodes: null }, signal);
     if (confirm !== name)
       throw new AppError('CONFIRMATION_REQUIRED', {
@@ -314,10 +316,10 @@ const remove = async (
     deps.events.record({
       type: 'pool.deleted',
       subject: name,
-      detail: `The directory ${place.path} and its contents were not deleted`,
+      detail: `The directory ${location.path} and its contents were not deleted`,
     });
     // A suspended clone leaves the marker files alone, because the original cluster still uses the pool.
-    if (deps.gate.isOpen()) await unmarkPool(deps, { pool: place, nodes });
+    if (deps.gate.isOpen()) await unmarkPool(deps, { pool: location, nodes });
     return { name };
   }
 };

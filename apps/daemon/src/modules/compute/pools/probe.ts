@@ -2,6 +2,9 @@
  * Tests whether the nodes of a pool share its directory, and whether file locks work across them. Each node creates a
  * file there and has QEMU lock it. Each node then reports which of these files it sees, and whether its own QEMU finds
  * them locked.
+ *
+ * In the node protocol, the `trial` stream keeps a node's probe file locked while the stream is open, and the `witness`
+ * call lists the probe files that a node sees. The `trial` field is the probe's ID, and `part` is a node's index.
  */
 import { poolCalls, poolStreams } from '@quorate/core/compute/pool-calls';
 import type { PoolLocation } from '@quorate/core/compute/vm';
@@ -10,8 +13,14 @@ import { withTimeout } from '@quorate/kit/abort';
 import { randomHex } from '@quorate/kit/ids';
 import type { PoolsDeps } from './deps';
 
-type ProbeRequest = { readonly place: PoolLocation; readonly nodes: readonly string[]; readonly isShared: boolean };
+type ProbeRequest = {
+  /** The pool's name, type and path. */
+  readonly place: PoolLocation;
+  readonly nodes: readonly string[];
+  readonly isShared: boolean;
+};
 type ProbeDeps = Pick<PoolsDeps, 'clock' | 'links'>;
+/** What one node sees: the nodes whose probe files are visible to it, and whether it finds all these files locked. */
 type Observation = { readonly node: string; readonly visibleNodes: readonly string[]; readonly areAllLocked: boolean };
 
 const PROBE_TIMEOUT_MS = 25_000;
@@ -20,35 +29,39 @@ const CLEANUP_TIMEOUT_MS = 3_000;
 const POLLING = { attempts: 4, intervalMs: 400 };
 
 /**
- * Marks the directory as the pool's on each node, verifies that it is shared or not as declared, and calls `save` with
- * whether locks work across nodes. If the probe fails, the new marker files are removed.
+ * Verifies a pool's directory before the pool is saved. Writes the pool's marker file on each node, and checks that the
+ * directory is shared if and only if `isShared` is true. If a step fails, the new marker files are removed.
+ *
+ * On success, calls `save`. Its argument says whether file locks work across nodes, and is null if the pool is not
+ * shared or has only one node.
  *
  * @throws AppError `POOL_UNUSABLE`, `CONFLICT`, `QEMU_MISSING`, `NODE_UNREACHABLE`, and the errors of `save`.
  */
 export const probePool = async (
   deps: ProbeDeps,
-  request: ProbeRequest & { readonly save: (locksHold: boolean | null) => Promise<void> },
+  request: ProbeRequest & { readonly save: (locksWork: boolean | null) => Promise<void> },
   parentSignal: AbortSignal,
 ) => {
   const { place: pool, nodes, save } = request;
   const signal = withTimeout(parentSignal, PROBE_TIMEOUT_MS);
-  const marked: string[] = [];
-  let locksHold: boolean | null = null;
+  const newlyMarkedNodes: string[] = [];
+  let locksWork: boolean | null = null;
   try {
     for (const node of nodes) {
       const { wasMarked } = await withNodeName(
         node,
         deps.links.call({ node, call: poolCalls.mark }, { pool }, { signal }),
       );
-      if (!wasMarked) marked.push(node);
+      if (!wasMarked) newlyMarkedNodes.push(node);
     }
-    if (nodes.length > 1) locksHold = evaluateProbe(request, await runProbe(deps, request, signal));
+    if (nodes.length > 1) locksWork = evaluateProbe(request, await runProbe(deps, request, signal));
   } catch (error) {
-    await unmarkPool(deps, { pool, nodes: marked });
+    await unmarkPool(deps, { pool, nodes: newlyMarkedNodes });
     throw error;
   }
-  // A failed write may still have been applied, so the marker files stay. They are harmless.
-  await save(locksHold);
+  // If `save` fails, the marker files are kept, because its etcd write may still have been applied. An unused marker
+  // file is harmless.
+  await save(locksWork);
 };
 
 /** Removes the pool's marker file on the nodes that respond. */
@@ -73,6 +86,7 @@ const withNodeName = <T>(node: string, call: Promise<T>): Promise<T> =>
     });
   });
 
+/** Has every node create and lock a probe file, and returns what each node then sees. */
 const runProbe = async (
   { clock, links }: ProbeDeps,
   { place: pool, nodes, isShared }: ProbeRequest,
@@ -82,22 +96,22 @@ const runProbe = async (
   const finished = new AbortController();
   const signal = AbortSignal.any([parentSignal, finished.signal]);
   const observe = async (node: string): Promise<Observation> => {
-    const { seen } = await withNodeName(
+    const { seen: probeFiles } = await withNodeName(
       node,
       links.call({ node, call: poolCalls.witness }, { pool, trial: probeId }, { signal }),
     );
     return {
       node,
-      visibleNodes: seen.flatMap(({ part }) => nodes[part] ?? []),
-      areAllLocked: seen.every(({ isLocked }) => isLocked),
+      visibleNodes: probeFiles.flatMap(({ part: nodeIndex }) => nodes[nodeIndex] ?? []),
+      areAllLocked: probeFiles.every(({ isLocked }) => isLocked),
     };
   };
   try {
-    const holdProbeFile = async (node: string, part: number) =>
+    const holdProbeFile = async (node: string, nodeIndex: number) =>
       (
         await withNodeName(
           node,
-          links.open({ node, stream: poolStreams.trial }, { pool, trial: probeId, part }, signal),
+          links.open({ node, stream: poolStreams.trial }, { pool, trial: probeId, part: nodeIndex }, signal),
         )
       )
         .on('error', () => undefined)
@@ -127,17 +141,17 @@ const evaluateProbe = (
   observations: readonly Observation[],
 ): boolean | null => {
   for (const { node, visibleNodes } of observations) {
-    const other = nodes.find((candidate) => candidate !== node && visibleNodes.includes(candidate) !== isShared);
-    if (other === undefined) continue;
+    const otherNode = nodes.find((candidate) => candidate !== node && visibleNodes.includes(candidate) !== isShared);
+    if (otherNode === undefined) continue;
     throw new AppError(
       'POOL_UNUSABLE',
       isShared
         ? {
-            message: `${path} is not shared between ${node} and ${other}: a test file written on ${other} is not visible on ${node}`,
+            message: `${path} is not shared between ${node} and ${otherNode}: a test file written on ${otherNode} is not visible on ${node}`,
             hint: 'Mount the same shared file system at this path on both nodes.',
           }
         : {
-            message: `${path} is shared between ${node} and ${other}, but the pool is not marked as shared`,
+            message: `${path} is shared between ${node} and ${otherNode}, but the pool is not marked as shared`,
             hint: 'Create the pool with --shared.',
           },
     );

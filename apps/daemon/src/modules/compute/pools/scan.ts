@@ -84,12 +84,12 @@ const readKnownVolumes = async (
     ...vms.flatMap(({ value: { spec, node, task } }) => {
       // A job may be creating, migrating or deleting the VM's volumes.
       const isNeeded = task === null || task.isDone;
-      const own = getOwnedVolumes(spec).filter((volume) => volume.pool.name === pool);
+      const ownedVolumes = getOwnedVolumes(spec).filter((volume) => volume.pool.name === pool);
       const imageUsers = [...spec.disks, ...(spec.iso === null ? [] : [spec.iso])].filter(
         ({ volume }) => isNeeded && volume.pool.name === pool,
       );
       return [
-        ...own.map(
+        ...ownedVolumes.map(
           ({ name }): KnownVolume => ({
             name,
             node: isNeeded ? node : null,

@@ -234,7 +234,7 @@ describe('failover', () => {
   });
 
   it('gives up on a VM that keeps crashing', async () => {
-    const { spec } = await runVm({}, { restartsMs: Array(RESTART_LIMIT.most).fill(Date.now()) });
+    const { spec } = await runVm({}, { restartsMs: Array(RESTART_LIMIT.maxRestarts).fill(Date.now()) });
     n1.vms.set(spec.id, { spec, fence: '1', state: 'crashed' });
     await expireLease(spec);
     await expect.poll(() => readRecord(spec), POLL_OPTIONS).toMatchObject({ wanted: 'stopped', task: null });

@@ -109,7 +109,7 @@ const checkVm = async (
   if (decision === 'start') return restart(deps, { stored, state, restartsMs: [...restartsMs, nowMs] }, signal);
   const failure =
     decision === 'give-up'
-      ? `was restarted ${RESTART_LIMIT.most} times within 10 minutes and will not be restarted again automatically`
+      ? `was restarted ${RESTART_LIMIT.maxRestarts} times within 10 minutes and will not be restarted again automatically`
       : null;
   await updateUnclaimedVm(deps, { stored, change: { wanted: 'stopped' }, failure }, signal);
   return { nextCheckMs: SHORT_DELAY_MS };

@@ -16,13 +16,13 @@ export const readPlacementState = async (deps: VmsDeps, signal: AbortSignal) => 
   // The VMs are read first. If a node or pool is removed after this read, the allocation guard fails.
   const inventory = await deps.store.inventory(signal);
   const [nodes, pools] = await Promise.all([deps.nodes(signal), deps.pools.usable(signal)]);
-  const vms = inventory.vms.flatMap(({ value: { spec, node, wanted, move, task } }) => {
+  const vms = inventory.vms.flatMap(({ value: { spec, node, wanted: poolRequests, move, task } }) => {
     const isMigrating = move !== undefined && move.to !== node && task?.kind === 'vm.move';
     return (isMigrating ? [node, move.to] : [node]).map((nodeName) => ({
       name: spec.name,
       node: nodeName,
       memoryBytes: spec.memoryBytes,
-      isRunning: wanted === 'running',
+      isRunning: poolRequests === 'running',
     }));
   });
 
@@ -60,8 +60,11 @@ export const readPlacementState = async (deps: VmsDeps, signal: AbortSignal) => 
           : findPinReason(record, { pools, networks: await deps.networks.places(signal) });
       if (pinReason !== null)
         for (const { name } of candidates) if (name !== record?.node) problems.set(name, pinReason);
-      const wanted = request.pools.map(({ name, bytes }) => ({ pool: { name, nodes: pool(name).nodes }, bytes }));
-      return placeVm({ ...request, pools: wanted, checkNode: (node) => problems.get(node) ?? null }, { nodes, vms });
+      const poolRequests = request.pools.map(({ name, bytes }) => ({ pool: { name, nodes: pool(name).nodes }, bytes }));
+      return placeVm(
+        { ...request, pools: poolRequests, checkNode: (node) => problems.get(node) ?? null },
+        { nodes, vms },
+      );
     },
   };
 };

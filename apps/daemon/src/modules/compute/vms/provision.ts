@@ -19,13 +19,12 @@ import {
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
-import { confirmRecord, isConfirmed } from './confirm';
+import { confirmRecord, isConfirmed } from './confirm-restored-records';
+import { createOrRollBack } from './delete';
 import type { UsableImage, VmsDeps } from './deps';
-import { waitForFirstNode } from './first-node';
 import { type PlacementState, readPlacementState } from './placement-state';
 import { requireStopped } from './queries';
 import { requireQuota } from './quota';
-import { createOrRollBack } from './remove';
 import type { StoredVm } from './store';
 import {
   defineTaskHandler,
@@ -40,6 +39,7 @@ import {
   type TaskPlan,
   updateTaskRecord,
 } from './tasks';
+import { waitForFirstNode } from './wait-for-local-node';
 
 const MIB = 2 ** 20;
 const EMPTY_DISK_BYTES = 1024 * MIB;
@@ -80,9 +80,9 @@ const uuidFromBytes = (bytes: Buffer): string => {
  */
 const newVmIdentity = ({ clock }: VmsDeps, name: string, { actor, idempotency }: RequestContext) => {
   const id = uuidFromBytes(idempotency?.seed('machine') ?? randomBytes(16));
-  const volume = (pool: PoolLocation, part: string, format: Volume['format']): Volume => ({
+  const volume = (pool: PoolLocation, suffix: string, format: Volume['format']): Volume => ({
     pool,
-    name: `${name}-${id.slice(0, 8)}-${part}.${format}`,
+    name: `${name}-${id.slice(0, 8)}-${suffix}.${format}`,
     format,
   });
   return {

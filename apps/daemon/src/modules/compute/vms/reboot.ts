@@ -8,7 +8,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { requireFeature } from '@quorate/core/versions/features';
 import { z } from 'zod';
 import type { VmsDeps } from './deps';
-import { requireNotRunningElsewhere } from './remove';
+import { requireNotRunningElsewhere } from './running-elsewhere';
 import type { VmRecord } from './store';
 import { defineTaskHandler, type TaskHandler, updateTaskRecord } from './tasks';
 

@@ -11,7 +11,13 @@ import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error
 import { maxRevision } from '@quorate/core/restore/revision-bump';
 import { withTimeout } from '@quorate/kit/abort';
 import { commit } from '../../../platform/store/txn';
-import { confirmRecord, getLastFenceBefore, isConfirmed, mayBeNewerThanRecord, toDesiredState } from './confirm';
+import {
+  confirmRecord,
+  getLastFenceBefore,
+  isConfirmed,
+  mayBeNewerThanRecord,
+  toDesiredState,
+} from './confirm-restored-records';
 import type { VmsDeps } from './deps';
 import { fetchVmStatuses } from './queries';
 import type { StoredVm, VmInventory, VmRecord } from './store';
@@ -109,9 +115,10 @@ export const reconcile = async (deps: VmsDeps, node: string): Promise<void> => {
   }
   // Start over, to compare the newly confirmed records in their current state.
   if (isAnyConfirmed) return reconcile(deps, node);
-  const known = new Set(vms.map(({ spec }) => spec.id));
+  const recordedIds = new Set(vms.map(({ spec }) => spec.id));
   for (const stored of inventory.vms)
-    if (stored.value.node === node && !known.has(stored.value.spec.id)) await deleteIfCreationFailed(deps, stored);
+    if (stored.value.node === node && !recordedIds.has(stored.value.spec.id))
+      await deleteIfCreationFailed(deps, stored);
 };
 
 const planStep = async (deps: VmsDeps, inventory: VmInventory, reported: ReportedVm): Promise<Step> => {
@@ -242,10 +249,10 @@ export const handleStatusReport = async (
     const { value: record, modRevision } = found;
     const { name, ha } = record.spec;
     const isBusy = isJobActive(await getPendingJob(deps, record, signal));
-    const wanted = isBusy || (ha && status.state === 'crashed') ? record.wanted : toDesiredState(status);
+    const desiredState = isBusy || (ha && status.state === 'crashed') ? record.wanted : toDesiredState(status);
     const detail = `VM ${name} on node ${node} ${message}${status.detail === null ? '' : `: ${status.detail.slice(0, 300)}`}`;
     const then = [
-      store.put({ ...record, wanted, heardSince: status.since }),
+      store.put({ ...record, wanted: desiredState, heardSince: status.since }),
       await events.toPut({ type, subject: name, detail }, signal),
     ];
     if ((await commit(deps, { compares: [store.unchanged(name, modRevision)], then }, { signal })).ok) break;

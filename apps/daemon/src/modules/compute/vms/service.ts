@@ -14,16 +14,19 @@ import { z } from 'zod';
 import type { JobRun } from '../../jobs/job-kind';
 import { defineVmJobKind } from '../vm-job';
 import { createClaims } from './claims';
+import { createDeleteHandler, createDeleteOperation } from './delete';
 import type { VmsContext, VmsDeps, VmsServiceDeps } from './deps';
+import { createEditHandlers, createEditOperations } from './edit';
 import { startFailoverLoop } from './failover';
-import { createLifecycle, createLifecycleHandlers } from './lifecycle';
 import { renderVmMetrics } from './metrics';
 import { createMigrationHandler, createMigrations } from './migrate';
 import { getMigrationVerdict } from './migration-verdict';
+import { createPowerHandlers, createPowerOperations } from './power';
 import { createProvisioning, createProvisioningHandlers } from './provision';
 import { createVmQueries } from './queries';
 import { createRebootHandler } from './reboot';
 import { createReconciler, handleStatusReport } from './reconcile';
+import { createSnapshotHandlers, createSnapshotOperations } from './snapshots';
 import { createVmsStore } from './store';
 
 /** Limits status reports per node, because each report reads all VM records and writes a record and an event. */
@@ -38,8 +41,8 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
   const claims = createClaims({ ...context, store });
   const deps: VmsDeps = { ...context, ...services, logger: context.logger.child({ component: 'vms' }), store, claims };
   const { scheduleReconcile, watch } = createReconciler(deps);
-  const { start, reboot, ...lifecycle } = createLifecycle(deps);
-  const { drain, migrate } = createMigrations(deps, lifecycle.stop);
+  const { start, reboot, ...power } = createPowerOperations(deps);
+  const { drain, migrate } = createMigrations(deps, power.stop);
 
   // A cluster without nodes has no VMs to fail over, so it does not watch their claims.
   const startFailover = lazy(() => startFailoverLoop(deps));
@@ -53,7 +56,10 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
 
   const handlers = [
     ...createProvisioningHandlers(deps, watch),
-    ...createLifecycleHandlers(deps),
+    ...createPowerHandlers(deps),
+    ...createEditHandlers(deps),
+    ...createSnapshotHandlers(deps),
+    createDeleteHandler(deps),
     createRebootHandler(deps),
     createMigrationHandler(deps),
   ];
@@ -71,7 +77,10 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
     vms: {
       ...createVmQueries(deps),
       ...createProvisioning(deps, watch),
-      ...lifecycle,
+      ...power,
+      ...createEditOperations(deps),
+      ...createSnapshotOperations(deps),
+      ...createDeleteOperation(deps),
       migrate,
       start: async (...request: Parameters<typeof start>) => {
         const task = await start(...request);

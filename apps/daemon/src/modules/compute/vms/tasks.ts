@@ -13,7 +13,7 @@ import { z } from 'zod';
 import { commit, type MutationContext, type Txn } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import { buildVmJob } from '../vm-job';
-import { confirmRecord, isConfirmed } from './confirm';
+import { confirmRecord, isConfirmed } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
 import type { StoredVm, VmRecord } from './store';
 

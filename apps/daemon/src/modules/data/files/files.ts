@@ -81,8 +81,8 @@ export const createFiles = (deps: FilesDeps) => {
      * Reserves the name and the quota for a file, or resumes an upload of the same content under that name.
      * @throws AppError `CONFLICT`, `PAYLOAD_TOO_LARGE`, `QUOTA_EXCEEDED` or `DISK_FULL`.
      */
-    upload: (requested: FileContent, change: AuditedMutationContext): Promise<FileUpload> =>
-      beginUpload(deps, requested, change),
+    upload: (requested: FileContent, mutation: AuditedMutationContext): Promise<FileUpload> =>
+      beginUpload(deps, requested, mutation),
     /**
      * Receives content, starting at the body's offset.
      * @throws AppError `FORBIDDEN`, `NOT_FOUND`, `FILE_CORRUPT`, `FILE_UNAVAILABLE` or `DISK_FULL`.
@@ -102,8 +102,8 @@ export const createFiles = (deps: FilesDeps) => {
         throw new AppError('INVALID_INPUT', {
           message: `the requested range starts at byte ${range.first}, but ${file.name} is only ${sizeBytes} bytes long`,
         });
-      const part = { sha256, from: range?.first ?? 0, to: Math.min((range?.last ?? sizeBytes) + 1, sizeBytes) };
-      return { stream: await toReadable(readPart(deps, { file, part }, signal)), sizeBytes, sha256 };
+      const byteRange = { sha256, from: range?.first ?? 0, to: Math.min((range?.last ?? sizeBytes) + 1, sizeBytes) };
+      return { stream: await toReadable(readPart(deps, { file, part: byteRange }, signal)), sizeBytes, sha256 };
     },
     /**
      * Deletes a file, or cancels its upload.
@@ -174,7 +174,7 @@ export const createInternalFiles = (deps: FilesDeps) => {
 
 const readPart = async function* (
   { blobs, peers }: FilesDeps,
-  { file, part }: { readonly file: FileContent; readonly part: ContentRange },
+  { file, part: byteRange }: { readonly file: FileContent; readonly part: ContentRange },
   signal: AbortSignal,
 ) {
   const blob = await blobs.getBlob(file.sha256);
@@ -183,7 +183,7 @@ const readPart = async function* (
     ? null
     : (await peers.queryAll(signal)).find((replica) => !replica.isSelf && hasCompleteCopy(replica, file));
   if (peer === undefined) throw fileUnavailableError(file);
-  yield* peer === null ? blobs.read(file.sha256, part) : peers.fetch(peer, part, signal);
+  yield* peer === null ? blobs.read(file.sha256, byteRange) : peers.fetch(peer, byteRange, signal);
 };
 
 /**

@@ -172,7 +172,7 @@ const pickForRequest = (deps: ExternalClaimDeps, { kinds, queues, max }: ClaimJo
     classes,
     max: Math.min(max, MAX_JOBS_PER_RESPONSE),
     capacityOfKind: () => MAX_JOBS_PER_RESPONSE,
-    assignment: { at: 0, of: 1 },
+    assignment: { workerIndex: 0, workerCount: 1 },
     nowMs: clock.monotonic(),
   };
   return pickJobs([queueCache.open, queueCache.live], options).picked;

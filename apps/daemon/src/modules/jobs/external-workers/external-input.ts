@@ -10,8 +10,8 @@ import { formatBytes } from '@quorate/core/text/format';
  *
  * @throws AppError `INVALID_INPUT` if one of the kinds is built in.
  */
-export const rejectBuiltInKinds = (kinds: readonly string[], known: ReadonlyMap<string, unknown>): void => {
-  const builtIn = kinds.filter((kind) => isBuiltInKind(kind) || known.has(kind));
+export const rejectBuiltInKinds = (kinds: readonly string[], builtInKinds: ReadonlyMap<string, unknown>): void => {
+  const builtIn = kinds.filter((kind) => isBuiltInKind(kind) || builtInKinds.has(kind));
   if (builtIn.length === 0) return;
   throw new AppError('INVALID_INPUT', {
     message: `external workers cannot claim built-in job kinds: ${builtIn.join(', ')}`,

@@ -42,8 +42,8 @@ export const createExternalMonitor = (deps: ExternalMonitorDeps): ((signal: Abor
   const firstSeenAt = new Map<string, number>();
 
   /** Returns the milliseconds since this condition was first observed. */
-  const trackAgeMs = (condition: string, seen: Set<string>): number => {
-    seen.add(condition);
+  const trackAgeMs = (condition: string, activeConditions: Set<string>): number => {
+    activeConditions.add(condition);
     const now = deps.clock.monotonic();
     const from = firstSeenAt.get(condition) ?? now;
     firstSeenAt.set(condition, from);
@@ -53,11 +53,11 @@ export const createExternalMonitor = (deps: ExternalMonitorDeps): ((signal: Abor
   const getForcedOutcome = (
     { claim, id, timeoutMs }: RunningAttempt,
     { leaseSeconds }: ExternalWorker,
-    seen: Set<string>,
+    activeConditions: Set<string>,
   ): AttemptEnd | null => {
     const key = `${claim.key} ${id}`;
-    const ageMs = trackAgeMs(key, seen);
-    if (deps.isCancelled(id) && trackAgeMs(`${key} cancel`, seen) > leaseSeconds * 1_000 + GRACE_MS)
+    const ageMs = trackAgeMs(key, activeConditions);
+    if (deps.isCancelled(id) && trackAgeMs(`${key} cancel`, activeConditions) > leaseSeconds * 1_000 + GRACE_MS)
       return {
         kind: 'cancelled',
         error: { code: 'CANCELLED', message: 'the job was canceled, and its worker did not stop it in time' },
@@ -70,13 +70,13 @@ export const createExternalMonitor = (deps: ExternalMonitorDeps): ((signal: Abor
   return async (signal) => {
     if (deps.mayHaveMissed(0n, RECONNECT_GRACE_MS)) await renewExternalLeases(deps, signal);
     const external = new Set(deps.isPrimary() ? deps.external() : []);
-    const seen = new Set<string>();
+    const activeConditions = new Set<string>();
     const { claims } = external.size === 0 ? { claims: [] } : await readClaims(deps.etcd, {}, signal);
     for (const claim of claims.filter(({ worker }) => external.has(worker))) {
       const worker = await deps.registry.find(claim.worker, signal).catch(ignoreIfGone);
       if (worker === null) continue;
       for (const { id, timeoutMs } of claim.jobs) {
-        const end = getForcedOutcome({ claim, id, timeoutMs: timeoutMs ?? null }, worker, seen);
+        const end = getForcedOutcome({ claim, id, timeoutMs: timeoutMs ?? null }, worker, activeConditions);
         if (end === null) continue;
         await deps.outcomeWriter.end({ worker, jobId: id, fence: getFencingToken(claim), end }).catch(ignoreIfGone);
         deps.onJobFinished(id);
@@ -86,7 +86,7 @@ export const createExternalMonitor = (deps: ExternalMonitorDeps): ((signal: Abor
         );
       }
     }
-    for (const key of firstSeenAt.keys()) if (!seen.has(key)) firstSeenAt.delete(key);
+    for (const key of firstSeenAt.keys()) if (!activeConditions.has(key)) firstSeenAt.delete(key);
   };
 };
 

@@ -6,7 +6,7 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import type { Clock } from '@quorate/kit/clock';
-import type { Buckets } from '../store/buckets';
+import type { Buckets } from '../store/expiry-buckets';
 import { LANE_OPS_MAX, type Lane } from '../store/lane';
 import { readFreedStep } from '../store/limits-store';
 import { createBudget, fitOutcomes, planOutcomes } from '../store/outcome-store';
@@ -71,10 +71,10 @@ export const createExternalOutcomeWriter = (deps: ExternalOutcomeWriterDeps): Ex
     if (first === undefined) return null;
     const { id } = first.worker.registration;
     const batch = waiting.filter(({ worker }) => worker.registration.id === id);
-    const taken = new Set(batch.slice(0, MAX_BATCH_SIZE));
-    waiting = waiting.filter((item) => !taken.has(item));
+    const selected = new Set(batch.slice(0, MAX_BATCH_SIZE));
+    waiting = waiting.filter((item) => !selected.has(item));
     busy.add(id);
-    return [...taken];
+    return [...selected];
   };
 
   const send = async (lane: Lane, batch: readonly PendingOutcome[]): Promise<void> => {
@@ -127,8 +127,8 @@ const writeOutcomes = async (
   // Reserve one extra operation per job, for deleting its progress.
   const budget = createBudget(LANE_OPS_MAX - MAX_BATCH_SIZE);
   const endedAtMs = deps.clock.now();
-  const parts = touched.flatMap((claim, at) => {
-    const { jobs } = loadClaim(reportedClaims[at] ?? claim, values);
+  const parts = touched.flatMap((claim, index) => {
+    const { jobs } = loadClaim(reportedClaims[index] ?? claim, values);
     const all = jobs.flatMap((job) =>
       found.filter(({ item }) => item.jobId === job.id).map(({ item }) => ({ job, item, end: item.end, endedAtMs })),
     );
@@ -137,7 +137,7 @@ const writeOutcomes = async (
   });
   const included = parts.flatMap(({ outcomes }) => outcomes);
   const deferred = [
-    ...found.map(({ item }) => item).filter((item) => !included.some((ending) => ending.item === item)),
+    ...found.map(({ item }) => item).filter((item) => !included.some((outcome) => outcome.item === item)),
     ...duplicates,
   ];
   if (included.length === 0) return deferred;
@@ -152,8 +152,8 @@ const writeOutcomes = async (
   if (!(await lane.write(write, { signal, retryUntilKnown: true })).ok)
     return [...included.map(({ item }) => item), ...deferred];
   // Another replica's clock may have set the claim time, so the duration can be negative.
-  for (const [at, { claim }] of parts.entries())
-    for (const phase of ended[at]?.phases ?? [])
+  for (const [index, { claim }] of parts.entries())
+    for (const phase of ended[index]?.phases ?? [])
       if (phase !== null) deps.metrics.finished(phase, Math.max(0, endedAtMs - claim.claimedAtMs));
   for (const { item } of included) item.resolve();
   return deferred;

@@ -78,8 +78,8 @@ export const createExternalRegistry = ({
     };
   },
   find: (id, signal) => findWorker(etcd, id, signal),
-  call: async (known, requestedKinds, signal) => {
-    let worker = known;
+  call: async (knownWorker, requestedKinds, signal) => {
+    let worker = knownWorker;
     for (let tries = 0; tries < MAX_TRIES; tries += 1) {
       const { registration, modRevision, name, startedAtMs, leaseSeconds } = worker;
       const external = {
@@ -96,7 +96,7 @@ export const createExternalRegistry = ({
       worker = await findWorker(etcd, registration.id, signal);
     }
     throw new AppError('CONFLICT', {
-      message: `worker ${known.registration.id} sent several claim requests at the same time`,
+      message: `worker ${knownWorker.registration.id} sent several claim requests at the same time`,
       hint: 'Send only one claim request at a time for each worker.',
     });
   },

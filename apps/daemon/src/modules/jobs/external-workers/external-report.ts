@@ -5,13 +5,13 @@
 import type { ReportProgressInput } from '@quorate/core/api/workers';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
-import type { Buckets } from '../store/buckets';
+import type { Buckets } from '../store/expiry-buckets';
 import type { Lane } from '../store/lane';
 import { EMPTY_LOG, planAppend } from '../store/log-plan';
 import { readLogTail } from '../store/log-store';
 import { putProgress, readProgress } from '../store/progress-store';
 import { type FoundClaim, getFencingToken, type JobsEtcd, readClaims, registered } from '../store/worker-store';
-import { createPendingLines, PENDING_MAX_BYTES } from '../worker/report-pending';
+import { createPendingLines, PENDING_MAX_BYTES } from '../worker/log-buffer';
 import type { ExternalWorker } from './external-registry';
 
 /** The maximum number of tries. A write conflicts if another request changes the worker's claim or the job's log. */
@@ -34,15 +34,15 @@ export const createExternalReport = ({ etcd, clock, buckets, withLane }: Externa
     input: ReportProgressInput,
     signal: AbortSignal,
   ): Promise<boolean> => {
-    const { jobId: id, percent, message: words, lines } = input;
+    const { jobId: id, percent, message, lines } = input;
     const { registration } = worker;
     const claim = requireClaim((await readClaims(etcd, { worker: registration.id }, signal)).claims, input);
     const attempt = claim.jobs.find((job) => job.id === id)?.attempt ?? 1;
-    const hasProgress = percent !== undefined || words !== undefined;
+    const hasProgress = percent !== undefined || message !== undefined;
     const before = hasProgress ? (await readProgress(etcd, [id], signal)).get(id) : undefined;
     const progress = {
       percent: percent === undefined ? (before?.percent ?? null) : percent,
-      words: words ?? before?.words ?? '',
+      words: message ?? before?.words ?? '',
     };
     const { lease } = await buckets('log', clock.now(), signal);
     // Apply the same limits as for built-in handlers. If a report has too many lines, only the last lines are kept.

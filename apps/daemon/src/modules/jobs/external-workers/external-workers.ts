@@ -8,8 +8,8 @@ import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import type { Clock } from '@quorate/kit/clock';
 import type { JobsEngine } from '../queue/engine';
 import { getJob } from '../queue/get-job';
-import { createBuckets } from '../store/buckets';
 import { readCancelRequests } from '../store/changes-store';
+import { createBuckets } from '../store/expiry-buckets';
 import { createLane, type Lane } from '../store/lane';
 import { getFencingToken, type JobsEtcd, readClaims, unregisterWorker } from '../store/worker-store';
 import { createLanePool } from '../worker/lane-mutex';
@@ -59,7 +59,7 @@ export const createExternalWorkers = (deps: ExternalWorkersDeps): ExternalWorker
   const lane = (name: string): Lane => createLane(etcd, `${replica}-${name}`);
   const registry = createExternalRegistry({ etcd, clock });
   const buckets = createBuckets(etcd);
-  const outcomeLanes = Array.from({ length: OUTCOME_LANES }, (_, at) => lane(`x${at}`));
+  const outcomeLanes = Array.from({ length: OUTCOME_LANES }, (_, index) => lane(`x${index}`));
   const outcomeWriter = createExternalOutcomeWriter({
     etcd,
     lanes: outcomeLanes,
@@ -69,7 +69,7 @@ export const createExternalWorkers = (deps: ExternalWorkersDeps): ExternalWorker
     signal: serviceSignal,
     metrics: engine.metrics,
   });
-  const withLane = createLanePool(Array.from({ length: REPORT_LANES }, (_, at) => lane(`y${at}`)));
+  const withLane = createLanePool(Array.from({ length: REPORT_LANES }, (_, index) => lane(`y${index}`)));
 
   const claim = createExternalClaim({
     ...{ etcd, clock, random, signal: serviceSignal, engine, registry, lane: lane('w0'), canClaim },

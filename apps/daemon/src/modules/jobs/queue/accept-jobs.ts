@@ -10,12 +10,12 @@ import type { JobRecord } from '@quorate/core/jobs/job-record';
 import { withRedactedPayload } from '@quorate/core/jobs/payload-secrets';
 import type { Clock } from '@quorate/kit/clock';
 import { keys } from '../../../platform/store/keys';
-import type { Buckets } from '../store/buckets';
 import { encodeUnique, findIdempotencyRecord, findUnique, putIdempotencyRecord } from '../store/changes-store';
+import type { Buckets } from '../store/expiry-buckets';
 import { findJobs } from '../store/read-store';
 import { getUniqueKey } from '../store/records';
 import { absent, type JobsEtcd } from '../store/worker-store';
-import { resolveDependencies } from './dependents-accept';
+import { resolveDependencies } from './check-dependencies';
 import type { JobsEngine } from './engine';
 import { createOpsEstimator, ENQUEUE_OPS_MAX, type Guard, type NewJob } from './enqueue';
 import { toJob } from './job-view';
@@ -46,10 +46,12 @@ export const createAcceptJobs =
   async (inputs: readonly JobRequest[], caller: EnqueueCaller): Promise<readonly EnqueueResult[]> => {
     const [only] = inputs;
     if (only !== undefined && inputs.length === 1)
-      return enqueueBatch(deps, { batch: [await buildNewJob(deps, only, caller.by)], at: 0, inputs }, caller);
+      return enqueueBatch(deps, { batch: [await buildNewJob(deps, only, caller.by)], batchIndex: 0, inputs }, caller);
     const jobs = await Promise.all(inputs.map((input) => buildNewJob(deps, input, caller.by)));
     const batches = splitIntoBatches(jobs, caller.idempotencyKey !== null);
-    const accepted = await Promise.all(batches.map((batch, at) => enqueueBatch(deps, { batch, at, inputs }, caller)));
+    const accepted = await Promise.all(
+      batches.map((batch, batchIndex) => enqueueBatch(deps, { batch, batchIndex, inputs }, caller)),
+    );
     return accepted.flat();
   };
 
@@ -69,7 +71,7 @@ const splitIntoBatches = (jobs: readonly NewJob[], isKeyed: boolean): readonly (
     if (
       last === undefined ||
       isAlone ||
-      (isKeyed ? load.of('live') : ops) > ENQUEUE_OPS_MAX ||
+      (isKeyed ? load.countOps('live') : ops) > ENQUEUE_OPS_MAX ||
       bytes + size > MAX_BATCH_BYTES
     ) {
       batches.push([job]);
@@ -87,11 +89,11 @@ const MAX_BATCH_BYTES = 500_000;
 const needsOwnTransaction = ({ record }: NewJob): boolean =>
   record.uniqueKey !== undefined || record.after !== undefined;
 
-type Batch = { readonly batch: readonly NewJob[]; readonly at: number; readonly inputs: readonly EnqueueJob[] };
+type Batch = { readonly batch: readonly NewJob[]; readonly batchIndex: number; readonly inputs: readonly EnqueueJob[] };
 
 const enqueueBatch = async (
   deps: AcceptDeps,
-  { batch, at, inputs }: Batch,
+  { batch, batchIndex, inputs }: Batch,
   caller: EnqueueCaller,
 ): Promise<readonly EnqueueResult[]> => {
   const { signal, idempotencyKey } = caller;
@@ -100,7 +102,7 @@ const enqueueBatch = async (
   const idempotency =
     idempotencyKey === null
       ? null
-      : { key: sha256(JSON.stringify([caller.identity, idempotencyKey, at])), digest: digest() };
+      : { key: sha256(JSON.stringify([caller.identity, idempotencyKey, batchIndex])), digest: digest() };
   const unique = batch[0]?.record.uniqueKey === undefined ? null : batch[0].record;
   for (let tries = 0; tries < MAX_TRIES; tries += 1) {
     const guard =

@@ -12,7 +12,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { defineJobKind, type JobRun } from '../job-kind';
-import { createBuckets } from '../store/buckets';
+import { createBuckets } from '../store/expiry-buckets';
 import { createLane } from '../store/lane';
 import { findJob } from '../store/read-store';
 import { joinWrites, putFinished } from '../store/records';

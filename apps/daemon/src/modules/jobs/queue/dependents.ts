@@ -10,7 +10,6 @@
 import type { Clock } from '@quorate/kit/clock';
 import { isLearnerRejection } from '@quorate/kit/failure-log';
 import type { Logger } from '@quorate/kit/logger';
-import type { Buckets } from '../store/buckets';
 import {
   cancelWaitingJob,
   type DependencyState,
@@ -22,6 +21,7 @@ import {
   readWaiting,
   watchEdges,
 } from '../store/dependents-store';
+import type { Buckets } from '../store/expiry-buckets';
 import { LANE_OPS_MAX, type Lane, type LaneWrite } from '../store/lane';
 import { joinWrites, type RecordStorage } from '../store/records';
 import type { JobsEtcd } from '../store/worker-store';

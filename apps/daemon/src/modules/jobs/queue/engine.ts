@@ -9,7 +9,7 @@ import { randomHex } from '@quorate/kit/ids';
 import type { Logger } from '@quorate/kit/logger';
 import { type FenceOffset, NO_FENCE_OFFSET } from '../fencing/store';
 import type { AnyJobKind } from '../job-kind';
-import { createBuckets } from '../store/buckets';
+import { createBuckets } from '../store/expiry-buckets';
 import { createLane } from '../store/lane';
 import { ensureQueue } from '../store/queues-store';
 import type { RecordStorage } from '../store/records';
@@ -85,7 +85,7 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
   const { replica } = options;
   const kinds = new Map(options.kinds.map((kind) => [kind.kind, kind]));
   const buckets = createBuckets(etcd);
-  const lane = (at: number) => createLane(etcd, `${replica}-e${at}`);
+  const lane = (index: number) => createLane(etcd, `${replica}-e${index}`);
   // Two shared lanes are enough. More lanes would only make each batch smaller.
   const lanes = { shared: [0, 1].map(lane), guarded: [2, 3, 4, 5].map(lane) };
   let workerId = '';

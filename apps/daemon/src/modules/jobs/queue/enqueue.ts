@@ -86,21 +86,21 @@ const opsForOwnRecord = (record: JobRecord, storage: RecordStorage): number =>
  */
 export const createOpsEstimator = (): {
   readonly add: (job: NewJob) => number;
-  readonly of: (storage: RecordStorage) => number;
+  readonly countOps: (storage: RecordStorage) => number;
 } => {
   const queues = new Set<string>();
   const heads: NewJob[] = [];
   const ops = { live: 0, own: 0 };
-  const of = (storage: RecordStorage): number => ops[storage] + queues.size;
+  const countOps = (storage: RecordStorage): number => ops[storage] + queues.size;
   return {
-    of,
+    countOps,
     add: (job) => {
       queues.add(job.queueId);
       ops.live += opsForOwnRecord(job.record, 'live');
       if (!fitsPage(job.record)) ops.own += opsForOwnRecord(job.record, 'own');
       else if (!heads.some((head) => canSharePage(head, job)))
         ops.own += heads.push(job) === 1 ? 2 + MORE_PAGES_OPS : 2;
-      return Math.max(of('live'), of('own'));
+      return Math.max(countOps('live'), countOps('own'));
     },
   };
 };
@@ -182,18 +182,18 @@ const createCallTaker = ({ clock, random }: Pick<WriterDeps, 'clock' | 'random'>
       draft.count += 1;
       return idInPage(draft.page, draft.count - 1);
     };
-    let taken = 0;
+    let callCount = 0;
     for (const call of waiting) {
       if (
-        taken > 0 &&
+        callCount > 0 &&
         (call.guard !== null || call.bytes > budget.bytes || estimateOps(call.jobs, storage) > budget.ops)
       )
         break;
-      call.ids = call.jobs.map((job, at) => addToDraft(job, call.texts[at] ?? ''));
+      call.ids = call.jobs.map((job, index) => addToDraft(job, call.texts[index] ?? ''));
       budget.bytes -= call.bytes;
-      taken += 1;
+      callCount += 1;
     }
-    return { calls: waiting.splice(0, taken), drafts };
+    return { calls: waiting.splice(0, callCount), drafts };
   };
 };
 
@@ -278,7 +278,7 @@ const estimateOps = (jobs: readonly NewJob[], storage: RecordStorage): number =>
   if (jobs.length === 1 && jobs[0]?.record.awaits === undefined) return 3;
   const load = createOpsEstimator();
   for (const job of jobs) load.add(job);
-  return load.of(storage);
+  return load.countOps(storage);
 };
 
 const toJobRefs = ({ page, texts }: PageDraft): JobRef[] =>

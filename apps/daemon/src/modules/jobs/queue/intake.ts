@@ -61,7 +61,10 @@ export const createIntake = (
 
   const pick = (classes: PickOptions['classes'], max: number) => {
     const { workers } = queueCache.roster();
-    const assignment = { at: Math.max(0, workers.indexOf(worker.id)), of: Math.max(1, workers.length) };
+    const assignment = {
+      workerIndex: Math.max(0, workers.indexOf(worker.id)),
+      workerCount: Math.max(1, workers.length),
+    };
     return pickJobs([queueCache.open, queueCache.live], {
       classes,
       max,

@@ -28,8 +28,8 @@ export const createJobFactory = ({ engine, service, etcd, clock }: JobFactoryDep
    * Validates a job, and throws the same errors as enqueueing. The returned `enqueue` writes the job and returns its
    * ID, or null if the guard failed and nothing was written.
    */
-  prepare: async (input: JobRequest, by: string) => {
-    const job = await buildNewJob({ engine, clock }, input, by);
+  prepare: async (input: JobRequest, actorName: string) => {
+    const job = await buildNewJob({ engine, clock }, input, actorName);
     const { payload, sealed } = job.record;
     return {
       storedPayload: { payload, ...(sealed === undefined ? {} : { sealed }) },
@@ -52,9 +52,9 @@ export const createJobFactory = ({ engine, service, etcd, clock }: JobFactoryDep
   /** Enqueues a job immediately. The same idempotency key creates only one job. */
   enqueue: async (
     input: JobRequest,
-    { by, idempotencyKey, signal }: { by: string; idempotencyKey: string; signal: AbortSignal },
+    { by: actorName, idempotencyKey, signal }: { by: string; idempotencyKey: string; signal: AbortSignal },
   ) => {
-    const [accepted] = await service.enqueue([input], { by, identity: by, idempotencyKey, signal });
+    const [accepted] = await service.enqueue([input], { by: actorName, identity: actorName, idempotencyKey, signal });
     if (accepted === undefined)
       throw new AppError('INTERNAL', { message: 'the job queue returned no result for an enqueued job' });
     return accepted;

@@ -10,7 +10,7 @@ import type { Clock } from '@quorate/kit/clock';
 import type { z } from 'zod';
 import { withBoundedRanges } from '../../../platform/store/bounded-ranges';
 import { withConsistency } from '../../../platform/store/local-reads';
-import { createBuckets } from '../store/buckets';
+import { createBuckets } from '../store/expiry-buckets';
 import { createQueuesReader, findJobs, sumClasses } from '../store/read-store';
 import type { JobsIndex } from '../store/search-index';
 import type { JobsEtcd } from '../store/worker-store';

@@ -37,10 +37,10 @@ describe('admitWithin', () => {
     const queues = fc.constantFrom('a', 'b', 'c');
     fc.assert(
       fc.property(fc.array(queues), fc.dictionary(queues, fc.integer({ min: -3, max: 9 })), (names, places) => {
-        const jobs = names.map((name, at) => ({ name, at, count: 1 + (at % 3) }));
+        const jobs = names.map((name, index) => ({ name, at: index, count: 1 + (index % 3) }));
         const { admitted, short } = admitWithin(jobs, ({ name }) => name, new Map(Object.entries(places)));
         const expandJobs = (groups: readonly (typeof jobs)[number][], queueName: string) =>
-          groups.flatMap(({ name, at, count }) => Array(name === queueName ? count : 0).fill(at));
+          groups.flatMap(({ name, at: index, count }) => Array(name === queueName ? count : 0).fill(index));
         for (const name of ['a', 'b', 'c']) {
           expect(expandJobs(admitted, name)).toEqual(expandJobs(jobs, name).slice(0, Math.max(0, places[name] ?? 0)));
           expect(short.has(name)).toBe(expandJobs(admitted, name).length < expandJobs(jobs, name).length);

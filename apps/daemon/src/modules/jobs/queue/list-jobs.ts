@@ -125,7 +125,7 @@ const listAt = async (
   const jobs: Job[] = [];
   let scanned = 0;
   const from = Math.max(0, order.indexOf(cursorPhase as JobPhase));
-  for (const [at, phase] of order.slice(from).entries()) {
+  for (const [phaseOffset, phase] of order.slice(from).entries()) {
     for (let after = skip(phase, phase === cursorPhase ? cursorAfter : ''); after !== null; ) {
       const limit = input.limit - jobs.length;
       const page = await readPage(etcd, { phase, queueIds, limit, after: after || null }, signal);
@@ -140,7 +140,7 @@ const listAt = async (
       if (after !== null && (jobs.length > 0 || scanned >= MAX_SCANNED_RECORDS))
         return { jobs, nextCursor: formatCursor({ phase, after, revision }) };
     }
-    const nextPhase = order[from + at + 1];
+    const nextPhase = order[from + phaseOffset + 1];
     if (jobs.length >= input.limit && nextPhase !== undefined)
       return { jobs, nextCursor: formatCursor({ phase: nextPhase, after: '', revision }) };
   }

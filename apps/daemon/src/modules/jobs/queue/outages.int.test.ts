@@ -99,11 +99,14 @@ describe('the result of a finished job', () => {
     const { server, runs, enqueue, finish } = await startWorker('127.0.42.21');
     const { client } = server;
     const id = await enqueue('one');
-    const put = (at: number) =>
-      client.txn({ compares: [], then: [{ kind: 'put', key: `fill/${at % 4}`, value: Buffer.alloc(500_000, at) }] });
+    const put = (index: number) =>
+      client.txn({
+        compares: [],
+        then: [{ kind: 'put', key: `fill/${index % 4}`, value: Buffer.alloc(500_000, index) }],
+      });
     const fillDatabase = async (): Promise<unknown> => {
-      for (let at = 0; ; at += 1) {
-        const rejection = await put(at).then(
+      for (let index = 0; ; index += 1) {
+        const rejection = await put(index).then(
           () => null,
           (error: unknown) => error,
         );

@@ -5,7 +5,7 @@
 import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
 import { splitList } from '@quorate/core/config/address';
 import { AppError } from '@quorate/core/errors/app-error';
-import { hasRoomForJobs } from '@quorate/core/health/database-space';
+import { hasSpaceForJobs } from '@quorate/core/health/database-space';
 import type { EtcdStatus } from '@quorate/etcd/api';
 import { createLatch } from '@quorate/kit/abort';
 import type { ServiceContext } from '../../../platform/context';
@@ -232,7 +232,7 @@ const createSpaceCheck = (
     const wantedBytes =
       acceptedBytes + jobs.reduce((sum, { payload }) => sum + RECORD_BYTES + JSON.stringify(payload).length, 0);
     if (
-      !hasRoomForJobs(
+      !hasSpaceForJobs(
         { sizeBytes: Number(current.dbSizeBytes), inUseBytes: Number(current.dbInUseBytes), quotaBytes },
         wantedBytes,
       )

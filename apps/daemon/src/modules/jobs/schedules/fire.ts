@@ -49,7 +49,7 @@ const resetFutureTimes = (record: ScheduleRecord, nowMs: number): ScheduleRecord
 export const fireDue = async (deps: FireDeps, name: string, signal: AbortSignal): Promise<number> => {
   let steps: readonly TickStep[] | null = null;
   let created = 0;
-  for (let at = 0; ; at += 1) {
+  for (let index = 0; ; index += 1) {
     const stored = (await deps.store.find(name, signal))?.stored ?? null;
     if (stored === null || stored.value.isPaused) return created;
     const nowMs = deps.clock.now();
@@ -58,8 +58,8 @@ export const fireDue = async (deps: FireDeps, name: string, signal: AbortSignal)
       return created;
     }
     steps ??= planSteps(stored.value, nowMs);
-    const step = steps[at];
-    const previousStep = steps[at - 1];
+    const step = steps[index];
+    const previousStep = steps[index - 1];
     // If the schedule is not where the previous step left it, another replica has advanced it.
     if (step === undefined || (previousStep !== undefined && stored.value.doneMs !== previousStep.toMs)) return created;
     const outcome = await runStep(deps, { stored, step }, signal);

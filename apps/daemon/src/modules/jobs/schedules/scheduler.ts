@@ -55,9 +55,9 @@ export const startScheduler = (deps: SchedulerDeps, signal: AbortSignal): readon
     await mayFire(signal);
     const nowMs = clock.now();
     const ready = [...dueByName].filter(([, due]) => getFireTimeMs(due) <= nowMs);
-    for (let at = 0; at < ready.length; at += FIRE_CONCURRENCY) {
+    for (let offset = 0; offset < ready.length; offset += FIRE_CONCURRENCY) {
       const results = await Promise.allSettled(
-        ready.slice(at, at + FIRE_CONCURRENCY).map(([name, due]) => fireOne(name, due)),
+        ready.slice(offset, offset + FIRE_CONCURRENCY).map(([name, due]) => fireOne(name, due)),
       );
       const failed = results.find((result) => result.status === 'rejected');
       if (failed !== undefined) throw failed.reason;

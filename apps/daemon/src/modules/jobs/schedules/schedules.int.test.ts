@@ -93,9 +93,9 @@ const startReplica = (
   const service = createJobsService({ etcd: client, clock: systemClock, engine, replica: name });
   const jobs = createJobFactory({ engine, service, etcd: client, clock: systemClock });
   const store = createSchedulesStore(client);
-  const requireReplica = async (wanted: string): Promise<void> => {
-    if (!members.has(wanted))
-      throw new AppError('INVALID_INPUT', { message: `no member of this cluster is named ${wanted}` });
+  const requireReplica = async (replicaName: string): Promise<void> => {
+    if (!members.has(replicaName))
+      throw new AppError('INVALID_INPUT', { message: `no member of this cluster is named ${replicaName}` });
   };
   const end = async (): Promise<void> => {
     shutdown.abort();
@@ -120,13 +120,13 @@ const startReplica = (
 };
 
 let seeds = 0;
-const change = (overrides: Partial<MutationContext['idempotency']> = {}): MutationContext<JobCaller> => {
+const createMutation = (overrides: Partial<MutationContext['idempotency']> = {}): MutationContext<JobCaller> => {
   seeds += 1;
   const seedBytes = Buffer.alloc(32, seeds);
   return {
     actor: { name: 'ada', role: 'admin', scopes: null },
     idempotency: {
-      seed: (label) => Buffer.from([...seedBytes].map((byte, at) => byte ^ (label.charCodeAt(at) || 0))),
+      seed: (label) => Buffer.from([...seedBytes].map((byte, index) => byte ^ (label.charCodeAt(index) || 0))),
       isRetry: false,
       ...overrides,
     },
@@ -158,17 +158,19 @@ const allJobs = async (service: JobsService) => {
 
 describe('a schedule with a secret', () => {
   const job = { kind: 'http.request', payload: { n: 1, token: 'geheim' } };
-  const shown = { n: 1, token: '…' };
+  const redactedPayload = { n: 1, token: '…' };
 
   it('stores the secret encrypted, passes it to the handler, and keeps it when the redacted payload is sent back', async () => {
     const { schedules, service } = startReplica('n1', { works: true });
-    expect((await schedules.put(scheduleRequest('nightly', { job }), change())).after.job.payload).toEqual(shown);
-    await schedules.put(
-      scheduleRequest('nightly', { job: { ...job, payload: shown }, timing: { every: '2h' } }),
-      change(),
+    expect((await schedules.put(scheduleRequest('nightly', { job }), createMutation())).after.job.payload).toEqual(
+      redactedPayload,
     );
-    const { job: created } = await schedules.run('nightly', change());
-    expect(created.payload).toEqual(shown);
+    await schedules.put(
+      scheduleRequest('nightly', { job: { ...job, payload: redactedPayload }, timing: { every: '2h' } }),
+      createMutation(),
+    );
+    const { job: created } = await schedules.run('nightly', createMutation());
+    expect(created.payload).toEqual(redactedPayload);
     await expect.poll(async () => (await service.show(created.id, NEVER)).result, { timeout: 10_000 }).toBe('geheim');
     const stored = await server.client.get(keys.schedule('nightly'));
     expect(Buffer.from(stored?.value ?? []).toString()).not.toContain('geheim');
@@ -176,17 +178,19 @@ describe('a schedule with a secret', () => {
 
   it('is unchanged by an identical put, and changed by a different secret', async () => {
     const { schedules } = startReplica('n1');
-    const { after } = await schedules.put(scheduleRequest('nightly', { job }), change());
-    expect((await schedules.put(scheduleRequest('nightly', { job }), change())).after).toEqual(after);
+    const { after } = await schedules.put(scheduleRequest('nightly', { job }), createMutation());
+    expect((await schedules.put(scheduleRequest('nightly', { job }), createMutation())).after).toEqual(after);
     const other = { job: { ...job, payload: { ...job.payload, token: 'anders' } } };
-    expect((await schedules.put(scheduleRequest('nightly', other), change())).after.etag).not.toBe(after.etag);
+    expect((await schedules.put(scheduleRequest('nightly', other), createMutation())).after.etag).not.toBe(after.etag);
   });
 
   it('requires the secret again if the rest of the payload changes', async () => {
     const { schedules } = startReplica('n1');
-    await schedules.put(scheduleRequest('nightly', { job }), change());
-    const other = { job: { ...job, payload: { ...shown, n: 2 } } };
-    expect(await getErrorCode(() => schedules.put(scheduleRequest('nightly', other), change()))).toBe('INVALID_INPUT');
+    await schedules.put(scheduleRequest('nightly', { job }), createMutation());
+    const other = { job: { ...job, payload: { ...redactedPayload, n: 2 } } };
+    expect(await getErrorCode(() => schedules.put(scheduleRequest('nightly', other), createMutation()))).toBe(
+      'INVALID_INPUT',
+    );
   });
 });
 
@@ -196,7 +200,7 @@ describe('a schedule', () => {
     const { schedules } = startReplica('n1', { clock });
     const { before, after } = await schedules.put(
       scheduleRequest('nightly', { timing: { cron: '0 3 * * *', zone: 'Europe/Berlin' } }),
-      change(),
+      createMutation(),
     );
     expect(before).toBeNull();
     expect(after).toMatchObject({
@@ -207,13 +211,13 @@ describe('a schedule', () => {
       timing: { cron: '0 3 * * *', zone: 'Europe/Berlin' },
     });
     expect(after.next.slice(0, 2)).toEqual(['1970-01-01T02:00:00.000Z', '1970-01-02T02:00:00.000Z']);
-    const paused = await schedules.pause({ name: 'nightly' }, change());
+    const paused = await schedules.pause({ name: 'nightly' }, createMutation());
     expect(paused.after).toMatchObject({ isPaused: true, next: [] });
     expect(paused.after.etag).not.toBe(after.etag);
-    expect((await schedules.resume({ name: 'nightly', ifMatch: paused.after.etag }, change())).after.next).toHaveLength(
-      5,
-    );
-    expect(await schedules.remove({ name: 'nightly' }, change())).toMatchObject({ name: 'nightly' });
+    expect(
+      (await schedules.resume({ name: 'nightly', ifMatch: paused.after.etag }, createMutation())).after.next,
+    ).toHaveLength(5);
+    expect(await schedules.remove({ name: 'nightly' }, createMutation())).toMatchObject({ name: 'nightly' });
     expect(await getErrorCode(() => schedules.get('nightly', NEVER))).toBe('NOT_FOUND');
   });
 
@@ -223,22 +227,23 @@ describe('a schedule', () => {
     ['a date that never occurs', { timing: { cron: '0 0 30 2 *' } }],
     ['a payload that does not fit its kind', { job: { kind: 'http.request', payload: { n: 'x' } } }],
   ])('with %s is rejected', async (_, overrides) => {
-    expect(await getErrorCode(() => startReplica('n1').schedules.put(scheduleRequest('a', overrides), change()))).toBe(
-      'INVALID_INPUT',
-    );
+    expect(
+      await getErrorCode(() => startReplica('n1').schedules.put(scheduleRequest('a', overrides), createMutation())),
+    ).toBe('INVALID_INPUT');
   });
 
   it('rejects an outdated ETag, and keeps its ETag across ticks', async () => {
     const clock = createManualClock(0);
     const { schedules, fire } = startReplica('n1', { clock });
-    const first = (await schedules.put(scheduleRequest('a'), change())).after;
+    const first = (await schedules.put(scheduleRequest('a'), createMutation())).after;
     clock.advance(HOUR);
     expect(await fire('a')).toBe(1);
-    const second = (await schedules.put(scheduleRequest('a', { missed: 'all', ifMatch: first.etag }), change())).after;
+    const second = (await schedules.put(scheduleRequest('a', { missed: 'all', ifMatch: first.etag }), createMutation()))
+      .after;
     for (const stale of [
-      () => schedules.put(scheduleRequest('a', { ifMatch: first.etag }), change()),
-      () => schedules.pause({ name: 'a', ifMatch: first.etag }, change()),
-      () => schedules.remove({ name: 'a', ifMatch: first.etag }, change()),
+      () => schedules.put(scheduleRequest('a', { ifMatch: first.etag }), createMutation()),
+      () => schedules.pause({ name: 'a', ifMatch: first.etag }, createMutation()),
+      () => schedules.remove({ name: 'a', ifMatch: first.etag }, createMutation()),
     ])
       expect(await getErrorCode(stale)).toBe('STALE_EDIT');
     expect(await schedules.get('a', NEVER)).toMatchObject({
@@ -250,18 +255,18 @@ describe('a schedule', () => {
 
   it('is created and deleted once when a request is retried with the same idempotency key', async () => {
     const { schedules } = startReplica('n1');
-    const request = change();
+    const request = createMutation();
     const { after } = await schedules.put(scheduleRequest('a'), request);
     const retried = { ...request, idempotency: { ...request.idempotency, isRetry: true } };
     expect((await schedules.put(scheduleRequest('a', { ifMatch: '1' }), retried)).after.etag).toBe(after.etag);
-    await schedules.remove({ name: 'a' }, change());
-    expect(await schedules.remove({ name: 'a' }, change({ isRetry: true }))).toBeNull();
-    expect(await getErrorCode(() => schedules.remove({ name: 'a' }, change()))).toBe('NOT_FOUND');
+    await schedules.remove({ name: 'a' }, createMutation());
+    expect(await schedules.remove({ name: 'a' }, createMutation({ isRetry: true }))).toBeNull();
+    expect(await getErrorCode(() => schedules.remove({ name: 'a' }, createMutation()))).toBe('NOT_FOUND');
   });
 
   it('is listed by name in pages, and an unreadable one is reported and can be replaced', async () => {
     const { schedules, fire } = startReplica('n1');
-    for (const name of ['c', 'a', 'd']) await schedules.put(scheduleRequest(name), change());
+    for (const name of ['c', 'a', 'd']) await schedules.put(scheduleRequest(name), createMutation());
     await server.client.txn({
       compares: [],
       then: [{ kind: 'put', key: keys.schedule('b'), value: bytes('{"v":7}') }],
@@ -276,17 +281,17 @@ describe('a schedule', () => {
     expect([rest.schedules.map(({ name }) => name), rest.nextCursor]).toEqual([['d'], null]);
     expect(await getErrorCode(() => schedules.get('b', NEVER))).toBe('RECORD_UNREADABLE');
     expect(await fire('b')).toBe(0);
-    await schedules.put(scheduleRequest('b'), change());
+    await schedules.put(scheduleRequest('b'), createMutation());
     expect((await schedules.list({ limit: 200 }, NEVER)).unreadable).toEqual([]);
   });
 
   it('can be run manually, once per idempotency key, even while paused', async () => {
     const { schedules, service } = startReplica('n1');
-    await schedules.put(scheduleRequest('a', { isPaused: true }), change());
-    const request = change();
+    await schedules.put(scheduleRequest('a', { isPaused: true }), createMutation());
+    const request = createMutation();
     const first = await schedules.run('a', request);
     expect((await schedules.run('a', request)).job.id).toBe(first.job.id);
-    expect((await schedules.run('a', change())).job.id).not.toBe(first.job.id);
+    expect((await schedules.run('a', createMutation())).job.id).not.toBe(first.job.id);
     expect((await allJobs(service)).map(({ createdBy }) => createdBy)).toEqual(['schedule:a', 'schedule:a']);
   });
 });
@@ -295,7 +300,7 @@ describe('missed ticks', () => {
   const after = async (overrides: object, hours: number) => {
     const clock = createManualClock(0);
     const { schedules, fire, service } = startReplica('n1', { clock });
-    await schedules.put(scheduleRequest('a', overrides), change());
+    await schedules.put(scheduleRequest('a', overrides), createMutation());
     clock.advance(hours * HOUR);
     const created = await fire('a');
     return {
@@ -336,7 +341,7 @@ describe('missed ticks', () => {
 
   it('do not accumulate while the schedule is paused', async () => {
     const { clock, fire, schedules } = await after({ missed: 'all', isPaused: true }, 5);
-    await schedules.resume({ name: 'a' }, change());
+    await schedules.resume({ name: 'a' }, createMutation());
     expect(await fire('a')).toBe(0);
     clock.advance(HOUR);
     expect([await fire('a'), (await schedules.get('a', NEVER)).missedTicks]).toEqual([1, 0]);
@@ -345,15 +350,15 @@ describe('missed ticks', () => {
   it('are kept when other settings change, and dropped when the timing changes', async () => {
     const clock = createManualClock(0);
     const { schedules, fire } = startReplica('n1', { clock });
-    await schedules.put(scheduleRequest('a', { missed: 'all' }), change());
+    await schedules.put(scheduleRequest('a', { missed: 'all' }), createMutation());
     clock.advance(2.5 * HOUR);
     await schedules.put(
       scheduleRequest('a', { missed: 'all', overlap: 'allow', job: { kind: 'http.request', payload: { n: 2 } } }),
-      change(),
+      createMutation(),
     );
     expect(await fire('a')).toBe(2);
     clock.advance(2 * HOUR);
-    await schedules.put(scheduleRequest('a', { missed: 'all', timing: { every: '2h' } }), change());
+    await schedules.put(scheduleRequest('a', { missed: 'all', timing: { every: '2h' } }), createMutation());
     expect(await fire('a')).toBe(0);
   });
 });
@@ -362,7 +367,7 @@ describe('a tick', () => {
   it('is skipped while the previous job is unfinished if overlap is "skip"', async () => {
     const clock = createManualClock(0);
     const { schedules, fire, service } = startReplica('n1', { clock });
-    await schedules.put(scheduleRequest('a', { overlap: 'skip' }), change());
+    await schedules.put(scheduleRequest('a', { overlap: 'skip' }), createMutation());
     clock.advance(HOUR);
     expect(await fire('a')).toBe(1);
     clock.advance(HOUR);
@@ -377,7 +382,7 @@ describe('a tick', () => {
   it('records the error if its job is invalid, and the next tick tries again', async () => {
     const clock = createManualClock(0);
     const { schedules, fire } = startReplica('n1', { clock });
-    await schedules.put(scheduleRequest('a'), change());
+    await schedules.put(scheduleRequest('a'), createMutation());
     const store = createSchedulesStore(server.client);
     const setPayload = async (n: unknown): Promise<void> => {
       const found = await store.find('a', NEVER);
@@ -404,9 +409,9 @@ describe('a tick', () => {
     const clock = createManualClock(0);
     const { schedules, fire, service } = startReplica('n1', { clock });
     const bound = scheduleRequest('a', { job: { kind: 'http.request', payload: { n: 1 }, replica: 'n3' } });
-    await schedules.put(bound, change());
+    await schedules.put(bound, createMutation());
     await expect(
-      schedules.put(scheduleRequest('b', { job: { ...bound.job, replica: 'n9' } }), change()),
+      schedules.put(scheduleRequest('b', { job: { ...bound.job, replica: 'n9' } }), createMutation()),
     ).rejects.toThrow('named n9');
     members.delete('n3');
     clock.advance(HOUR);
@@ -426,7 +431,10 @@ describe('a tick', () => {
   it('creates exactly one job when three replicas fire concurrently, over 50 ticks', async () => {
     const clock = createManualClock(0);
     const replicas = ['n1', 'n2', 'n3'].map((name) => startReplica(name, { clock }));
-    await replicas[0]?.schedules.put(scheduleRequest('a', { timing: { every: '1s' }, missed: 'all' }), change());
+    await replicas[0]?.schedules.put(
+      scheduleRequest('a', { timing: { every: '1s' }, missed: 'all' }),
+      createMutation(),
+    );
     let created = 0;
     for (let tick = 0; tick < 50; tick += 1) {
       clock.advance(1_000);
@@ -453,21 +461,21 @@ describe('the scheduler', { tags: ['extended'] }, () => {
     for (const instance of [n1, n2, n3]) instance.startScheduling(true);
     const { after } = await n3.schedules.put(
       scheduleRequest('a', { timing: { every: '1s' }, missed: 'all' }),
-      change(),
+      createMutation(),
     );
     await expect.poll(() => countTicks(n3.service), poll).toBeGreaterThanOrEqual(3);
     n1.kill();
     await expect.poll(() => countTicks(n3.service), poll).toBeGreaterThanOrEqual(6);
     n2.kill();
     await expect.poll(() => countTicks(n3.service), poll).toBeGreaterThanOrEqual(9);
-    const { last, missedTicks } = (await n3.schedules.pause({ name: 'a' }, change())).after;
+    const { last, missedTicks } = (await n3.schedules.pause({ name: 'a' }, createMutation())).after;
     const ticks = (Date.parse(last?.at ?? '') - Date.parse(after.createdAt)) / 1_000;
     expect([await countTicks(n3.service), missedTicks]).toEqual([ticks, 0]);
   });
 
   it('resets times that a replica with a clock one year ahead has written', async () => {
     const ahead = startReplica('n1', { clock: { ...systemClock, now: () => Date.now() + 365 * 24 * HOUR } });
-    const { after } = await ahead.schedules.put(scheduleRequest('a', { timing: { every: '1s' } }), change());
+    const { after } = await ahead.schedules.put(scheduleRequest('a', { timing: { every: '1s' } }), createMutation());
     expect(Date.parse(after.createdAt)).toBeGreaterThan(Date.now() + HOUR);
     const correctReplica = startReplica('n2');
     correctReplica.startScheduling(true);
@@ -484,7 +492,7 @@ describe('the scheduler', { tags: ['extended'] }, () => {
     });
     const { schedules, startScheduling } = startReplica('n1', { mayFire: () => settled });
     startScheduling(true);
-    const { after } = await schedules.put(scheduleRequest('a', { timing: { every: '1s' } }), change());
+    const { after } = await schedules.put(scheduleRequest('a', { timing: { every: '1s' } }), createMutation());
     await expect.poll(() => Date.now() - Date.parse(after.createdAt), poll).toBeGreaterThan(2_000);
     expect((await schedules.get('a', NEVER)).last).toBeNull();
     settle();
@@ -494,15 +502,15 @@ describe('the scheduler', { tags: ['extended'] }, () => {
   it('fires on another replica if the primary does not, and picks up changes immediately', async () => {
     const secondary = startReplica('n2', { works: true, clock: createAcceleratedClock(4) });
     secondary.startScheduling(false);
-    await secondary.schedules.put(scheduleRequest('a', { timing: { every: '1s' } }), change());
+    await secondary.schedules.put(scheduleRequest('a', { timing: { every: '1s' } }), createMutation());
     await expect.poll(() => countTicks(secondary.service), poll).toBeGreaterThanOrEqual(1);
     const { last } = await secondary.schedules.get('a', NEVER);
     await expect
       .poll(async () => (await secondary.service.show(last?.jobId ?? '', NEVER)).phase, poll)
       .toBe('succeeded');
-    await secondary.schedules.remove({ name: 'a' }, change());
+    await secondary.schedules.remove({ name: 'a' }, createMutation());
     const left = await countTicks(secondary.service);
-    await secondary.schedules.put(scheduleRequest('b', { timing: { every: '1s' } }), change());
+    await secondary.schedules.put(scheduleRequest('b', { timing: { every: '1s' } }), createMutation());
     await expect.poll(async () => (await secondary.schedules.get('b', NEVER)).last, poll).not.toBeNull();
     expect(await countTicks(secondary.service)).toBe(left);
   });

@@ -51,23 +51,23 @@ export const createSchedules = (deps: SchedulesDeps) => ({
    * Creates or replaces a schedule. An identical schedule keeps its ETag. Throws `INVALID_INPUT`, `PAYLOAD_TOO_LARGE`
    * or `STALE_EDIT`.
    */
-  put: (input: PutSchedule, change: MutationContext<JobCaller>) => putSchedule(deps, input, change),
+  put: (input: PutSchedule, mutation: MutationContext<JobCaller>) => putSchedule(deps, input, mutation),
   get: async (name: string, signal: AbortSignal): Promise<Schedule> =>
     toSchedule((await requireSchedule(deps, name, signal)).value, deps.clock.now()),
   list: createList(deps),
-  pause: (input: ChangeSchedule, change: MutationContext<JobCaller>) =>
-    editSchedule(deps, input, { change, update: (record) => ({ ...record, isPaused: true }) }),
+  pause: (input: ChangeSchedule, mutation: MutationContext<JobCaller>) =>
+    editSchedule(deps, input, { change: mutation, update: (record) => ({ ...record, isPaused: true }) }),
   /** Resumes a schedule. Ticks during the pause do not count as missed. */
-  resume: (input: ChangeSchedule, change: MutationContext<JobCaller>) =>
+  resume: (input: ChangeSchedule, mutation: MutationContext<JobCaller>) =>
     editSchedule(deps, input, {
-      change,
+      change: mutation,
       update: (record) => ({ ...record, isPaused: false, doneMs: deps.clock.now(), problem: null }),
     }),
   /**
    * Deletes a schedule and returns it. Returns null if it was unreadable, or if an earlier try of the same request
    * deleted it.
    */
-  remove: (input: ChangeSchedule, change: MutationContext<JobCaller>) => removeSchedule(deps, input, change),
+  remove: (input: ChangeSchedule, mutation: MutationContext<JobCaller>) => removeSchedule(deps, input, mutation),
   /** Enqueues the schedule's job now, even if the schedule is paused. The ticks are not affected. */
   run: async (
     name: string,
@@ -200,9 +200,9 @@ type Edit = {
 const editSchedule = async (
   deps: SchedulesDeps,
   input: ChangeSchedule,
-  { change, update }: Edit,
+  { change: mutation, update }: Edit,
 ): Promise<ScheduleChanged> => {
-  const { actor, idempotency, signal } = change;
+  const { actor, idempotency, signal } = mutation;
   const etag = deriveEtag(idempotency.seed('change schedule'));
   for (;;) {
     const stored = await requireSchedule(deps, input.name, signal);

@@ -127,7 +127,7 @@ export const createSchedulesStore = (etcd: SchedulesEtcd) => {
     follow: async function* (signal: AbortSignal): AsyncGenerator<ScheduleChange> {
       let after: string | null = null;
       let revision: bigint | undefined;
-      for (let more = true; more; ) {
+      for (let hasMore = true; hasMore; ) {
         const read: SchedulePage = await readPage(
           { after, limit: READ_PAGE_SIZE, ...(revision === undefined ? {} : { revision }) },
           signal,
@@ -135,7 +135,7 @@ export const createSchedulesStore = (etcd: SchedulesEtcd) => {
         revision ??= read.revision;
         for (const found of read.found) yield { name: found.name, found };
         after = read.found.at(-1)?.name ?? after;
-        more = read.more;
+        hasMore = read.more;
       }
       for await (const { events } of etcd.watch({
         prefix: keys.schedules,

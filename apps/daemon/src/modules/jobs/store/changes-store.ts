@@ -9,7 +9,7 @@ import type { Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';
-import { bucketName } from './buckets';
+import { bucketName } from './expiry-buckets';
 import type { Bucket, LaneWrite } from './lane';
 import { parseOpenEntry, takeFromEntries, toLegacyEntry } from './open-store';
 import { getStorageKey, pageWithout } from './pages';

@@ -37,16 +37,16 @@ export const readStates = async (
   ids: readonly string[],
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, DependencyState>> => {
-  const batches = Array.from({ length: Math.ceil(ids.length / LOOKUP_BATCH_SIZE) }, (_, at) =>
-    ids.slice(at * LOOKUP_BATCH_SIZE, (at + 1) * LOOKUP_BATCH_SIZE),
+  const batches = Array.from({ length: Math.ceil(ids.length / LOOKUP_BATCH_SIZE) }, (_, index) =>
+    ids.slice(index * LOOKUP_BATCH_SIZE, (index + 1) * LOOKUP_BATCH_SIZE),
   );
   const locations = (
     await Promise.all(batches.map((batch) => atOneRevision(() => locateJobs(etcd, batch, signal))))
   ).flatMap((found) => found.locations);
   return new Map(
-    ids.map((id, at) => [
+    ids.map((id, index) => [
       id,
-      FINISHED_JOB_PHASES.find((phase) => phase === locations[at]?.place) ?? (locations[at] ? 'open' : 'gone'),
+      FINISHED_JOB_PHASES.find((phase) => phase === locations[index]?.place) ?? (locations[index] ? 'open' : 'gone'),
     ]),
   );
 };
@@ -74,8 +74,11 @@ export const readEdges = async (
   signal: AbortSignal,
 ): Promise<{ readonly edges: readonly Edge[]; readonly next: string | null; readonly revision: bigint }> => {
   const from = after === null ? {} : { from: `${after}\0` };
-  const at = revision === undefined ? {} : { revision };
-  const page = await etcd.range({ prefix: keys.jobs.dependents, keysOnly: true, limit, ...from, ...at }, { signal });
+  const atRevision = revision === undefined ? {} : { revision };
+  const page = await etcd.range(
+    { prefix: keys.jobs.dependents, keysOnly: true, limit, ...from, ...atRevision },
+    { signal },
+  );
   return {
     edges: page.kvs.map(({ key }) => parseEdgeKey(key)),
     next: page.more ? (page.kvs.at(-1)?.key ?? null) : null,

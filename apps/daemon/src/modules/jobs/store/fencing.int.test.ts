@@ -5,8 +5,8 @@ import type { JobRecord } from '@quorate/core/jobs/job-record';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
-import { createBuckets } from './buckets';
 import { cancelInactiveJob } from './changes-store';
+import { createBuckets } from './expiry-buckets';
 import { createLane, type LaneWrite } from './lane';
 import { readLostClaims, recoverClaim } from './maintenance-store';
 import { getEntryJobs, parseOpenEntry, readLegacyEntries, takeFromEntries } from './open-store';
@@ -122,12 +122,13 @@ describe('a lane', () => {
   it('detects a write from another process with the same lane name and keeps the counts correct', async () => {
     const first = lane('twin');
     const second = lane('twin');
-    const put = (at: ReturnType<typeof lane>, id: string) =>
-      at.write({ compares: [], ...putReady(id, record, 'own') }, WRITE_OPTIONS);
+    const put = (targetLane: ReturnType<typeof lane>, id: string) =>
+      targetLane.write({ compares: [], ...putReady(id, record, 'own') }, WRITE_OPTIONS);
     const ids = ['1', '2', '3', '4'].map((digit) =>
       makeJobId({ queueId: 'qqqqqqq', shard: '09', priority: 5, nowMs: 1, tail: `0000000${digit}` }),
     );
-    for (const [at, id] of ids.entries()) expect((await put(at % 2 === 0 ? first : second, id)).ok).toBe(true);
+    for (const [targetLane, id] of ids.entries())
+      expect((await put(targetLane % 2 === 0 ? first : second, id)).ok).toBe(true);
     const { kvs } = await server.client.range({ prefix: keys.jobs.laneCountsPrefix('twin') });
     expect(kvs.map(({ value }) => JSON.parse(new TextDecoder().decode(value)))).toEqual([{ queued: 4 }]);
   });

@@ -21,7 +21,7 @@ export const LANE_OPS_MAX = 118;
 export const LANE_BYTES_MAX = 1_000_000;
 const RETRY_DELAY_MS = 50;
 
-/** A shared lease on which records expire. See buckets.ts. */
+/** A shared lease on which records expire. See expiry-buckets.ts. */
 export type Bucket = { readonly name: string; readonly lease: bigint };
 /**
  * A change to the number of jobs in a phase. Finished jobs are counted per retention bucket, so that the count expires

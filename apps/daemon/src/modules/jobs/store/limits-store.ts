@@ -38,7 +38,7 @@ export const readRunning = async (
     { compares: [], then: queues.map((queue) => ({ kind: 'get', key: keys.jobs.limit(queue) })) },
     { signal },
   );
-  const guards = new Map(queues.map((queue, at) => [queue, gets[at]?.modRevision ?? 0n]));
+  const guards = new Map(queues.map((queue, index) => [queue, gets[index]?.modRevision ?? 0n]));
   const { claims } = await readClaims(etcd, {}, signal);
   const byClass = new Map<string, number>();
   for (const { jobs } of claims)
@@ -107,7 +107,7 @@ export const readFreedStep = async (
   if (names.length === 0) return freedStep([]);
   const reads = names.map((name): Op => ({ kind: 'get', key: keys.jobs.queue(queueIdOfName(name)) }));
   const { gets } = await etcd.txn({ compares: [], then: reads }, { signal });
-  return freedStep(names.filter((_, at) => isLimited(gets[at] ?? null)));
+  return freedStep(names.filter((_, index) => isLimited(gets[index] ?? null)));
 };
 
 const isLimited = (kv: KeyValue | null): boolean => {

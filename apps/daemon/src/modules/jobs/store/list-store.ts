@@ -63,8 +63,8 @@ export const readPage = async (etcd: ListEtcd, query: JobsPageQuery, signal: Abo
     }
   };
   let found = known.filter(isAfterCursor);
-  for (let at = 0; at < sources.length; at += MAX_CONCURRENT_RANGES)
-    found = found.concat(...(await Promise.all(sources.slice(at, at + MAX_CONCURRENT_RANGES).map(read))));
+  for (let offset = 0; offset < sources.length; offset += MAX_CONCURRENT_RANGES)
+    found = found.concat(...(await Promise.all(sources.slice(offset, offset + MAX_CONCURRENT_RANGES).map(read))));
   // Remove duplicates, because a job that moves during the listing can be seen twice.
   const all = [...new Map(found.map((location) => [sortKey(location.id), location]))].sort(([left], [right]) =>
     left < right ? -1 : 1,

@@ -111,8 +111,8 @@ const decodeLines = (kv: KeyValue): readonly JobLogLine[] => {
   const chunk = decodeChunk(kv);
   if (chunk === null) return [];
   const first = firstLineNumber(kv);
-  return chunk.lines.map(([atMs, stream, text], at) => ({
-    seq: first + at,
+  return chunk.lines.map(([atMs, stream, text], index) => ({
+    seq: first + index,
     at: new Date(atMs).toISOString(),
     attempt: chunk.attempt,
     stream,

@@ -148,10 +148,10 @@ export const sweepPages = async (
   const prefix = keys.jobs.pages;
   const before = `${keys.jobs.pages}${encodeTime(options.beforeMs)}`;
   let from: string = prefix;
-  for (let more = true; more; ) {
+  for (let hasMore = true; hasMore; ) {
     const range = await etcd.range({ prefix, from, before, limit: SWEEP_PAGE_SIZE, keysOnly: true }, { signal });
     from = `${range.kvs.at(-1)?.key}\0`;
-    more = range.more;
+    hasMore = range.more;
     for (let next = 0; next < range.kvs.length; next += SWEEP_BATCH_SIZE) {
       const pages = range.kvs
         .slice(next, next + SWEEP_BATCH_SIZE)

@@ -12,7 +12,7 @@ import {
   toFinishedJobRecord,
 } from '@quorate/core/jobs/job-record';
 import { keys } from '../../../platform/store/keys';
-import type { Buckets } from './buckets';
+import type { Buckets } from './expiry-buckets';
 import { LANE_BYTES_MAX, type LaneWrite } from './lane';
 import { getStorageKey, type LoadedJob } from './pages';
 import {
@@ -130,12 +130,12 @@ export const planOutcomes = async (
       jobs,
     } satisfies PageResultsRecord);
     const queueId = getJobQueueId(page);
-    const by = jobs.length;
+    const jobCount = jobs.length;
     steps.push({
       ops: [{ kind: 'put', key: `${keys.jobs.pageCompletions(page)}${jobs[0]?.[0]}`, value, lease: bucket.lease }],
       counts: [
-        { queueId, phase: 'running', by: -by },
-        { queueId, phase: 'succeeded', by, bucket },
+        { queueId, phase: 'running', by: -jobCount },
+        { queueId, phase: 'succeeded', by: jobCount, bucket },
       ],
     });
   }

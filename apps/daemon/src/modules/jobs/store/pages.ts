@@ -116,8 +116,8 @@ export const checkPage = ({ key, value }: KeyValue): void => {
 /** Returns the page with the job in `slot` erased, or null if no jobs remain. */
 export const pageWithout = (value: Uint8Array, slot: number): Uint8Array | null => {
   const { lines } = parsePage(value);
-  const updatedLines = lines.map((line, at) =>
-    line.startsWith(`[${slot},`) && at > 0 ? `[${slot}]${line.endsWith(',') ? ',' : ''}` : line,
+  const updatedLines = lines.map((line, index) =>
+    line.startsWith(`[${slot},`) && index > 0 ? `[${slot}]${line.endsWith(',') ? ',' : ''}` : line,
   );
   const isEmpty = updatedLines.length > 2 && updatedLines.slice(1, -1).every((line) => /^\[\d+\],?$/.test(line));
   return isEmpty ? null : Buffer.from(updatedLines.join('\n'));

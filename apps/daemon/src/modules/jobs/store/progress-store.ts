@@ -39,8 +39,8 @@ export const readProgress = async (
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, Progress>> => {
   const progressById = new Map<string, Progress>();
-  for (let at = 0; at < ids.length; at += READ_BATCH_SIZE) {
-    const batch = ids.slice(at, at + READ_BATCH_SIZE);
+  for (let offset = 0; offset < ids.length; offset += READ_BATCH_SIZE) {
+    const batch = ids.slice(offset, offset + READ_BATCH_SIZE);
     const { gets } = await etcd.txn(
       { compares: [], then: batch.map((id) => ({ kind: 'get', key: keys.jobs.progress(id) })) },
       { signal },

@@ -114,8 +114,8 @@ export const locateJobs = async (
   };
   const succeededByPage = new Map<string, Promise<readonly JobLocation[]>>();
   const keysPerJob = gets.length / ids.length;
-  const locate = async (id: string, at: number): Promise<JobLocation | null> => {
-    const [live, own, page, ...inactive] = gets.slice(at * keysPerJob, (at + 1) * keysPerJob);
+  const locate = async (id: string, index: number): Promise<JobLocation | null> => {
+    const [live, own, page, ...inactive] = gets.slice(index * keysPerJob, (index + 1) * keysPerJob);
     if (live) return (await findInClaims(id)) ?? { id, place: 'queued', storage: 'live', kv: live };
     if (own) return { id, place: 'queued', storage: 'own', kv: own };
     for (const [index, place] of INACTIVE_PLACES.entries())
@@ -194,10 +194,10 @@ export const findJobs = async (
   signal: AbortSignal,
 ): Promise<readonly JobAtRevision[]> => {
   const found: JobAtRevision[] = [];
-  for (let at = 0; at < ids.length; at += FIND_BATCH_SIZE)
+  for (let index = 0; index < ids.length; index += FIND_BATCH_SIZE)
     await atOneRevision(async () => {
       const { locations, revision } = await confirmedRead(etcd, () =>
-        locateJobs(etcd, ids.slice(at, at + FIND_BATCH_SIZE), signal),
+        locateJobs(etcd, ids.slice(index, index + FIND_BATCH_SIZE), signal),
       );
       for (const job of await loadJobsAt(
         etcd,

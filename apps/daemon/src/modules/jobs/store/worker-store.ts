@@ -247,9 +247,11 @@ export const readJobValues = async (
 ): Promise<ReadonlyMap<string, Uint8Array>> => {
   const storageKeys = [...new Set(jobs.map(getStorageKey))];
   const values = new Map<string, Uint8Array>();
-  for (let at = 0; at < storageKeys.length; at += READ_CONCURRENCY) {
+  for (let offset = 0; offset < storageKeys.length; offset += READ_CONCURRENCY) {
     const ranges = await Promise.all(
-      storageKeys.slice(at, at + READ_CONCURRENCY).map((prefix) => etcd.range({ prefix, revision }, { signal })),
+      storageKeys
+        .slice(offset, offset + READ_CONCURRENCY)
+        .map((prefix) => etcd.range({ prefix, revision }, { signal })),
     );
     for (const { key, value } of ranges.flatMap(({ kvs }) => kvs)) values.set(key, value);
   }

@@ -48,8 +48,8 @@ const createFencedResource = () => {
   let rejected = 0;
   return {
     effect: ({ id, fence }: Pick<JobRun, 'id' | 'fence'>): void => {
-      const seen = highest.get(id) ?? 0n;
-      if (BigInt(fence) < seen) rejected += 1;
+      const highestSeen = highest.get(id) ?? 0n;
+      if (BigInt(fence) < highestSeen) rejected += 1;
       else highest.set(id, BigInt(fence));
     },
     highest: (id: string) => highest.get(id) ?? null,
@@ -228,23 +228,23 @@ const corruptPage = async ({ server: { client } }: World, service: JobsService):
   return ids;
 };
 
-const restartReplica = (world: World, at: number): void => {
-  world.replicas[at] = startReplica(`n${at}`, world);
+const restartReplica = (world: World, index: number): void => {
+  world.replicas[index] = startReplica(`n${index}`, world);
 };
 
 /** Injects a random fault, or restarts a replica that is down. */
 const injectFault = async (world: World): Promise<void> => {
   const { server, random, replicas } = world;
-  const at = Math.floor(random() * replicas.length);
-  const replica = replicas[at] ?? null;
+  const index = Math.floor(random() * replicas.length);
+  const replica = replicas[index] ?? null;
   const roll = random();
-  if (replica === null) return restartReplica(world, at);
+  if (replica === null) return restartReplica(world, index);
   if (roll < 0.35) {
-    replicas[at] = null;
+    replicas[index] = null;
     return replica.crash();
   }
   if (roll < 0.6) {
-    replicas[at] = null;
+    replicas[index] = null;
     return replica.stop();
   }
   if (roll < 0.8) {
@@ -324,7 +324,7 @@ export const runQueueModel = async (
     removed: new Set(),
     jump: { ms: 0 },
   };
-  for (const at of world.replicas.keys()) restartReplica(world, at);
+  for (const index of world.replicas.keys()) restartReplica(world, index);
   const corruptIds = world.replicas[0] ? await corruptPage(world, world.replicas[0].service) : [];
   const stopExternalWorkers = new AbortController();
   setMaxListeners(0, stopExternalWorkers.signal);
@@ -347,14 +347,14 @@ const runAndVerify = async (world: World, corruptIds: readonly string[]): Promis
       await createQueueSettings({ etcd: server.client, clock: systemClock }).resume('torn', NEVER);
   }
   world.jump.ms = 0;
-  for (const [at, replica] of world.replicas.entries()) if (replica === null) restartReplica(world, at);
+  for (const [index, replica] of world.replicas.entries()) if (replica === null) restartReplica(world, index);
   const [first] = world.replicas;
   if (!first) throw new Error('no replica is running');
 
   await expect.poll(async () => unfinished(await readTotalCounts(server)), DRAIN_POLL).toBe(0);
   const jobs = await listAllJobs(first.service);
   const ids = jobs.map(({ id }) => id);
-  const duplicates = jobs.filter(({ id }, at) => ids.indexOf(id) !== at || ids.lastIndexOf(id) !== at);
+  const duplicates = jobs.filter(({ id }, index) => ids.indexOf(id) !== index || ids.lastIndexOf(id) !== index);
   expect(duplicates).toEqual([]);
   expect([...world.acknowledged].filter((id) => !world.removed.has(id) && !ids.includes(id))).toEqual([]);
   const unreadable = jobs.filter(({ error }) => error?.code === 'RECORD_UNREADABLE');

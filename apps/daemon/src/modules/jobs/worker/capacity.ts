@@ -10,23 +10,23 @@ const MAX_HELD_FACTOR = 3;
 type JobType = { readonly queue: string; readonly kind: string };
 
 /**
- * * Creates the tracker. Worker capacity is freed when a handler returns (`onJobFinished`). Queue and kind capacity is
+ * Creates the tracker. Worker capacity is freed when a handler returns (`onJobFinished`). Queue and kind capacity is
  * freed when the outcome is stored (`written`).
  */
 export const createCapacity = (concurrency: number, kinds: ReadonlyMap<string, Pick<AnyJobKind, 'concurrency'>>) => {
   const byQueue = new Map<string, number>();
   const byKind = new Map<string, number>();
   let active = 0;
-  let held = 0;
+  let reserved = 0;
   const adjustHeld = ({ queue, kind }: JobType, delta: number): void => {
-    held += delta;
+    reserved += delta;
     byQueue.set(queue, (byQueue.get(queue) ?? 0) + delta);
     byKind.set(kind, (byKind.get(kind) ?? 0) + delta);
   };
   return {
-    free: (): number => Math.min(concurrency - active, MAX_HELD_FACTOR * concurrency - held),
+    free: (): number => Math.min(concurrency - active, MAX_HELD_FACTOR * concurrency - reserved),
     active: (): number => active,
-    held: (): number => held,
+    held: (): number => reserved,
     usedBy: (queue: string): number => byQueue.get(queue) ?? 0,
     capacityOfKind: (kind: string): number =>
       (kinds.get(kind)?.concurrency ?? Number.POSITIVE_INFINITY) - (byKind.get(kind) ?? 0),

@@ -181,11 +181,11 @@ describe('jobs that are claimed immediately', () => {
     let sent = 0;
     for (const replica of replicas) sent += await warmUp(replica);
     const callers = Array.from({ length: 40 }, async (_, caller) => {
-      for (let at = 0; at < 50; at += 1)
+      for (let index = 0; index < 50; index += 1)
         await enqueue(
-          replicas[(caller + at) % 3]?.engine as JobsEngine,
-          caller * 50 + at,
-          at % 10 === 9 ? { runAtMs: 1 } : {},
+          replicas[(caller + index) % 3]?.engine as JobsEngine,
+          caller * 50 + index,
+          index % 10 === 9 ? { runAtMs: 1 } : {},
         );
     });
     await Promise.all(callers);

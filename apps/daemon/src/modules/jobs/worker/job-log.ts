@@ -80,11 +80,15 @@ export async function* watchJobLog(
     return { value: { lines, dropped: page.dropped, isOver: state !== 'active' }, isLast: state !== 'active' };
   };
   for await (const { lines, dropped, isOver } of readOnChange({ clock, subscribe, read }, signal)) {
-    for (let at = 0; at < lines.length || (at === 0 && (isOver || isFirst)); at += MAX_LINES_PER_EVENT) {
-      const batch = lines.slice(at, at + MAX_LINES_PER_EVENT);
+    for (
+      let offset = 0;
+      offset < lines.length || (offset === 0 && (isOver || isFirst));
+      offset += MAX_LINES_PER_EVENT
+    ) {
+      const batch = lines.slice(offset, offset + MAX_LINES_PER_EVENT);
       seq = batch.at(-1)?.seq ?? seq;
       isFirst = false;
-      yield { seq, message: { lines: batch, dropped, isOver: isOver && at + MAX_LINES_PER_EVENT >= lines.length } };
+      yield { seq, message: { lines: batch, dropped, isOver: isOver && offset + MAX_LINES_PER_EVENT >= lines.length } };
     }
   }
 }

@@ -15,10 +15,10 @@ export const createLaneMutex = (lane: Lane) => {
 /** Like `createLaneMutex`, but distributes the callers over several lanes in round-robin order. */
 export const createLanePool = (lanes: readonly Lane[]) => {
   const mutexes = lanes.map(createLaneMutex);
-  let at = 0;
+  let index = 0;
   return <T>(work: (lane: Lane) => Promise<T>): Promise<T> => {
-    at = (at + 1) % mutexes.length;
-    const withLane = mutexes[at];
+    index = (index + 1) % mutexes.length;
+    const withLane = mutexes[index];
     if (withLane === undefined) throw new AppError('INTERNAL', { message: 'the job queue has no writer available' });
     return withLane(work);
   };

@@ -86,7 +86,7 @@ describe('pickJobs', () => {
       classes,
       max: 15,
       capacityOfKind: () => 100,
-      assignment: { at: 0, of: 1 },
+      assignment: { workerIndex: 0, workerCount: 1 },
       nowMs: 0,
       ...options,
     });
@@ -103,7 +103,7 @@ describe('pickJobs', () => {
   });
 
   it("prefers this worker's entries, and takes other entries after their head start", () => {
-    const assignment = { at: 1, of: 2 };
+    const assignment = { workerIndex: 1, workerCount: 2 };
     expect(pick([A], { assignment })).toEqual(['', true]);
     expect(pick([A], { assignment, nowMs: HEAD_START_MS })).toEqual(['10 of 0', false]);
     expect(pick([A, A], { assignment, nowMs: HEAD_START_MS })).toEqual(['10 of 1', false]);

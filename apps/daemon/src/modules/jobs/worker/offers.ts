@@ -65,12 +65,12 @@ const applyEntry = (
 ): void => {
   const { offers, horizon } = window;
   if (horizon !== null && key > horizon) return;
-  const at = findIndex(offers, key);
-  const cached = offers[at]?.entry.key === key ? offers[at] : undefined;
+  const index = findIndex(offers, key);
+  const cached = offers[index]?.entry.key === key ? offers[index] : undefined;
   if (cached !== undefined && cached.entry.modRevision >= modRevision) return;
-  if (latest === null) offers.splice(at, cached === undefined ? 0 : 1);
+  if (latest === null) offers.splice(index, cached === undefined ? 0 : 1);
   else if (cached !== undefined) cached.entry = latest.entry;
-  else offers.splice(at, 0, { entry: latest.entry, sinceMs: latest.sinceMs, isBusy: false });
+  else offers.splice(index, 0, { entry: latest.entry, sinceMs: latest.sinceMs, isBusy: false });
   if (offers.length <= OFFERS_MAX) return;
   offers.pop();
   window.horizon = offers.at(-1)?.entry.key ?? null;
@@ -203,13 +203,13 @@ export const createLegacyOffers = ({ etcd, clock, signal, changed, failed }: Off
     loadMore: () => undefined,
     applyEvents: scheduleRead,
     applyClaim: (updates, revision) => {
-      const taken = new Set(updates.map(({ entry }) => entry.id));
+      const updatedIds = new Set(updates.map(({ entry }) => entry.id));
       const freeAt = updates[0]?.entry.freeAt ?? 0n;
       // A successful claim proves that no other claim was made for its classes, so the other entries are still
       // unclaimed.
       const isFree = ({ entry }: Offer): boolean =>
-        revision !== null && !taken.has(entry.id) && (entry.freeAt ?? 0n) >= freeAt;
-      for (const queueId of new Set([...taken].map(getJobQueueId))) {
+        revision !== null && !updatedIds.has(entry.id) && (entry.freeAt ?? 0n) >= freeAt;
+      for (const queueId of new Set([...updatedIds].map(getJobQueueId))) {
         const remaining = classes?.get(queueId)?.filter(isFree) ?? [];
         for (const offer of remaining)
           if (revision !== null && (offer.entry.freeAt ?? 0n) < revision)

@@ -87,8 +87,8 @@ export const createOutcomeWriter = (deps: OutcomeWriterDeps) => {
       ]);
     };
     const onWritten = (modRevision: bigint): void => {
-      for (const [at, { activeClaim, outcomes }] of parts.entries()) {
-        const { rest = [], phases = [] } = plans?.[at] ?? {};
+      for (const [index, { activeClaim, outcomes }] of parts.entries()) {
+        const { rest = [], phases = [] } = plans?.[index] ?? {};
         activeClaim.claim = { ...activeClaim.claim, jobs: rest, modRevision };
         activeClaim.isBusy = false;
         phases.forEach((phase, index) => {

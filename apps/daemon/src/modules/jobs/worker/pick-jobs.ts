@@ -29,7 +29,7 @@ export type PickOptions = {
   readonly max: number;
   readonly capacityOfKind: (kind: string) => number;
   /** This worker's index (`at`) and the number of workers (`of`). */
-  readonly assignment: { readonly at: number; readonly of: number };
+  readonly assignment: { readonly workerIndex: number; readonly workerCount: number };
   readonly nowMs: number;
 };
 /** The first `count` jobs of an entry, with the entry as it was when it was picked. */
@@ -89,7 +89,9 @@ const findCandidates = (
     const { entry } = offer;
     if (offer.isBusy || capacityOfKind(entry.kind) <= 0) continue;
     const isAssigned =
-      !isShared || entry.storage === 'live' || getPageCounter(entry.id) % assignment.of === assignment.at;
+      !isShared ||
+      entry.storage === 'live' ||
+      getPageCounter(entry.id) % assignment.workerCount === assignment.workerIndex;
     const isEarly = !isAssigned && nowMs - offer.sinceMs < HEAD_START_MS;
     hasDeferred ||= isEarly;
     if (isEarly || (!isAssigned && otherEntries >= ENTRIES_MAX)) continue;

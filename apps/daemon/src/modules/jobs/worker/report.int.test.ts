@@ -9,7 +9,7 @@ import { randomHex } from '@quorate/kit/ids';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
-import { createBuckets } from '../store/buckets';
+import { createBuckets } from '../store/expiry-buckets';
 import { createLane } from '../store/lane';
 import { readLog } from '../store/log-store';
 import { readProgress } from '../store/progress-store';
@@ -112,7 +112,9 @@ describe('log lines from a handler', () => {
     const { lines, dropped } = await readLines(id);
     expect(lines.at(-1)?.text.trimEnd().startsWith(`${total} `)).toBe(true);
     expect(lines.length + dropped).toBe(total);
-    expect(lines.map(({ seq }) => seq)).toEqual(Array.from({ length: lines.length }, (_, at) => dropped + 1 + at));
+    expect(lines.map(({ seq }) => seq)).toEqual(
+      Array.from({ length: lines.length }, (_, index) => dropped + 1 + index),
+    );
     const bytes = lines.reduce((sum, { text }) => sum + text.length, 0);
     expect(bytes).toBeLessThanOrEqual(JOB_LOG_MAX_BYTES);
     expect(bytes).toBeGreaterThan(JOB_LOG_MAX_BYTES * 0.8);

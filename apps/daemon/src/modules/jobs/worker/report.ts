@@ -9,7 +9,7 @@
 import type { JobLogLine } from '@quorate/core/api/job-log';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
-import type { Buckets } from '../store/buckets';
+import type { Buckets } from '../store/expiry-buckets';
 import { LANE_BYTES_MAX, LANE_OPS_MAX, type Lane, type LaneResult } from '../store/lane';
 import {
   EMPTY_LOG,
@@ -26,7 +26,7 @@ import { readLogTail } from '../store/log-store';
 import { dropProgress, type Progress, putProgress } from '../store/progress-store';
 import { type JobsEtcd, type Registration, registered } from '../store/worker-store';
 import { createBatcher } from './batcher';
-import { createPendingLines, createTokenBucket, PENDING_MAX_BYTES, type PendingLines } from './report-pending';
+import { createPendingLines, createTokenBucket, PENDING_MAX_BYTES, type PendingLines } from './log-buffer';
 
 /** How long lines are buffered, unless they fill a chunk first. */
 const BUFFER_MS = 250;

@@ -5,7 +5,7 @@ import type { AnyJobKind } from '../job-kind';
 import type { Dependents } from '../queue/dependents';
 import type { Writer } from '../queue/enqueue';
 import type { PayloadVault } from '../queue/payload-vault';
-import type { Buckets } from '../store/buckets';
+import type { Buckets } from '../store/expiry-buckets';
 import type { RecordStorage } from '../store/records';
 import type { JobsEtcd, Registration } from '../store/worker-store';
 import type { JobMetricsSink } from './job-metrics';

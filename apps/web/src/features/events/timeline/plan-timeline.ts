@@ -218,6 +218,7 @@ const TICK_STEPS_MS = [1, 2, 5, 10, 15, 30]
 export const computeTicks = ({ fromMs, toMs }: Range, maxIntervals: number, offsetMs: number): readonly number[] => {
   const stepMs = TICK_STEPS_MS.find((step) => (toMs - fromMs) / step <= maxIntervals) ?? (toMs - fromMs) / maxIntervals;
   const ticks: number[] = [];
-  for (let at = Math.ceil((fromMs + offsetMs) / stepMs) * stepMs - offsetMs; at <= toMs; at += stepMs) ticks.push(at);
+  for (let tickMs = Math.ceil((fromMs + offsetMs) / stepMs) * stepMs - offsetMs; tickMs <= toMs; tickMs += stepMs)
+    ticks.push(tickMs);
   return ticks;
 };

@@ -34,16 +34,16 @@ export const TimelineDrawing = ({ lanes, range, zone }: TimelineDrawingProps) =>
       {width > 0 && (
         <svg width={width} height={height} className="block">
           <title>Membership and leadership over time</title>
-          {ticks.map((at) => (
-            <g key={at}>
-              <line x1={x(at)} x2={x(at)} y1={0} y2={height - AXIS_HEIGHT} className="stroke-line" />
+          {ticks.map((tickMs) => (
+            <g key={tickMs}>
+              <line x1={x(tickMs)} x2={x(tickMs)} y1={0} y2={height - AXIS_HEIGHT} className="stroke-line" />
               <text
-                x={x(at)}
+                x={x(tickMs)}
                 y={height - 7}
-                textAnchor={x(at) < 30 ? 'start' : x(at) > width - 30 ? 'end' : 'middle'}
+                textAnchor={x(tickMs) < 30 ? 'start' : x(tickMs) > width - 30 ? 'end' : 'middle'}
                 className="fill-faint text-[11px] tabular-nums"
               >
-                {isLong ? formatDate(at, zone).slice(5) : formatClock(at, zone).slice(0, 5)}
+                {isLong ? formatDate(tickMs, zone).slice(5) : formatClock(tickMs, zone).slice(0, 5)}
               </text>
             </g>
           ))}

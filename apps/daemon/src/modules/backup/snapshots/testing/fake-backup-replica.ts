@@ -10,7 +10,7 @@ import type { BackupReplica } from '../choose-replica';
 import { createLocalBackupState } from '../local-state';
 import { createIdleDetector, createScheduledBackupPass } from '../periodic';
 import { createBackupsStore } from '../store';
-import { createBackupTaker } from '../take-snapshot';
+import { createSnapshotCreator } from '../take-snapshot';
 import { createTestTakeDeps } from './snapshot-helpers';
 
 export const HOUR_MS = 3_600_000;
@@ -59,7 +59,7 @@ export const createFakeBackupReplica = (
   const monitor = createBackupMonitor(clock);
   const { clusterId, generation } = snapshotDeps.of();
   const cluster = () => ({ clusterId, generation, generationSinceMs: options.generationSinceMs ?? 0 });
-  const taker = createBackupTaker({
+  const snapshotCreator = createSnapshotCreator({
     snapshotDeps,
     cluster,
     store,
@@ -76,7 +76,7 @@ export const createFakeBackupReplica = (
   const runPass = createScheduledBackupPass({
     store,
     state,
-    taker,
+    snapshotCreator,
     idleDetector,
     clock,
     logger: silentLogger,
@@ -85,7 +85,7 @@ export const createFakeBackupReplica = (
   });
   return {
     now: monitor,
-    taker,
+    snapshotCreator,
     runPass,
     store,
     state,

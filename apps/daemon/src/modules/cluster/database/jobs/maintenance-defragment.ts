@@ -78,10 +78,10 @@ const defragment = async ({ etcd, clock }: DefragmentDeps, { signal, progress, l
 /** Registers this member as waiting, and acquires the cluster-wide defragmentation lock when the member may start. */
 const acquireLock = async ({ etcd, store, clock, votes }: DefragmentDeps, run: JobRun): Promise<EtcdLock> => {
   const { signal, progress } = run;
-  const by = `${run.id} ${run.attempt} ${run.fence}`;
+  const lockOwner = `${run.id} ${run.attempt} ${run.fence}`;
   requireSpareVoter(votes());
   const localMemberId = (await etcd.status({ signal })).memberId.toString(16);
-  const request = await store.registerWaiter(localMemberId, { ttlSeconds: REQUEST_TTL_SECONDS, by }, signal);
+  const request = await store.registerWaiter(localMemberId, { ttlSeconds: REQUEST_TTL_SECONDS, by: lockOwner }, signal);
   if (request === null)
     throw new AppError('CONFLICT', { message: 'another job is already waiting to defragment this member' });
   const startedAt = clock.monotonic();
@@ -92,7 +92,7 @@ const acquireLock = async ({ etcd, store, clock, votes }: DefragmentDeps, run: J
       const isLast =
         waitingMemberIds.every((id) => id === localMemberId) && clock.monotonic() - startedAt >= LEADER_DELAY_MS;
       const mayStart = !busy && (!isLeader || votes().voters <= 1 || isLast);
-      const lock = mayStart ? await store.acquireLock({ ttlSeconds: LOCK_TTL_SECONDS, by }, signal) : null;
+      const lock = mayStart ? await store.acquireLock({ ttlSeconds: LOCK_TTL_SECONDS, by: lockOwner }, signal) : null;
       if (lock !== null) return lock;
       progress({
         percent: null,

@@ -93,8 +93,8 @@ describe('maintenance.defragment', () => {
     let maxConcurrent = 0;
     const results = await Promise.all(
       [0, 1, 2].map(async (at) => {
-        const progress: JobRun['progress'] = ({ words }) => {
-          if (words !== 'defragments') return;
+        const progress: JobRun['progress'] = ({ words: messages }) => {
+          if (messages !== 'defragments') return;
           concurrent += 1;
           maxConcurrent = Math.max(maxConcurrent, concurrent);
         };
@@ -133,19 +133,19 @@ describe('maintenance.defragment', () => {
     const store = createMaintenanceStore(client);
     const lock = await store.acquireLock({ ttlSeconds: 60, by: 'test' }, signal);
     const controller = new AbortController();
-    const words: string[] = [];
+    const messages: string[] = [];
     const waiting = defragment(2).run(
       {},
       fakeJobRun('w1', {
         signal: controller.signal,
         progress: (at) => {
-          words.push(at.words);
-          if (words.length === 3) controller.abort(new Error('cancelled'));
+          messages.push(at.words);
+          if (messages.length === 3) controller.abort(new Error('cancelled'));
         },
       }),
     );
     await expect(waiting).rejects.toThrow('cancelled');
-    expect(words).not.toContain('defragments');
+    expect(messages).not.toContain('defragments');
     expect(await store.state(signal)).toEqual({ busy: true, waitingMemberIds: [] });
     await lock?.release();
     expect(await defragment(2).run({}, fakeJobRun('w2'))).toMatchObject({ tookMs: expect.any(Number) });

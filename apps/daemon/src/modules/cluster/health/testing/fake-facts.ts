@@ -7,7 +7,7 @@ import type { JoinRecord } from '@quorate/core/join/join-record';
 import type { ReplicaStatus } from '@quorate/core/join/wire';
 import type { EtcdStatus } from '@quorate/etcd/api';
 import { makeJoiner, makeJoinId, NOON_MS } from '../../join/testing/join-fixtures';
-import type { ClusterFacts, PeerReport } from '../facts';
+import type { ClusterFacts, PeerReport } from '../cluster-facts';
 import type { CachedMember } from '../member-cache';
 
 /** Versions without known defects, so that no version advisory appears in the health checks. */

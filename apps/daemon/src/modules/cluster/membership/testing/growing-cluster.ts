@@ -14,7 +14,7 @@ import { createJoinsStore, type JoinsStore } from '../../join/store';
 import { makeJoin, makeJoiner, makeJoinId, makeToken, NOON_MS } from '../../join/testing/join-fixtures';
 import { createJoinTokensStore, type JoinTokensStore } from '../../join/tokens-store';
 import { undoJoin } from '../../join/undo-join';
-import type { MembershipDeps } from '../membership';
+import type { MembershipDeps } from '../membership-loop';
 
 export const NEVER_ABORTED = new AbortController().signal;
 setMaxListeners(0, NEVER_ABORTED);

@@ -1,6 +1,6 @@
 /**
  * The catalog of health check messages. For each code, a function turns the observed facts into a severity, a title, an
- * explanation, evidence and a remedy. `evaluate.ts` decides whether a check fails.
+ * explanation, evidence and a remedy. The `*-checks.ts` files decide whether a check fails.
  *
  * A code does not compile unless it has an entry here and its facts are declared.
  */
@@ -8,11 +8,12 @@
 import { formatBytes, formatTime } from '../text/format';
 import { addressMessages } from './address-messages';
 import { backupMessages } from './backup-messages';
+import type { HealthCheckCode } from './codes';
 import { diskMessages } from './disk-messages';
 import type { HealthCheckFacts } from './facts';
 import { formatList } from './format-list';
 import { formatCoarseDuration, formatTimeAgo } from './format-time';
-import type { HealthCheck, HealthCheckCode } from './health-check';
+import type { HealthCheck } from './health-check';
 import { pendingMessages } from './pending-messages';
 import { describeLocalEtcdDown, describeNoQuorum, describeSlowReplicas } from './quorum-messages';
 import { suspensionMessages } from './suspension-messages';

@@ -9,7 +9,7 @@ import type { ServiceContext } from '../../../platform/context';
 import type { ClusterStores } from '../stores';
 
 /** The result of a readiness check of this replica. */
-export type Health = {
+export type Readiness = {
   /** Whether the process is alive. It is always true, because a dead process does not respond. */
   readonly live: true;
   /**
@@ -34,18 +34,25 @@ const LEADER_CHECK_MS = 250;
 const TOO_SLOW = `etcd on this replica is too slow: it did not confirm a read within ${READY_CHECK_MS / 1_000} s`;
 const NO_LEADER = 'the cluster has no leader';
 
-type HealthContext = Pick<ServiceContext, 'isServing'> & {
+type ReadinessContext = Pick<ServiceContext, 'isServing'> & {
   readonly etcd: Pick<ServiceContext['etcd'], 'status'>;
   readonly observer: { readonly feed: { readonly get: () => { readonly members: readonly Member[] } } };
   readonly stores: { readonly ca: Pick<ClusterStores['ca'], 'confirm'> };
 };
-type HealthDeps = { readonly isStopping: () => boolean; readonly isActive: (signal: AbortSignal) => Promise<boolean> };
+type ReadinessDeps = {
+  readonly isStopping: () => boolean;
+  readonly isActive: (signal: AbortSignal) => Promise<boolean>;
+};
 
 /**
  * Checks the readiness and leadership of this replica. The result is never cached, because a partitioned leader must
  * stop reporting itself as the leader. The queries run concurrently, because each one may be delayed on a busy host.
  */
-export const checkHealth = async (context: HealthContext, deps: HealthDeps, signal: AbortSignal): Promise<Health> => {
+export const checkReadiness = async (
+  context: ReadinessContext,
+  deps: ReadinessDeps,
+  signal: AbortSignal,
+): Promise<Readiness> => {
   const finished = new AbortController();
   try {
     return await runChecks(context, deps, AbortSignal.any([signal, finished.signal]));
@@ -55,10 +62,10 @@ export const checkHealth = async (context: HealthContext, deps: HealthDeps, sign
 };
 
 const runChecks = async (
-  { etcd, isServing, observer, stores }: HealthContext,
-  { isStopping, isActive }: HealthDeps,
+  { etcd, isServing, observer, stores }: ReadinessContext,
+  { isStopping, isActive }: ReadinessDeps,
   signal: AbortSignal,
-): Promise<Health> => {
+): Promise<Readiness> => {
   const startedAtMs = systemClock.monotonic();
   const getStatus = () =>
     etcd
@@ -67,7 +74,7 @@ const runChecks = async (
   const confirmedRead = stores.ca.confirm(withTimeout(signal, READY_CHECK_MS)).catch(explainFailedRead);
   const active = isActive(signal).catch(() => false);
   const status = await getStatus();
-  const notReady = (reason: string, overrides: Partial<Health> = {}): Health => ({
+  const notReady = (reason: string, overrides: Partial<Readiness> = {}): Readiness => ({
     live: true,
     ready: false,
     reason,

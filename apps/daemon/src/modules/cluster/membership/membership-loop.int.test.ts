@@ -3,7 +3,7 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { makeJoin, makeJoiner, NOON_MS } from '../join/testing/join-fixtures';
-import { runMembershipRound } from './membership';
+import { runMembershipRound } from './membership-loop';
 import { observeMembership } from './observe';
 import { EVICT_AFTER_MS, type GrowingCluster, NEVER_ABORTED, startGrowingCluster } from './testing/growing-cluster';
 

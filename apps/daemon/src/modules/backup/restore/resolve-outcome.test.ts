@@ -9,9 +9,9 @@ import type { RestorePhase } from '@quorate/core/restore/operation';
 import { silentLogger } from '@quorate/kit/logger';
 import { createFakeClock, type FakeClock } from '@quorate/kit/testing/fake-clock';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { createFollower } from './follow';
 import { type Journal, openJournal } from './journal';
 import { createParticipant } from './participant';
+import { createFollower } from './resolve-outcome';
 import type { OutcomeRecord } from './store';
 import { RESTORE_ID, restoreOperation } from './testing/records';
 

@@ -67,7 +67,7 @@ export const createPendingLines = (): PendingLines => {
     },
     take: (maxBytes, nowMs) => {
       const dropped = lost;
-      const taken: LogLine[] =
+      const batch: LogLine[] =
         dropped === 0
           ? []
           : [
@@ -83,7 +83,7 @@ export const createPendingLines = (): PendingLines => {
         line !== undefined && (size === 0 || size + sizeOfLine(line.text) <= maxBytes);
         line = lines[startIndex]
       ) {
-        taken.push(line);
+        batch.push(line);
         size += sizeOfLine(line.text);
         startIndex += 1;
       }
@@ -91,7 +91,7 @@ export const createPendingLines = (): PendingLines => {
       bytes -= size;
       lines = lines.slice(startIndex);
       startIndex = 0;
-      return { lines: taken, lost: dropped, bytes: size };
+      return { lines: batch, lost: dropped, bytes: size };
     },
   };
 };

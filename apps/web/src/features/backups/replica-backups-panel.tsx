@@ -12,7 +12,7 @@ import { TakeSnapshotButton } from './take-snapshot-button';
 type Replica = BackupStatus['replicas'][number];
 
 /** Shows each replica's backup settings and the result of its last backup. */
-export const ReplicasPanel = ({ replicas }: { readonly replicas: readonly Replica[] }) => (
+export const ReplicaBackupsPanel = ({ replicas }: { readonly replicas: readonly Replica[] }) => (
   <Panel title="Status by replica" flush>
     <ul aria-label="Status by replica" className="divide-y divide-line">
       {replicas.map((replica) => (

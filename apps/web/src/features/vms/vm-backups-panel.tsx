@@ -20,7 +20,7 @@ import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
 import { RelativeTime, TimeText } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { useComputeChange, useVmBackups } from '../../lib/compute-queries';
+import { useComputeMutation, useVmBackups } from '../../lib/compute-queries';
 import { capitalizeSentence, formatBytes } from '../../lib/format';
 import { ABORT_ON_UNMOUNT } from '../../lib/query-options';
 import { ActionMenu } from '../../ui/action-menu';
@@ -48,7 +48,7 @@ type TrackedJob = { readonly jobId: string; readonly title: string };
  * Lists the backups of one VM, with actions to create, schedule, verify, restore and delete them. If `vm` is null, the
  * panel lists the backups of all VMs, including deleted VMs.
  */
-export const BackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
+export const VmBackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
   const api = useApi();
   const disabledReason = usePageContext().disabledReasonFor('operator');
   const query = useVmBackups(vm?.name);
@@ -56,14 +56,14 @@ export const BackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
   const [trackedJob, setTrackedJob] = useState<TrackedJob | null>(null);
   const trackJob = (label: string) => (task: { readonly jobId: string }) =>
     setTrackedJob({ jobId: task.jobId, title: label });
-  const verify = useComputeChange({
+  const verify = useComputeMutation({
     run: (id: string, idempotency) => api.vmBackups.verify.mutate({ id }, idempotency),
     onSuccess: trackJob('Verifying the backup'),
   });
   const backups = query.data?.backups ?? [];
   const unauthenticated = query.data?.unauthenticated ?? [];
   const onClose = (): void => setOpenDialog(null);
-  const scan = useComputeChange({
+  const scan = useComputeMutation({
     run: (_input: undefined, idempotency) => api.vmBackups.scan.mutate(undefined, idempotency),
     onSuccess: trackJob('Scanning for backups'),
   });

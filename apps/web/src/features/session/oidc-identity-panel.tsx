@@ -6,7 +6,7 @@ import { FailureNotice } from '../../components/failure-notice';
 import { useTRPC } from '../../lib/api-context';
 import type { SessionUser } from '../../lib/session/session';
 import { useSession } from '../../lib/session/session-context';
-import { useChange } from '../../lib/use-change';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
@@ -20,7 +20,7 @@ type IdentityPanelProps = { readonly user: SessionUser; readonly disabledReason:
  * Lets a user who has a password link or unlink an identity at the OIDC provider. Renders nothing if no provider is
  * configured and the account is not linked.
  */
-export const IdentityPanel = ({ user, disabledReason }: IdentityPanelProps) => {
+export const OidcIdentityPanel = ({ user, disabledReason }: IdentityPanelProps) => {
   const trpc = useTRPC();
   const options = useQuery(trpc.session.start.queryOptions());
   const [action, setAction] = useState<IdentityAction | null>(null);
@@ -67,7 +67,7 @@ export const IdentityPanel = ({ user, disabledReason }: IdentityPanelProps) => {
 /** Completes the identity link that this tab started, if the browser has just returned from the provider. */
 const useCompleteIdentityLink = () => {
   const session = useSession();
-  const link = useChange({
+  const link = useApiMutation({
     run: async (input: { callbackUrl: string; ticket: string }, idempotency) => {
       await session.api.account.confirmIdentityLink.mutate(input, idempotency);
       // The change has succeeded even if this refresh fails. The next refresh then updates the session.

@@ -4,7 +4,7 @@ import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
 
 /** Shows the values that identify the cluster: its ID, CA fingerprint, generation and Raft term. */
-export const IdentityPanel = ({ status }: { readonly status: ClusterStatus }) => (
+export const ClusterIdentityPanel = ({ status }: { readonly status: ClusterStatus }) => (
   <Panel title="Cluster identity">
     <div className="flex flex-col gap-3">
       <CopyBlock label="Cluster ID" text={status.clusterId} />

@@ -1,6 +1,6 @@
 import { JOB_LOG_LINE_MAX_BYTES } from '@quorate/core/api/job-log';
 import { describe, expect, it } from 'vitest';
-import { createPendingLines, createTokenBucket, PENDING_MAX_BYTES, truncateUtf8 } from './report-pending';
+import { createPendingLines, createTokenBucket, PENDING_MAX_BYTES, truncateUtf8 } from './log-buffer';
 
 const out = (text: string) => ({ atMs: 1, stream: 'out' as const, text });
 const ALL = 10_000_000;

@@ -5,7 +5,7 @@ import { type ReplicaStatus, ReplicaStatusSchema } from '@quorate/core/join/wire
 import type { EtcdClient, EtcdStatus } from '@quorate/etcd/api';
 import type { ReplicaClient } from '@quorate/host/replica-client';
 import type { ClusterClock } from '@quorate/kit/cluster-clock';
-import type { ClusterFacts, PeerReport } from './facts';
+import type { ClusterFacts, PeerReport } from './cluster-facts';
 import type { CachedMember } from './member-cache';
 import { createProbe, isInconclusive, type Probe, TIMELY_MS } from './probe';
 

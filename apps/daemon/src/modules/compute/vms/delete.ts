@@ -1,37 +1,45 @@
 /** Deletes a VM, either for a `vm.delete` job or to roll back a failed creation. */
+import type { DeleteVmInput } from '@quorate/core/api/vms';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
-import { getOwnedVolumes, hasProcess } from '@quorate/core/compute/vm';
+import { getOwnedVolumes } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { commit } from '../../../platform/store/txn';
 import { isRetryableVmJobError } from '../vm-job';
 import type { VmsDeps } from './deps';
-import { fetchVmStatuses } from './queries';
-import type { TaskContext } from './tasks';
+import { hasLostItsNode, planOnAnotherNode } from './failover';
+import { createOperationFactory } from './operation';
+import { requireNotRunningElsewhere } from './running-elsewhere';
+import type { VmRecord } from './store';
+import { defineTaskHandler, type TaskContext, type TaskHandler } from './tasks';
 
-/**
- * Checks that no other node runs the VM. A restored record may name a node that the VM has left, and on a shared pool
- * the VM would then run twice or lose its disks while running.
- *
- * @throws AppError `VM_STATE` if another node runs the VM, or `VM_BUSY` if another node may hold its claim.
- */
-export const requireNotRunningElsewhere = async (deps: VmsDeps, { record, run }: TaskContext): Promise<void> => {
-  const { spec, node } = record;
-  if (spec.disks.every(({ volume }) => volume.pool.path === null)) return;
-  if (spec.ha) await deps.claims.requireUnclaimed(record, { exceptNode: node, signal: run.signal });
-  // A lost node may still appear connected. The VM's claim has expired, so there is no need to wait for that node.
-  const lost = spec.ha ? (await deps.nodes(run.signal)).flatMap(({ name, isAlive }) => (isAlive ? [] : [name])) : [];
-  const others = deps.links.connectedNodes().filter((name) => name !== node && !lost.includes(name));
-  for (const [other, vms] of await fetchVmStatuses(deps, others, run.signal))
-    if (hasProcess(vms.get(spec.id)?.state ?? 'stopped'))
-      throw new AppError('VM_STATE', { message: `VM ${spec.name} is running on node ${other} instead of ${node}` });
+/** Creates the API method that deletes a VM. */
+export const createDeleteOperation = (deps: VmsDeps) => {
+  const defineOperation = createOperationFactory(deps);
+  return {
+    remove: defineOperation('vm.delete', async (found, { name, confirm }: DeleteVmInput, signal) => {
+      if (confirm !== name)
+        throw new AppError('CONFIRMATION_REQUIRED', {
+          message: `deleting VM ${name} destroys its disks and snapshots, and requires confirmation`,
+          hint: `Send the request again with confirm=${name}.`,
+        });
+      const record: VmRecord = { ...found, wanted: 'stopped' };
+      return (await hasLostItsNode(deps, record, signal))
+        ? planOnAnotherNode(deps, { record, memoryBytes: 0 }, signal)
+        : { record };
+    }),
+  };
 };
+
+/** Creates the handler of `vm.delete` jobs. */
+export const createDeleteHandler = (deps: VmsDeps): TaskHandler =>
+  defineTaskHandler(deps, { kind: 'vm.delete', shape: {}, work: (_, task) => deleteVm(deps, task) });
 
 /**
  * Stops the process, then deletes the volumes, the node's definition and finally the record. With this order, a partly
  * deleted VM stays listed until nothing is left of it.
  */
-export const deleteVm = async (deps: VmsDeps, task: TaskContext): Promise<'removed'> => {
+const deleteVm = async (deps: VmsDeps, task: TaskContext): Promise<'removed'> => {
   const { store } = deps;
   const { record, run, fenced, call } = task;
   const { spec } = record;

@@ -1,8 +1,10 @@
 // The health checks that a replica evaluates about itself, such as those for its address, etcd process, certificates
 // and keys. `evaluate.ts` combines them with the cluster-wide checks.
-import { buildHealthCheck } from './catalog';
+import { evaluateCaDates } from './ca-checks';
 import type { HealthCheck } from './health-check';
 import { type HealthView, memberLabel } from './health-view';
+import { buildHealthCheck } from './message-catalog';
+import { evaluateNodes } from './node-checks';
 import { evaluateRuntime } from './runtime-end-of-life';
 
 /**
@@ -15,25 +17,8 @@ export const CERTIFICATE_WARN_MS = 30 * 86_400_000;
  * left has missed its renewal.
  */
 export const CUSTOM_CERTIFICATE_WARN_MS = 14 * 86_400_000;
-/** The warning starts early enough for an operator to schedule the CA rotation. */
-const CA_WARN_MS = 180 * 86_400_000;
-
-const evaluateCaDates = ({ ca, nowMs }: HealthView): HealthCheck[] => {
-  const untilValidMs = ca.validFromMs - nowMs;
-  const leftMs = ca.validToMs - nowMs;
-  if (untilValidMs <= 0 && leftMs > CA_WARN_MS) return [];
-  const notBefore = new Date(ca.validFromMs).toISOString();
-  const notAfter = new Date(ca.validToMs).toISOString();
-  return [buildHealthCheck('CA_VALIDITY', { untilValidMs, leftMs, notBefore, notAfter })];
-};
-
-const evaluateNodes = ({ unresponsiveNodes = [], sharedUserNodes = [] }: HealthView): HealthCheck[] => [
-  ...unresponsiveNodes.map((node) => buildHealthCheck('NODE_NOT_READY', node)),
-  ...sharedUserNodes.map((name) => buildHealthCheck('NODE_SHARED_USER', { name })),
-];
-
 /** Returns the failing checks about this replica, and about the CA and the nodes as this replica sees them. */
-export const evaluateSelf = (view: HealthView): HealthCheck[] => {
+export const evaluateLocalReplica = (view: HealthView): HealthCheck[] => {
   const self = view.members.find(({ isSelf }) => isSelf);
   const name = self ? memberLabel(self) : 'this replica';
   const checks: HealthCheck[] = [];

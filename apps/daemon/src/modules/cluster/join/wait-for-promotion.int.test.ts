@@ -9,10 +9,10 @@ import { startTestCluster, type TestCluster } from '@quorate/etcd/testing/test-c
 import type { ReplicaClient } from '@quorate/host/replica-client';
 import { createClusterKey } from '@quorate/pki/cluster-key';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { type FollowDeps, fetchCaKey, fetchClusterKey, followJoin } from './follow';
 import { createInstantClock, type InstantClock } from './testing/instant-clock';
 import { makeJoinId } from './testing/join-fixtures';
 import { createScriptedCluster, type ScriptedReplica } from './testing/scripted-cluster';
+import { type FollowDeps, fetchCaKey, fetchClusterKey, followJoin } from './wait-for-promotion';
 
 const NEVER = new AbortController().signal;
 setMaxListeners(0, NEVER);

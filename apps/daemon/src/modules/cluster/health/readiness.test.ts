@@ -1,12 +1,12 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EtcdStatus } from '@quorate/etcd/api';
 import { describe, expect, it } from 'vitest';
-import { checkHealth } from './check-health';
+import { checkReadiness } from './readiness';
 
 const SELF = 1n;
 type LeaderStatus = Pick<EtcdStatus, 'leaderId' | 'raftTerm'>;
 
-/** Runs `checkHealth` against a fake etcd that returns `statuses` in order. `confirm` is the linearizable read. */
+/** Runs `checkReadiness` against a fake etcd that returns `statuses` in order. `confirm` is the linearizable read. */
 const check = (statuses: LeaderStatus[], confirm: (signal: AbortSignal) => Promise<bigint>) => {
   const status = async () => ({ memberId: SELF, isLearner: false, ...statuses.shift() }) as EtcdStatus;
   const context = {
@@ -15,10 +15,14 @@ const check = (statuses: LeaderStatus[], confirm: (signal: AbortSignal) => Promi
     observer: { feed: { get: () => ({ members: [] }) } },
     stores: { ca: { confirm } },
   };
-  return checkHealth(context, { isStopping: () => false, isActive: async () => false }, new AbortController().signal);
+  return checkReadiness(
+    context,
+    { isStopping: () => false, isActive: async () => false },
+    new AbortController().signal,
+  );
 };
 
-describe('leader detection in checkHealth', () => {
+describe('leader detection in checkReadiness', () => {
   const leaderStatus = { leaderId: SELF, raftTerm: 4n };
 
   it("reports leadership if a read is confirmed in the leader's term", async () => {

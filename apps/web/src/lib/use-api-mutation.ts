@@ -17,12 +17,12 @@ export type IdempotencyOptions = {
   readonly context: { readonly idempotencyKey: string; readonly checkOutcome: OutcomeCheck };
 };
 
-type ChangeOptions<Input, Output> = Omit<UseMutationOptions<Output, Error, Input>, 'mutationFn' | 'retry'> & {
+type ApiMutationOptions<Input, Output> = Omit<UseMutationOptions<Output, Error, Input>, 'mutationFn' | 'retry'> & {
   /** Sends the change: `(input, idempotency) => api.noun.verb.mutate(input, idempotency)`. */
   readonly run: (input: Input, idempotency: IdempotencyOptions) => Promise<Output>;
 };
 
-export type Change<Input, Output> = UseMutationResult<Output, Error, Input> & {
+export type ApiMutation<Input, Output> = UseMutationResult<Output, Error, Input> & {
   /**
    * The error of the last attempt, or null if it succeeded or there was none. Also set while an unknown outcome is
    * being checked.
@@ -37,10 +37,10 @@ export type Change<Input, Output> = UseMutationResult<Output, Error, Input> & {
  * A second click with the same input also reuses the key while the outcome of the first is unknown. If a response is
  * lost, the change stays pending and is resent until its result is known.
  */
-export const useChange = <Input = void, Output = unknown>({
+export const useApiMutation = <Input = void, Output = unknown>({
   run,
   ...options
-}: ChangeOptions<Input, Output>): Change<Input, Output> => {
+}: ApiMutationOptions<Input, Output>): ApiMutation<Input, Output> => {
   const [keyTracker] = useState(createIdempotencyKeyTracker);
   const queryClient = useQueryClient();
   const [reporter] = useState(() => createOutcomeReporter(queryClient));

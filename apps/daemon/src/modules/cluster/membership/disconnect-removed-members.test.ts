@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { findUnreportedConnections, requireSafeRestart } from './former-members';
+import { findUnreportedConnections, requireSafeRestart } from './disconnect-removed-members';
 
 describe('findUnreportedConnections', () => {
   const member = { address: '10.0.0.2', port: 40_000 };

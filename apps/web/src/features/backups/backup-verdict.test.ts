@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { evaluateBackups } from './evaluate-backups';
+import { getBackupVerdict } from './backup-verdict';
 import { createBackupStatus, createReplicaStatus } from './testing/snapshots';
 
 const HOUR_MS = 3_600_000;
@@ -10,13 +10,13 @@ const failure = {
 };
 const DISABLED_REPLICA = createReplicaStatus('r1', { enabled: false, lastSuccessAt: null, nextAt: null });
 
-describe('evaluateBackups', () => {
+describe('getBackupVerdict', () => {
   it('reports no problem if a verified backup is recent enough', () => {
-    expect(evaluateBackups(createBackupStatus())).toMatchObject({ kind: 'fine', sentences: [] });
+    expect(getBackupVerdict(createBackupStatus())).toMatchObject({ kind: 'healthy', sentences: [] });
   });
 
   it('warns if backups are disabled on every replica', () => {
-    const verdict = evaluateBackups(
+    const verdict = getBackupVerdict(
       createBackupStatus({
         replicas: [DISABLED_REPLICA],
         newestVerifiedAgeMs: null,
@@ -29,7 +29,7 @@ describe('evaluateBackups', () => {
   });
 
   it('reports the age of the latest backup if backups are disabled', () => {
-    const verdict = evaluateBackups(
+    const verdict = getBackupVerdict(
       createBackupStatus({ replicas: [DISABLED_REPLICA, DISABLED_REPLICA], newestVerifiedAgeMs: 50 * HOUR_MS }),
     );
     expect(verdict.sentences).toContain('The latest verified backup is 2 d old.');
@@ -42,7 +42,7 @@ describe('evaluateBackups', () => {
       createReplicaStatus('r2'),
       createReplicaStatus('r3', { lastFailure: { ...failure, message: 'disk full' } }),
     ];
-    const recentVerdict = evaluateBackups(createBackupStatus({ replicas }));
+    const recentVerdict = getBackupVerdict(createBackupStatus({ replicas }));
     expect(recentVerdict).toMatchObject({
       kind: 'failing',
       tone: 'warning',
@@ -52,11 +52,11 @@ describe('evaluateBackups', () => {
       'r1: permission denied: /var/backups/quorate',
       'r3: disk full',
     ]);
-    expect(evaluateBackups(createBackupStatus({ replicas, newestVerifiedAgeMs: 13 * HOUR_MS }))).toMatchObject({
+    expect(getBackupVerdict(createBackupStatus({ replicas, newestVerifiedAgeMs: 13 * HOUR_MS }))).toMatchObject({
       kind: 'failing',
       tone: 'critical',
     });
-    expect(evaluateBackups(createBackupStatus({ replicas, newestVerifiedAgeMs: null }))).toMatchObject({
+    expect(getBackupVerdict(createBackupStatus({ replicas, newestVerifiedAgeMs: null }))).toMatchObject({
       kind: 'failing',
       tone: 'critical',
     });
@@ -64,29 +64,29 @@ describe('evaluateBackups', () => {
 
   it('ignores an earlier failure on a replica whose backups are disabled', () => {
     expect(
-      evaluateBackups(
+      getBackupVerdict(
         createBackupStatus({
           replicas: [createReplicaStatus('r1'), createReplicaStatus('r2', { enabled: false, lastFailure: failure })],
         }),
       ).kind,
-    ).toBe('fine');
+    ).toBe('healthy');
   });
 
   it('distinguishes waiting for the first backup from having only unverified backups', () => {
     const none = { newestVerifiedAgeMs: null, newestOffHostAgeMs: null };
     expect(
-      evaluateBackups(createBackupStatus({ ...none, replicas: [createReplicaStatus('r1', { lastSuccessAt: null })] })),
+      getBackupVerdict(createBackupStatus({ ...none, replicas: [createReplicaStatus('r1', { lastSuccessAt: null })] })),
     ).toMatchObject({
-      kind: 'unproven',
+      kind: 'unverified',
       tone: 'info',
     });
-    expect(evaluateBackups(createBackupStatus(none))).toMatchObject({ kind: 'unproven', tone: 'warning' });
+    expect(getBackupVerdict(createBackupStatus(none))).toMatchObject({ kind: 'unverified', tone: 'warning' });
   });
 
   it('is critical if the latest verified backup exceeds the target age, and states the target', () => {
-    const verdict = evaluateBackups(createBackupStatus({ newestVerifiedAgeMs: 13 * HOUR_MS }));
+    const verdict = getBackupVerdict(createBackupStatus({ newestVerifiedAgeMs: 13 * HOUR_MS }));
     expect(verdict).toMatchObject({ kind: 'stale', tone: 'critical', title: 'The latest verified backup is 13 h old' });
     expect(verdict.sentences[0]).toBe('The target age in the backup policy is 12 h.');
-    expect(evaluateBackups(createBackupStatus({ newestVerifiedAgeMs: 12 * HOUR_MS })).kind).toBe('fine');
+    expect(getBackupVerdict(createBackupStatus({ newestVerifiedAgeMs: 12 * HOUR_MS })).kind).toBe('healthy');
   });
 });

@@ -5,10 +5,10 @@ import type { Tone } from '../../ui/tone';
 
 /**
  * The health of the backups. The kind `stale` means that the latest verified backup exceeds the target age, and
- * `unproven` means that no backup is verified yet.
+ * `unverified` means that no backup is verified yet.
  */
 export type BackupVerdict = {
-  readonly kind: 'off' | 'failing' | 'stale' | 'unproven' | 'fine';
+  readonly kind: 'off' | 'failing' | 'stale' | 'unverified' | 'healthy';
   readonly tone: Tone;
   readonly title: string;
   /** The explanation and the recommended action. */
@@ -18,7 +18,7 @@ export type BackupVerdict = {
 type Replica = BackupStatus['replicas'][number];
 
 /** Returns the first verdict that applies: disabled, failing, never verified, older than the target age, or healthy. */
-export const evaluateBackups = (status: BackupStatus): BackupVerdict => {
+export const getBackupVerdict = (status: BackupStatus): BackupVerdict => {
   const enabled = status.replicas.filter((replica) => replica.enabled);
   if (enabled.length === 0) return disabledVerdict(status);
   const isStale =
@@ -30,7 +30,7 @@ export const evaluateBackups = (status: BackupStatus): BackupVerdict => {
     return failingVerdict(failing, { isStale, isUnverified: status.newestVerifiedAgeMs === null });
   if (status.newestVerifiedAgeMs === null) return unverifiedVerdict(enabled);
   if (isStale) return staleVerdict(status);
-  return { kind: 'fine', tone: 'ok', title: 'Backups are verified', sentences: [] };
+  return { kind: 'healthy', tone: 'ok', title: 'Backups are verified', sentences: [] };
 };
 
 const disabledVerdict = ({ newestVerifiedAgeMs, replicas }: BackupStatus): BackupVerdict => ({
@@ -69,7 +69,7 @@ const failingVerdict = (
 });
 
 const unverifiedVerdict = (enabled: readonly Replica[]): BackupVerdict => ({
-  kind: 'unproven',
+  kind: 'unverified',
   tone: enabled.some(({ lastSuccessAt }) => lastSuccessAt !== null) ? 'warning' : 'info',
   title: 'No verified backup yet',
   sentences: enabled.some(({ lastSuccessAt }) => lastSuccessAt !== null)

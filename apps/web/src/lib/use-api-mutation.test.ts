@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { ApiFailure } from './api-failure';
-import { createIdempotencyKeyTracker } from './use-change';
+import { createIdempotencyKeyTracker } from './use-api-mutation';
 
 const failure = (code: ApiFailure['code']): ApiFailure => ({ code, message: '', hint: '', requestId: '' });
 

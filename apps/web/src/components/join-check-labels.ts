@@ -3,7 +3,7 @@
 import type { CheckId, JoinCheck } from '@quorate/core/join/saga';
 
 /** The display name of each preflight check. */
-export const CHECK_LABELS = {
+export const JOIN_CHECK_LABELS = {
   token: 'Join token',
   'cluster-token': 'Cluster token',
   name: 'Name',
@@ -27,11 +27,11 @@ export const CHECK_LABELS = {
 const rank = { fail: 0, warn: 1, pass: 2 } as const satisfies Record<JoinCheck['verdict'], number>;
 
 /** Sorts failures first, then warnings, and otherwise keeps the original order. */
-export const sortChecks = (checks: readonly JoinCheck[]): JoinCheck[] =>
+export const sortJoinChecks = (checks: readonly JoinCheck[]): JoinCheck[] =>
   [...checks].sort((a, b) => rank[a.verdict] - rank[b.verdict]);
 
 /** Summarizes the results, such as "2 checks failed, 1 warning, 15 passed". */
-export const summarizeChecks = (checks: readonly JoinCheck[]): string => {
+export const summarizeJoinChecks = (checks: readonly JoinCheck[]): string => {
   const count = (verdict: JoinCheck['verdict']): number => checks.filter((check) => check.verdict === verdict).length;
   const failed = count('fail');
   const warned = count('warn');

@@ -1,10 +1,10 @@
-import type { HealthCheckCode } from './health-check';
+import type { HealthCheckCode } from './codes';
 
 /**
  * The documentation page for each health check, as a path in docs/ with an optional section anchor. Every replica
  * serves these pages at /docs.
  */
-export const healthCheckDocuments = {
+export const healthCheckDocumentationLinks = {
   NO_QUORUM: 'troubleshooting/lost-quorum',
   NO_LEADER: 'getting-started/requirements#timers',
   TOLERANCE_ZERO: 'getting-started/add-replicas',

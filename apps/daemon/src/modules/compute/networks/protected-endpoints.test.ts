@@ -1,6 +1,6 @@
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { expect, it } from 'vitest';
-import { planProtection } from './protection';
+import { planProtection } from './protected-endpoints';
 
 it('protects the management ports on all hosts, the advertised URLs and the object store', () => {
   const { endpoints } = planProtection({

@@ -2,7 +2,7 @@ import type { NodeInfo } from '@quorate/core/compute/node';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
 import { describe, expect, it } from 'vitest';
-import { waitForFirstNode } from './first-node';
+import { waitForFirstNode } from './wait-for-local-node';
 
 const { signal } = new AbortController();
 const NODE = { name: 'n1', state: 'ready', isAlive: true, memoryBytes: 2 ** 30, qemuVersion: '7.2.0' } as NodeInfo;

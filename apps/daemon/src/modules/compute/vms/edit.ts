@@ -1,0 +1,121 @@
+/** Edits a VM's settings (CPUs, memory, NICs, ISO image, high availability and start order) and resizes its disks. */
+import type { EditVmInput, ResizeVmInput } from '@quorate/core/api/vms';
+import { getNicAddresses, type VmSpec } from '@quorate/core/compute/vm';
+import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { AppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
+import { z } from 'zod';
+import type { VmsDeps } from './deps';
+import { createOperationFactory, defineOnNode, type Plan } from './operation';
+import { getRequirements, readPlacementState } from './placement-state';
+import { requireImage } from './provision';
+import { requireStopped } from './queries';
+import { requireQuota } from './quota';
+import type { VmRecord } from './store';
+import { defineTaskHandler, type TaskHandler } from './tasks';
+
+/** Creates the API methods that edit a VM and resize a disk. */
+export const createEditOperations = (deps: VmsDeps) => {
+  const defineOperation = createOperationFactory(deps);
+  return {
+    edit: defineOperation('vm.edit', (record, input: EditVmInput, signal) => planEdit(deps, { record, input }, signal)),
+    resize: defineOperation('vm.grow', async ({ spec }, { disk, sizeBytes }: ResizeVmInput, signal) => {
+      const currentBytes = spec.disks[disk]?.sizeBytes;
+      if (currentBytes === undefined)
+        throw new AppError('NOT_FOUND', {
+          message: `VM ${spec.name} has no disk ${disk}`,
+          hint: 'Disks are numbered from 0.',
+        });
+      if (sizeBytes <= currentBytes)
+        throw new AppError('INVALID_INPUT', {
+          message: `the new size must be larger than the current disk size of ${formatBytes(currentBytes)}`,
+          hint: 'Specify a larger size. Disks cannot be shrunk.',
+        });
+      requireQuota(deps.config, await deps.store.inventory(signal), withResizedDisk(spec, { disk, sizeBytes }));
+      return { payload: { disk, sizeBytes } };
+    }),
+  };
+};
+
+const withResizedDisk = (spec: VmSpec, { disk, sizeBytes }: Omit<ResizeVmInput, 'name'>): VmSpec => ({
+  ...spec,
+  disks: spec.disks.map((entry, index) => (index === disk ? { ...entry, sizeBytes } : entry)),
+});
+
+/**
+ * Plans an edit. The new spec is recorded immediately, so that no other VM gets its addresses. The job then sends the
+ * spec to the node.
+ */
+const planEdit = async (
+  deps: VmsDeps,
+  { record, input }: { readonly record: VmRecord; readonly input: EditVmInput },
+  signal: AbortSignal,
+): Promise<Plan> => {
+  const { node, spec: current } = record;
+  const {
+    cpus = current.cpus,
+    memoryBytes = current.memoryBytes,
+    ha = current.ha,
+    startOrder = current.startOrder,
+  } = input;
+  const { inventory, otherVms: listOtherVms, place, pool } = await readPlacementState(deps, signal);
+  if (ha !== current.ha) await requireStopped(deps, { record, to: 'change its high availability setting' }, signal);
+  const unsharedDisk = current.disks.find(({ volume }) => !pool(volume.pool.name).isShared);
+  if (ha && unsharedDisk !== undefined)
+    throw new AppError('INVALID_INPUT', {
+      message: `high availability requires a shared storage pool, but VM ${current.name} has a disk in pool ${unsharedDisk.volume.pool.name}, which is not shared`,
+      hint: `Migrate the VM to a shared pool first: "quorate vm migrate ${current.name} --pool POOL".`,
+    });
+  if (typeof input.iso === 'string') await requireImage(deps, { name: input.iso, kind: 'iso' }, signal);
+  const others = listOtherVms(current.name);
+  const nics =
+    input.nics === undefined
+      ? current.nics
+      : [...(await deps.networks.planNics({ requests: input.nics, currentNics: current.nics, node, others }, signal))];
+  // Memory snapshots of 0.3.2 do not record their NICs. A revert must know whether this edit changed them.
+  const snapshots = current.snapshots.map((entry) =>
+    entry.hasMemory ? { ...entry, nics: entry.nics ?? getNicAddresses(current.nics) } : entry,
+  );
+  const spec = {
+    ...current,
+    cpus,
+    memoryBytes,
+    ha,
+    startOrder,
+    nics,
+    snapshots,
+    iso: input.iso === null ? null : current.iso,
+  };
+  requireQuota(deps.config, inventory, spec);
+  if (record.wanted === 'running' && memoryBytes > current.memoryBytes) await place({ ...getRequirements(spec), node });
+  return {
+    record: { ...record, spec },
+    payload: { iso: input.iso ?? null },
+    allocationGuard: inventory.allocationGuard,
+  };
+};
+
+/** Creates the job handlers for editing a VM and for resizing a disk (the job kind `vm.grow`). */
+export const createEditHandlers = (deps: VmsDeps): readonly TaskHandler[] => [
+  defineTaskHandler(deps, {
+    kind: 'vm.edit',
+    shape: { iso: z.string().nullable() },
+    work: async ({ iso: image }, task) => {
+      const { spec, node } = task.record;
+      const pool = spec.disks[0]?.volume.pool;
+      if (image === null || pool === undefined) return defineOnNode(task, spec);
+      return defineOnNode(task, {
+        ...spec,
+        iso: { image, volume: await deps.pools.provideImage({ image, node, pool }, task.run) },
+      });
+    },
+  }),
+  defineTaskHandler(deps, {
+    kind: 'vm.grow',
+    shape: { disk: z.number(), sizeBytes: z.number() },
+    work: async (resize, task) => {
+      await task.call(vmCalls.resizeDisk, { ...task.fenced, ...resize });
+      return defineOnNode(task, withResizedDisk(task.record.spec, resize));
+    },
+  }),
+];

@@ -1,0 +1,85 @@
+/** Starts, stops, reboots, resets, pauses and resumes a VM. The job handler for reboots is in `reboot.ts`. */
+import type { RebootVmInput, StopVmInput } from '@quorate/core/api/vms';
+import type { TaskKindName } from '@quorate/core/compute/task-kinds';
+import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { z } from 'zod';
+import type { VmsDeps } from './deps';
+import { hasLostItsNode, planOnAnotherNode } from './failover';
+import { createOperationFactory, type Named } from './operation';
+import { getRequirements, readPlacementState } from './placement-state';
+import { requireRebootable } from './reboot';
+import { requireNotRunningElsewhere } from './running-elsewhere';
+import type { VmRecord } from './store';
+import { defineTaskHandler, type TaskHandler } from './tasks';
+
+const SHUTDOWN_TIMEOUT_MS = 120_000;
+
+/** Creates the API methods that change a VM's power state. */
+export const createPowerOperations = (deps: VmsDeps) => {
+  const defineOperation = createOperationFactory(deps);
+  return {
+    start: defineOperation('vm.start', async (record, _input: Named, signal) => {
+      const starting: VmRecord = {
+        ...record,
+        wanted: 'running',
+        ...(record.spec.ha ? { restartsMs: [], isStranded: false } : {}),
+      };
+      if (await hasLostItsNode(deps, record, signal))
+        return planOnAnotherNode(deps, { record: starting, memoryBytes: record.spec.memoryBytes }, signal);
+      const { inventory, place } = await readPlacementState(deps, signal);
+      await place({ ...getRequirements(record.spec), node: record.node });
+      return { record: starting, allocationGuard: inventory.allocationGuard };
+    }),
+    stop: defineOperation('vm.stop', (record, { wait, force }: StopVmInput) => ({
+      // During a graceful shutdown the guest keeps running, so its memory stays allocated.
+      record: force ? { ...record, wanted: 'stopped' } : record,
+      payload: { waitMs: wait ?? (force ? 0 : SHUTDOWN_TIMEOUT_MS), isForced: force },
+    })),
+    reboot: defineOperation('vm.reboot', async (record, { wait = SHUTDOWN_TIMEOUT_MS }: RebootVmInput, signal) => {
+      await requireRebootable(deps, record, signal);
+      return { record: { ...record, wanted: 'running' }, payload: { waitMs: wait } };
+    }),
+    reset: defineOperation<Named>('vm.reset'),
+    pause: defineOperation<Named>('vm.pause'),
+    resume: defineOperation<Named>('vm.resume'),
+  };
+};
+
+/** Creates the job handlers for the power operations, except reboot. */
+export const createPowerHandlers = (deps: VmsDeps): readonly TaskHandler[] => {
+  const recordEvent = (type: 'vm.started' | 'vm.stopped', { spec, node }: VmRecord, suffix = '') =>
+    deps.events.record({
+      type,
+      subject: spec.name,
+      detail: `VM ${spec.name} ${type === 'vm.started' ? 'started' : 'stopped'} on node ${node}${suffix}`,
+    });
+  const simpleHandler = (kind: TaskKindName, call: typeof vmCalls.reset) =>
+    defineTaskHandler(deps, { kind, shape: {}, work: async (_, task) => void (await task.call(call, task.fenced)) });
+  return [
+    defineTaskHandler(deps, {
+      kind: 'vm.start',
+      shape: {},
+      work: async (_, task) => {
+        await requireNotRunningElsewhere(deps, task);
+        await task.call(vmCalls.start, { ...task.fenced, spec: task.record.spec });
+        return void recordEvent('vm.started', task.record);
+      },
+    }),
+    defineTaskHandler(deps, {
+      kind: 'vm.stop',
+      shape: { waitMs: z.number(), isForced: z.boolean() },
+      work: async (options, task) => {
+        if (options.waitMs > 0) task.run.progress({ percent: null, words: 'waiting for the guest to shut down' });
+        // Once the claim has expired, the watchdog on the lost node has killed the process.
+        if (await hasLostItsNode(deps, task.record, task.run.signal))
+          await deps.claims.requireUnclaimed(task.record, { exceptNode: null, signal: task.run.signal });
+        else await task.call(vmCalls.stop, { ...task.fenced, ...options });
+        recordEvent('vm.stopped', task.record, options.isForced ? ' (forced power-off)' : '');
+        return (record) => ({ ...record, wanted: 'stopped' });
+      },
+    }),
+    simpleHandler('vm.reset', vmCalls.reset),
+    simpleHandler('vm.pause', vmCalls.pause),
+    simpleHandler('vm.resume', vmCalls.resume),
+  ];
+};

@@ -1,0 +1,68 @@
+// The health checks for cluster backups, restores and suspended clones. `evaluate.ts` runs them.
+import { type BackupHealth, findSoleBackupHolder, findStaleBackup } from './backup-health';
+import type { HealthCheck } from './health-check';
+import type { HealthView } from './health-view';
+import { buildHealthCheck } from './message-catalog';
+
+/** Reports a running restore. */
+export const evaluateRestore = ({ restore, nowMs }: HealthView): HealthCheck[] => {
+  if (restore === null) return [];
+  const { beganAtMs, ...facts } = restore;
+  return [buildHealthCheck('RESTORE_RUNNING', { ...facts, agoMs: Math.max(0, nowMs - beganAtMs) })];
+};
+
+/** Reports that the cluster is suspended, and that another cluster uses the same backup location. */
+export const evaluateSuspension = ({ suspension: { hold, contested, waiting }, nowMs }: HealthView): HealthCheck[] => [
+  ...(hold === null
+    ? []
+    : [
+        buildHealthCheck('CLONE_SUSPENDED', {
+          why: hold.why,
+          what: hold.what,
+          agoMs: Math.max(0, nowMs - hold.sinceMs),
+          ...waiting,
+        }),
+      ]),
+  ...(contested === null
+    ? []
+    : [
+        buildHealthCheck('BACKUP_LOCATION_CONFLICT', {
+          what: contested.what,
+          agoMs: Math.max(0, nowMs - contested.sinceMs),
+        }),
+      ]),
+];
+
+/** Reports backups that fail, are stale or lack redundancy, and a missing or outdated recovery kit. */
+export const evaluateBackups = ({ backups, members, nowMs }: HealthView): HealthCheck[] => {
+  const stale = findStaleBackup(backups, nowMs);
+  const soleHolder = findSoleBackupHolder(backups, nowMs);
+  return [
+    ...backups.failing.map(({ name, message, hint, failuresInRow, atMs }) =>
+      buildHealthCheck('BACKUP_FAILING', { name, message, hint, failuresInRow, agoMs: Math.max(0, nowMs - atMs) }),
+    ),
+    ...(stale === null ? [] : [buildHealthCheck('BACKUP_STALE', stale)]),
+    ...(soleHolder === null
+      ? []
+      : [buildHealthCheck('BACKUP_ON_ONE_DISK', { name: soleHolder, isAlone: members.length <= 1 })]),
+    ...(backups.gone.length === 0 ? [] : [buildHealthCheck('BACKUP_ON_REMOVED_REPLICAS', { names: backups.gone })]),
+    ...(backups.heldRetention === null ? [] : [buildHealthCheck('BACKUP_RETENTION_SUSPENDED', backups.heldRetention)]),
+    ...(backups.targetAgeMs === null ? [] : evaluateRecoveryKit(backups.kit)),
+    ...(backups.continuous?.isBehind ? [buildHealthCheck('CONTINUOUS_BACKUP_LAGGING', backups.continuous)] : []),
+    ...backups.following.map(({ what, place, atMs, ...rest }) => {
+      const facts = { ...rest, agoMs: Math.max(0, nowMs - atMs) };
+      return what === 'ping'
+        ? buildHealthCheck('BACKUP_PING_FAILING', facts)
+        : buildHealthCheck('BACKUP_OFF_SITE_FAILING', { ...facts, place });
+    }),
+  ];
+};
+
+const evaluateRecoveryKit = (problem: BackupHealth['kit']): HealthCheck[] => {
+  if (problem === null) return [];
+  return [
+    problem === 'never'
+      ? buildHealthCheck('RECOVERY_KIT_MISSING', {})
+      : buildHealthCheck('RECOVERY_KIT_OUTDATED', { problem }),
+  ];
+};
