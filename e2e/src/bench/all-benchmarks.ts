@@ -8,7 +8,7 @@ import { dashboardFailoverBenchmark } from './dashboard-failover';
 import { dashboardsBenchmark } from './dashboards';
 import { etcdUpgradeBenchmark } from './etcd-upgrade';
 import { eventLatencyBenchmark } from './event-latency';
-import { failoverBenchmark } from './failover';
+import { failoverBenchmark, failoverByBuildBenchmark } from './failover';
 import { gracefulShutdownBenchmark } from './graceful-shutdown';
 import { partitionBenchmark } from './heal-after-partition';
 import { leaderCheckBenchmark } from './health-checks';
@@ -33,6 +33,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   startupCpuBenchmark,
   labBenchmark,
   failoverBenchmark,
+  failoverByBuildBenchmark,
   gracefulShutdownBenchmark,
   callsBenchmark,
   memoryBenchmark,

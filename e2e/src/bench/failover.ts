@@ -12,6 +12,7 @@ import { expectStatus } from '../harness/operator';
 import { waitFor } from '../harness/wait-for';
 import { withBenchCluster } from './bench-cluster';
 import { type Benchmark, type ResultRow, rowWithLimit } from './benchmark';
+import { defineInterleavedBenchmark } from './interleaved';
 import { startPlainEtcd } from './plain-etcd';
 import { quorateEndpoints } from './quorate-endpoints';
 import { formatMs, median, percentile } from './stats';
@@ -64,6 +65,25 @@ export const failoverBenchmark: Benchmark = {
     }),
 };
 
+const KILLS_PER_CLUSTER = 5;
+
+/** Measures the same failover without plain etcd, so that `--beside` can compare two builds. */
+export const failoverByBuildBenchmark = defineInterleavedBenchmark({
+  name: 'failover-by-build',
+  metrics: {
+    meanMs: {
+      label: `Leader crash to the next acknowledged write, mean of ${KILLS_PER_CLUSTER} kills`,
+      format: formatMs,
+    },
+  },
+  measure: (environment) =>
+    withBenchCluster(environment, { voters: 3 }, async (cluster) => {
+      let totalMs = 0;
+      for (let kill = 0; kill < KILLS_PER_CLUSTER; kill += 1) totalMs += await killLeader(quorateEndpoints(cluster));
+      return { meanMs: totalMs / KILLS_PER_CLUSTER };
+    }),
+});
+
 const toResultRows = ({
   quorate,
   etcd,
@@ -100,7 +120,7 @@ const measureSinceElection = async (
         path: `/v1/diagnostics/logs/${replica.name}?source=etcd&limit=1000`,
         token: cluster.adminToken(),
       });
-      return ReadLogOutputSchema.parse(expectStatus(`the log of the etcd of ${replica.name}`, response, 200)).lines;
+      return ReadLogOutputSchema.parse(expectStatus(`reading the etcd log of ${replica.name}`, response, 200)).lines;
     });
   const electionLines = (await Promise.all(logs))
     .flat()
@@ -123,7 +143,7 @@ export const killLeader = async (
       (await Promise.all(endpoints.map(async (member) => ((await member.isLeader()) ? [member] : [])))).flat()[0],
     {
       timeoutMs: 10_000,
-      what: 'a leader',
+      description: 'a leader to be elected',
     },
   );
   const others = endpoints.filter((member) => member !== leader);
@@ -152,6 +172,6 @@ const waitUntilStable = async (endpoints: readonly WriteEndpoint[]): Promise<voi
       successes = results.every(Boolean) ? successes + 1 : 0;
       return successes >= 20;
     },
-    { timeoutMs: 30_000, what: 'all endpoints to accept writes' },
+    { timeoutMs: 30_000, description: 'all endpoints to accept writes' },
   );
 };
