@@ -143,7 +143,11 @@ describe('a full database', () => {
         .call('mutation', 'jobs.enqueue', { kind: 'backup.snapshot', payload: {}, runAt })
         .then(() => 'taken', String);
     await expect.poll(enqueue).toContain('new jobs are rejected');
-    const { steps } = DefragmentStatusSchema.parse(await replica.call('query', 'database.defragmentStatus'));
-    expect(steps.at(-1)?.message).toContain('delete unneeded data');
-  }, 90_000);
+    // Free pages count toward etcd's quota, so it can take several rounds until live data fills the database.
+    const refillAndDefragment = async () => {
+      await fillDatabase(() => `kept/more/${keyCounter++}`);
+      return (await defragment()).steps.at(-1)?.message;
+    };
+    await expect.poll(refillAndDefragment, { timeout: 60_000 }).toContain('delete unneeded data');
+  }, 150_000);
 });

@@ -137,7 +137,8 @@ export const createLocalReplica = async (address: string, name: string): Promise
       url: `http://localhost${path}`,
       socketPath: join(dataDir, 's'),
       body,
-      timeoutMs: 10_000,
+      // A write to a full database waits up to 25 seconds for free space.
+      timeoutMs: 30_000,
     });
     return { status, json };
   };
