@@ -42,12 +42,15 @@ const threeWorkers = { maxWorkers: 3, sequence: { groupOrder: 3 } };
 
 const STORY = ['e2e/src/story/*.e2e.ts'];
 
+/** These drills limit the CPU time of replicas, so other tests must not compete for the CPU while they run. */
+const EXCLUSIVE_DRILLS = ['e2e/src/drills/slow-hosts.e2e.ts'];
+
 const LONGEST = [
   /\/daemon\/src\/(?:main|cli)\/.*\.int\.test\.ts$/,
   /\/model\.int\.test\.ts$/,
   /\/(?:dialogs|pages)\.page\.test\.ts$/,
   /\/story\//,
-  /\/drills\/(?:join-concurrent|lab|quorum-lost|restore|restore-crash|upgrade)\.e2e\.ts$/,
+  /\/drills\/(?:cloud-init|join-concurrent|lab|quorum-lost|restore|restore-crash|upgrade)\.e2e\.ts$/,
 ];
 
 /**
@@ -143,8 +146,18 @@ export default defineConfig({
           name: 'drills',
           setupFiles: 'e2e/src/ui/testing/keep-traces.ts',
           include: ['**/*.e2e.ts', '**/*.drill.test.ts'],
-          exclude: [...alwaysExcluded, 'e2e/src/story/**'],
+          exclude: [...alwaysExcluded, 'e2e/src/story/**', ...EXCLUSIVE_DRILLS],
           isolate: false,
+        },
+      },
+      {
+        test: {
+          ...clusterTestOptions,
+          name: 'exclusive-drills',
+          include: EXCLUSIVE_DRILLS,
+          exclude: alwaysExcluded,
+          maxWorkers: 1,
+          sequence: { groupOrder: 4 },
         },
       },
     ],

@@ -28,4 +28,5 @@ export const projects = [
     needs: { etcd: true, etcdVersions: true, build: true, chromium: true, qemu: true, debianGuest: true },
     isLong: true,
   },
+  { name: 'exclusive-drills', needs: { etcd: true, build: true, qemu: true }, isLong: true },
 ];

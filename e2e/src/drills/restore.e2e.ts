@@ -108,7 +108,7 @@ describe('restoring three replicas', () => {
   }, async () => {
     const cluster = getCluster();
     const newer = await convertToNewerEtcd(dir, await saveSnapshot(cluster, dir));
-    const expectedError = /holds data of etcd 3\.7, which etcd \S+ cannot read/;
+    const expectedError = /(contains|was created by) etcd 3\.7\b.* etcd \S+ cannot read/;
     const applied = await cluster.replica(0).quorate(['restore', 'apply', newer, '--yes']);
     expect(applied.code).not.toBe(0);
     expect(`${applied.stdout}${applied.stderr}`).toMatch(expectedError);

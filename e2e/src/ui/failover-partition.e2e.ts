@@ -40,7 +40,7 @@ describe.runIf(executablePath !== null)(
     const partition = (index: number) =>
       getCluster().namespaces?.partition(index) ?? getCluster().replica(index).pause();
     const heal = (index: number) => getCluster().namespaces?.heal(index) ?? getCluster().replica(index).resume();
-    const switchBackButton = (name: string) => page.getByRole('button', { name: `Use ${name} again` });
+    const switchBackButton = (name: string) => page.getByRole('button', { name: `Switch back to ${name}` });
 
     it('signs in on the first of three replicas', { timeout: 120_000 }, async () => {
       const cluster = getCluster();

@@ -47,9 +47,9 @@ describe.runIf(executablePath !== null)('the Replicas page', () => {
       `Leadership is transferred from ${leader} to ${newLeader}`,
     );
     await dashboard.dialog.getByRole('button', { name: `Make ${newLeader} the leader` }).click();
-    await expectPage(page.getByRole('status').filter({ hasText: `${newLeader} is now the leader` })).toBeVisible(
-      uiWait,
-    );
+    // The announcement for screen readers is also a status, and starts with the same sentence.
+    const confirmation = `${newLeader} is now the leader. The transfer took`;
+    await expectPage(page.getByRole('status').filter({ hasText: confirmation })).toBeVisible(uiWait);
     await expectPage(dashboard.replicaRow(newLeader)).toContainText('Leader', uiWait);
   });
 
