@@ -3,6 +3,7 @@
  * its setup script chose.
  */
 import path from 'node:path';
+import { withCurrentResponseNames } from '@quorate/core/versions/legacy-names';
 import { childEnv, executable, repoRoot } from './paths';
 
 export type Binaries = {
@@ -21,7 +22,11 @@ export const binariesFromCheckout = (root: string): Binaries => {
   // found etcd on PATH.
   const tools = ['bin', 'etcd/usr/bin'].map((subdir) => path.join(root, '.quorate/tools', subdir));
   const PATH = [...tools, systemPath()].join(path.delimiter);
-  return { executable: (name) => executable(name, root), childEnv: (extra = {}) => childEnv({ PATH, ...extra }) };
+  return {
+    executable: (name) => executable(name, root),
+    childEnv: (extra = {}) => childEnv({ PATH, ...extra }),
+    translateResponse: withCurrentResponseNames,
+  };
 };
 
 /** Returns the same binaries, but with the etcd in `dir` first on PATH. */
