@@ -1,7 +1,6 @@
 // Tests the membership methods against real etcd processes. The tests share one cluster and must run in order.
 
 import type { AppError } from '@quorate/core/errors/app-error';
-import { isAppError } from '@quorate/core/errors/app-error';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { EtcdClient, EtcdMember } from './api';
 import { waitReady } from './ready';
@@ -60,14 +59,15 @@ describe('membership changes', () => {
     expect(await client.memberList()).toContainEqual(added);
   });
 
-  it('rejects a second learner and a duplicate peer URL, and does not promote a learner that is behind', async () => {
-    // Raft drops a membership change that closely follows another one, and the request then times out.
-    const addLearner = (peerUrl: string): Promise<unknown> =>
-      client.memberAddLearner(peerUrl).catch((error: unknown) => {
-        return isAppError(error) && error.code === 'TIMEOUT' ? client.memberAddLearner(peerUrl) : Promise.reject(error);
-      });
-    await expect(addLearner('https://127.0.21.13:1')).rejects.toMatchObject({ code: 'JOIN_QUEUED' });
-    await expect(addLearner(learner.flags.peerUrl)).rejects.toMatchObject({ code: 'JOIN_PEER_URL_TAKEN' });
+  it('rejects a second learner on etcd 3.5', async ({ skip }) => {
+    skip(!(await client.status()).version.startsWith('3.5.'), 'newer versions accept several learners');
+    const addSecond = () => resultCode(client.memberAddLearner('https://127.0.21.13:1', shortTimeout));
+    await expect.poll(addSecond, pollOptions).toBe('JOIN_QUEUED');
+  });
+
+  it('rejects a duplicate peer URL, and does not promote a learner that is behind', async () => {
+    const addDuplicate = () => resultCode(client.memberAddLearner(learner.flags.peerUrl, shortTimeout));
+    await expect.poll(addDuplicate, pollOptions).toBe('JOIN_PEER_URL_TAKEN');
     expect(await client.memberPromote(added.id)).toBe(false);
   });
 
