@@ -80,7 +80,7 @@ export const createClaimService = (context: ClaimsContext, launcher: Launcher): 
       claim?.renewal.abort();
       claims.delete(id);
       files.remove(id);
-      // If the release request fails, the lease expires by itself.
+      // If the release request fails, the lease expires automatically.
       if (run !== undefined)
         callReplica(claimRequests.release, { id, run }, withTimeout(agentSignal, RELEASE_TIMEOUT_MS)).catch(
           () => undefined,

@@ -46,7 +46,7 @@ export type ServingView = {
   readonly isReady: (url: string) => Promise<boolean>;
   /**
    * Switches to this endpoint at a user's request, if it is ready, and resolves to true in that case. The client never
-   * fails back by itself.
+   * fails back automatically.
    */
   readonly use: (url: string) => Promise<boolean>;
   /** Probes all endpoints again and selects one. Resolves to true if any replica responded. */

@@ -338,7 +338,7 @@ export const reset = async (vm: ManagedVm, signal: AbortSignal): Promise<void> =
   });
   try {
     await qmp.run('system_reset', {}, { signal });
-    // QEMU responds before it has performed the reset, and a paused guest does not resume by itself afterward.
+    // QEMU responds before it has performed the reset, and a paused guest does not resume automatically afterward.
     await qmp.until(async () => isReset || null, { everyMs: 1_000 });
   } finally {
     unlisten();

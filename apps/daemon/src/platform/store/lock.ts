@@ -17,7 +17,7 @@ export type EtcdLock = {
   readonly release: () => Promise<void>;
 };
 
-/** The timeout for revoking the lease. If revoking fails, the lease expires by itself. */
+/** The timeout for revoking the lease. If revoking fails, the lease expires automatically. */
 const RELEASE_TIMEOUT_MS = 3_000;
 
 /**

@@ -30,7 +30,7 @@ export const VncConsole = ({ ref, ...props }: ConsoleProps & { readonly ref: Ref
     viewer.current = rfb;
     return () => {
       viewer.current = null;
-      // noVNC disconnects by itself when its socket closes.
+      // noVNC disconnects automatically when its socket closes.
       if (socket.readyState !== WebSocket.CLOSED) rfb.disconnect();
     };
   });

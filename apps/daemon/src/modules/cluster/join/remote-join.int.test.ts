@@ -1,4 +1,4 @@
-// Tests remote joins with tokens in a real etcd. The joining host is a fake HTTP server, and sleeps return at once.
+// Tests remote joins with tokens in a real etcd. The joining host is a fake HTTP server, and sleeps return immediately.
 
 import { createHash } from 'node:crypto';
 import http from 'node:http';

@@ -1,5 +1,5 @@
 // Tests how a joining host connects and requests admission. The replicas are two HTTPS servers with scripted responses,
-// and sleeps return at once.
+// and sleeps return immediately.
 
 import { setMaxListeners } from 'node:events';
 import { AppError } from '@quorate/core/errors/app-error';

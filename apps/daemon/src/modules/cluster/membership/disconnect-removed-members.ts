@@ -2,8 +2,8 @@
  * Closes the connections that a removed member still has to etcd's peer port.
  *
  * etcd checks a certificate only when a connection is opened, and has no API to close a connection. A removed member's
- * own etcd disconnects by itself, but a host that an attacker controls does not. After certificates are revoked, this
- * replica therefore asks the remaining members which connections are theirs, and restarts its etcd if any other
+ * own etcd disconnects automatically, but a host that an attacker controls does not. After certificates are revoked,
+ * this replica therefore asks the remaining members which connections are theirs, and restarts its etcd if any other
  * connection stays open. The source address is not used, because a stolen certificate works from any address.
  */
 import { randomBytes } from 'node:crypto';
