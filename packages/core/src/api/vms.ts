@@ -1,6 +1,6 @@
 /**
- * API schemas for VMs, shared by the daemon, the CLI and the dashboard. Every change to a VM runs as a job, and the
- * response contains the job's ID.
+ * API schemas for VMs, shared by the daemon, the CLI and the dashboard. A start, a stop and an edit change the VM's
+ * spec, which the node then applies. Every other change runs as a job, and the response contains the job's ID.
  */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
@@ -157,6 +157,37 @@ export const NamedVmSchema = z.object({ name: ComputeNameSchema });
 /** The 202 response: the request was recorded, and the job will carry it out. */
 export const VmTaskSchema = z.object({ name: z.string(), node: z.string(), jobId: JobIdSchema });
 export type VmTask = z.infer<typeof VmTaskSchema>;
+
+/** The 202 response to a start, a stop or an edit: the spec was changed, and the VM's node will apply it. */
+export const VmChangeSchema = z.object({
+  name: z.string(),
+  node: z.string(),
+  /** The generation of the spec that contains the change. It is 0 in the response of a 0.3.2 replica. */
+  generation: z.number().int().default(0),
+  /** The job that applies the change, or null if the change needs no job. */
+  jobId: JobIdSchema.nullable(),
+});
+export type VmChange = z.infer<typeof VmChangeSchema>;
+
+export const WaitForVmInputSchema = NamedVmSchema.extend({
+  generation: z.number().int().min(1).describe('The `generation` from the response to a start, a stop or an edit.'),
+  waitMs: z
+    .number()
+    .int()
+    .min(0)
+    .max(60_000)
+    .default(20_000)
+    .describe('How long to wait while the change is pending, in milliseconds.'),
+});
+export type WaitForVmInput = z.output<typeof WaitForVmInputSchema>;
+/** The progress of a change. `superseded` means that a later change replaced it before its result was known. */
+export const VmChangeProgressSchema = z.object({
+  state: z.enum(['applied', 'pending', 'failed', 'superseded']),
+  message: z.string(),
+  /** The reason for the state `failed`, and null in all other states. */
+  error: JobErrorSchema.nullable(),
+});
+export type VmChangeProgress = z.infer<typeof VmChangeProgressSchema>;
 
 export const NicRequestSchema = z.strictObject({
   network: ComputeNameSchema,
