@@ -6,7 +6,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
-import { VmSchema, VmTaskSchema } from '@quorate/core/api/vms';
+import { VmSchema } from '@quorate/core/api/vms';
 import { afterAll, describe, expect, it } from 'vitest';
 import { hasNamespaces } from '../harness/namespaces';
 import { childEnv, repoRoot } from '../harness/paths';
@@ -14,6 +14,7 @@ import { createProcessGroup } from '../harness/processes';
 import { expectSuccess, runCommand } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { hasQemu } from '../harness/vm-processes';
+import { runVmRequest } from '../harness/vm-requests';
 import { waitFor } from '../harness/wait-for';
 
 const IMAGE = path.join(repoRoot(), '.quorate/tools/debian-guest.qcow2');
@@ -48,8 +49,7 @@ describe.runIf(canRun)('a Debian guest with cloud-init', { timeout: 2 * BOOT_MS 
     runCommand(inNamespace(command), { env: childEnv(), timeoutMs: BOOT_MS });
   const quorate = async (args: string) =>
     expectSuccess(args, await replica().quorate(args.split(' '), { timeoutMs: BOOT_MS })).stdout;
-  const task = async (procedure: string, input: object) =>
-    quorate(`job wait ${VmTaskSchema.pick({ jobId: true }).parse(await replica().mutate(procedure, input)).jobId}`);
+  const task = (procedure: string, input: object) => runVmRequest(replica(), { procedure, input }, BOOT_MS);
   const show = async (name: string) => VmSchema.parse(await replica().query('vms.get', { name }));
 
   const ssh = ({ host, port = 22 }: Endpoint, command: string) => {

@@ -3,11 +3,12 @@
  * a cluster restore must not lose any VM.
  */
 import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
-import { ListVmsOutputSchema, VmTaskSchema } from '@quorate/core/api/vms';
+import { ListVmsOutputSchema } from '@quorate/core/api/vms';
 import { describe, expect, it } from 'vitest';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { findNodeProcesses, hasQemu } from '../harness/vm-processes';
+import { runVmRequest } from '../harness/vm-requests';
 
 const POLL = { timeout: 60_000, interval: 200 };
 const config = { node: { enabled: true, accel: 'tcg' }, workers: { backup: { enabled: false, copies: false } } };
@@ -24,8 +25,8 @@ describe.skipIf(!hasQemu())('VMs', () => {
       (await listVms(index)).map(({ name, state, task, isStale }) => [name, isStale ? 'stale' : (task?.kind ?? state)]),
     );
   const pids = async (index: number) => (await listVms(index)).flatMap(({ pid }) => pid ?? []).sort();
-  const runTask = async (index: number, procedure: string, input: object) =>
-    runCli(index, `job wait ${VmTaskSchema.parse(await replicaAt(index).mutate(procedure, input)).jobId}`);
+  const runTask = (index: number, procedure: string, input: object) =>
+    runVmRequest(replicaAt(index), { procedure, input });
   const qemuPids = () =>
     findNodeProcesses(getCluster().dir)
       .flatMap(({ pid, isVm }) => (isVm ? [pid] : []))

@@ -5,15 +5,15 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { ListEventsOutputSchema } from '@quorate/core/api/events';
-import { JobSchema } from '@quorate/core/api/jobs';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
 import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
-import { VmSchema, VmTaskSchema } from '@quorate/core/api/vms';
+import { VmSchema } from '@quorate/core/api/vms';
 import type { Cluster } from './cluster';
 import { childEnv, executable } from './paths';
 import { type Child, createProcessGroup, sendSignal } from './processes';
 import type { Replica } from './replica';
-import { StopWaitingError, waitFor } from './wait-for';
+import { runVmRequest } from './vm-requests';
+import { waitFor } from './wait-for';
 
 const WAIT = { timeoutMs: 90_000, everyMs: 200 };
 
@@ -35,14 +35,6 @@ export const createVmHelpers = (replica: Replica) => {
   const vm = async (name: string) => VmSchema.parse(await replica.query('vms.get', { name }));
   const events = async (subject: string) =>
     ListEventsOutputSchema.parse(await replica.query('events.list', { subject })).events.toReversed();
-  const waitForJob = async (id: string): Promise<void> => {
-    const isDone = async (): Promise<boolean> => {
-      const job = JobSchema.parse(await replica.query('jobs.show', { id }));
-      if (job.phase === 'failed') throw new StopWaitingError(JSON.stringify(job));
-      return job.phase === 'succeeded';
-    };
-    await waitFor(isDone, { ...WAIT, description: `job ${id} to finish` });
-  };
   return {
     getNodeState,
     vm,
@@ -55,9 +47,9 @@ export const createVmHelpers = (replica: Replica) => {
         ...WAIT,
         description: `the event ${type} for ${subject}`,
       }),
-    /** Calls a `vms.*` mutation and waits for its job to succeed. */
-    task: async (procedure: string, input: object): Promise<void> =>
-      waitForJob(VmTaskSchema.parse(await replica.mutate(`vms.${procedure}`, input)).jobId),
+    /** Calls a `vms.*` mutation and waits until its change is applied. */
+    task: (procedure: string, input: object): Promise<void> =>
+      runVmRequest(replica, { procedure: `vms.${procedure}`, input }),
     /** Creates a shared storage pool. Resolves when the pool's probe has finished. */
     createSharedPool: async (
       name: string,

@@ -1,0 +1,40 @@
+/** Sends requests that change a VM, and waits for their result. Drills and UI tests use it instead of the CLI. */
+import { JobSchema } from '@quorate/core/api/jobs';
+import { VmChangeProgressSchema, VmChangeSchema } from '@quorate/core/api/vms';
+import type { Replica } from './replica';
+import { StopWaitingError, waitFor } from './wait-for';
+
+/** A start, a stop and an edit return a generation. Every other request, and a 0.3.2 replica, returns only a job. */
+const ResponseSchema = VmChangeSchema.partial({ name: true, node: true });
+const LONG_POLL_MS = 2_000;
+
+/**
+ * Calls a mutation such as `vms.start` or `vmBackups.restore`, and waits until its change is applied.
+ *
+ * @throws Error if the change fails, is superseded or takes longer than `timeoutMs`.
+ */
+export const runVmRequest = async (
+  replica: Replica,
+  { procedure, input }: { readonly procedure: string; readonly input: object },
+  timeoutMs = 90_000,
+): Promise<void> => {
+  const { name, generation, jobId } = ResponseSchema.parse(await replica.mutate(procedure, input));
+  const hasJobSucceeded = async (): Promise<boolean> => {
+    const job = JobSchema.parse(await replica.query('jobs.show', { id: jobId }));
+    if (job.phase === 'failed' || job.phase === 'cancelled') throw new StopWaitingError(JSON.stringify(job));
+    return job.phase === 'succeeded';
+  };
+  const isApplied = async (): Promise<boolean> => {
+    const response = await replica.query('vms.wait', { name, generation, waitMs: LONG_POLL_MS });
+    const progress = VmChangeProgressSchema.parse(response);
+    if (progress.state === 'applied') return true;
+    // `waitFor` continues after an ordinary error, and reports the last one as the cause of its timeout.
+    if (progress.state === 'pending') throw new Error(progress.message);
+    throw new StopWaitingError(`${procedure} of VM ${name}: ${JSON.stringify(progress)}`);
+  };
+  await waitFor(generation === 0 ? hasJobSucceeded : isApplied, {
+    timeoutMs,
+    everyMs: 200,
+    description: `${procedure} ${JSON.stringify({ name, jobId })} to finish`,
+  });
+};
