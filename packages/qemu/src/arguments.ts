@@ -4,6 +4,7 @@
  */
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { getHardware, isSameHardware } from '@quorate/core/compute/vm-hardware';
+import { haveBootSettingsChanged } from '@quorate/core/compute/vm-settings';
 import type { Qemu } from './probe';
 
 /** The names of the files in a VM's directory. */
@@ -114,4 +115,6 @@ export const buildQemuArguments = ({
 /** Returns true if a QEMU process that was started with one spec also matches the other spec. */
 export const isSameVmConfig = (a: VmSpec, b: VmSpec): boolean =>
   // A VM that was migrated to this node while the node ran 0.3.2 has memory padding in its spec, which is ignored here.
-  isSameHardware(getHardware(a), getHardware(b)) && JSON.stringify(a.nics) === JSON.stringify(b.nics);
+  isSameHardware(getHardware(a), getHardware(b)) &&
+  JSON.stringify(a.nics) === JSON.stringify(b.nics) &&
+  !haveBootSettingsChanged(a, b);

@@ -13,21 +13,22 @@ import type { Session } from '../session';
 import { type CommandFactory, defineCommand, parseWholeNumber, readSecretLines, validateInput } from './command';
 import { parseLabels } from './labels';
 import { type PlacementOptions, parsePlacementOptions, withPlacementOptions } from './placement';
+import { parseSettingOptions, type SettingOptions, withSettingOptions } from './vm-setting-options';
 import { defineVmTaskCommand, NO_WAIT_OPTION, parseSize, runTask, type TaskOptions } from './vm-task';
 
 const collect = (value: string, before: readonly string[] = []): readonly string[] => [...before, value];
 const parseOptional = <T>(text: string | undefined, read: (text: string) => T): T | undefined =>
   text === undefined ? undefined : read(text);
 
-type HardwareOptions = {
+type HardwareOptions = SettingOptions & {
   readonly cpus?: string;
   readonly memory?: string;
-  readonly startOrder?: string;
   readonly ha?: boolean;
 };
 type NetworkOptions = { readonly network?: readonly string[]; readonly forward?: readonly string[] };
 
-const withSharedOptions = (command: Command): Command => withPlacementOptions(withHardwareOptions(command));
+const withSharedOptions = (command: Command): Command =>
+  withPlacementOptions(withSettingOptions(withHardwareOptions(command)));
 
 const withHardwareOptions = (command: Command): Command =>
   command
@@ -43,16 +44,15 @@ const withHardwareOptions = (command: Command): Command =>
       "forward a port on the node to a port on the VM's first NIC; can be repeated",
       collect,
     )
-    .option('--start-order <n>', 'startup order; VMs with lower numbers start first and stop last')
     .option(
       '--ha',
       'enable high availability, which restarts the VM on another node if its node fails; requires a shared storage pool',
     );
 
-const parseHardwareOptions = ({ cpus, memory, startOrder, ha }: HardwareOptions) => ({
+const parseHardwareOptions = ({ cpus, memory, ha, ...others }: HardwareOptions) => ({
   cpus: parseOptional(cpus, (text) => parseWholeNumber('--cpus', text)),
   memoryBytes: parseOptional(memory, (text) => parseSize('--memory', text)),
-  startOrder: parseOptional(startOrder, (text) => parseWholeNumber('--start-order', text)),
+  ...parseSettingOptions(others),
   ha,
 });
 

@@ -2,6 +2,7 @@
 import type { ListVmsOutput, Vm } from '@quorate/core/api/vms';
 import { listPlacementRules } from '@quorate/core/compute/placement-rules';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
+import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
 import { formatTime } from '@quorate/core/text/format';
 import type { Terminal } from '../terminal';
 import { formatBytes, formatSeconds, formatTimeAgo } from './format';
@@ -153,7 +154,7 @@ export const formatVm = (vm: Vm, nowMs: number): string =>
       ({ name, createdAt, hasMemory }) =>
         ['Snapshot', `${name}, ${formatTimeAgo(createdAt, nowMs)}${hasMemory ? ', includes memory' : ''}`] as const,
     ),
-    ['Start order', String(vm.startOrder)],
+    ...VM_SETTING_ENTRIES.map(([name, { label }]) => [label, formatVmSetting(getVmSettings(vm)[name])] as const),
     ...(vm.placement ? listPlacementRules(vm.placement) : []),
     ['Violated rule', vm.placementProblem ?? null],
     ['Created', `${formatTimeAgo(vm.createdAt, nowMs)} by ${vm.createdBy}`],

@@ -6,6 +6,7 @@ import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { MAX_SPREAD_VMS, PlacementRulesInputSchema, PlacementRulesSchema } from '../compute/placement-rules';
 import { ComputeNameSchema, ForwardSchema, VmSampleSchema, VmSnapshotSchema, VmStateSchema } from '../compute/vm';
+import { VM_SETTING_FIELDS } from '../compute/vm-settings';
 import { DurationSchema } from '../config/duration';
 import { LabelSelectorSchema } from '../resources/label-selector';
 import { ConditionSchema, DescriptionSchema, LabelsSchema } from '../resources/metadata';
@@ -25,7 +26,6 @@ const MemoryBytes = byteSizeSchema(16, 4 * 2 ** 20);
 const DiskBytes = byteSizeSchema(1, 64 * 2 ** 20);
 const ImageName = z.string().min(1).max(100);
 const Spread = z.array(ComputeNameSchema).max(MAX_SPREAD_VMS);
-const StartOrder = z.number().int().min(0).max(1_000);
 
 const VmUsageSchema = z.object({
   /** CPU usage as a percentage of all of the VM's vCPUs, from 0 to 100. Null until there are two samples. */
@@ -72,6 +72,7 @@ export const VmSchema = z.object({
     }),
   ),
   ha: z.boolean(),
+  ...VM_SETTING_FIELDS,
   startOrder: z.number().int(),
   /** Absent if the VM has never had a placement rule. */
   placement: PlacementRulesSchema.optional(),
@@ -248,7 +249,7 @@ export const CreateVmInputSchema = z.object({
     .describe(
       'Enable high availability (HA), which restarts the VM on another node if its node fails. Requires a shared storage pool.',
     ),
-  startOrder: StartOrder.default(100).describe('Start order. VMs with lower values start first and stop last.'),
+  ...VM_SETTING_FIELDS,
   start: z.boolean().default(true),
   labels: LabelsSchema.optional().describe('Labels of the VM.'),
   description: DescriptionSchema.optional(),
@@ -265,7 +266,7 @@ export const EditVmInputSchema = NamedVmSchema.extend({
     'The complete new list of NICs. A NIC that stays on the same network keeps its MAC and IP address.',
   ),
   ha: z.boolean().optional().describe('Enable or disable high availability (HA). The VM must be stopped.'),
-  startOrder: StartOrder.optional(),
+  ...VM_SETTING_FIELDS,
   placement: PlacementRulesInputSchema.optional().describe(
     'Placement rules. Each given list replaces the current list. The VM is not migrated.',
   ),

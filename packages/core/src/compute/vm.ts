@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { PlacementRulesSchema } from './placement-rules';
+import { VM_SETTING_FIELDS } from './vm-settings';
 
 /** The name of a VM, pool, network or snapshot. It is valid as a hostname and as part of a file name. */
 export const ComputeNameSchema = z
@@ -121,7 +122,9 @@ export const VmSpecSchema = z.object({
    * High availability: the VM runs only while it holds an HA claim, and restarts on another node if its node is lost.
    */
   ha: z.boolean(),
-  /** VMs with a lower value start first and stop last. */
+  // Read these with `getVmSettings`, because the specs of older VMs do not have all of them.
+  ...VM_SETTING_FIELDS,
+  /** Unlike the other settings, this one is required by 0.3.2. */
   startOrder: z.number().int(),
   /** Absent if the VM has never had a rule. A 0.3.2 node drops this field from its copy. */
   placement: PlacementRulesSchema.optional(),

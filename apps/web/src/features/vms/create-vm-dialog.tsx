@@ -24,6 +24,7 @@ import {
   validateNics,
 } from './vm-draft';
 import { HaField, NicFields, PlacementFields, SizeFields } from './vm-fields';
+import { SettingFields } from './vm-setting-fields';
 
 /** A VM that was just created. `signIn` holds the guest's credentials, which the API cannot return later. */
 export type CreatedVm = {
@@ -152,6 +153,7 @@ export const CreateVmDialog = ({ images, existingNames, onCreated, onClose }: Cr
               hint="Enter one public key per line."
             />
           )}
+          <SettingFields isNew />
           <HaField pool={pool} />
           <FormCheckbox control={control} name="start">
             Start the VM after creating it

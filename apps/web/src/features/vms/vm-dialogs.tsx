@@ -46,9 +46,12 @@ import {
   MIB,
   toNicDrafts,
   toNicRequests,
+  toSettingDrafts,
+  toSettingRequests,
   validateNics,
 } from './vm-draft';
 import { canRunVms, HaField, NicFields, PlacementFields, SizeFields } from './vm-fields';
+import { SettingFields } from './vm-setting-fields';
 
 type Props = { readonly vm: Vm; readonly onClose: () => void };
 
@@ -185,21 +188,21 @@ const toEditValues = (vm: Vm) => ({
   iso: vm.iso ?? '',
   nics: toNicDrafts(vm),
   ha: vm.ha,
-  startOrder: String(vm.startOrder),
+  ...toSettingDrafts(vm),
 });
 
-const toSettings = ({ cpus, memoryMib, iso, nics, ha, startOrder }: ReturnType<typeof toEditValues>) => ({
+const toSettings = ({ cpus, memoryMib, iso, nics, ha, ...settings }: ReturnType<typeof toEditValues>) => ({
   cpus: toNumber(cpus),
   memoryBytes: toNumber(memoryMib) * MIB,
   iso: iso || null,
   nics: toNicRequests(nics),
   ha,
-  startOrder: toNumber(startOrder),
+  ...toSettingRequests(settings),
 });
 
 const EDIT_FIELDS = { memoryBytes: 'memoryMib' } as const;
 
-/** Edits a VM's vCPUs, memory, CD-ROM, start order, NICs and HA setting. */
+/** Edits a VM's vCPUs, memory, CD-ROM, NICs and other settings. */
 export const EditDialog = ({ vm, onClose }: Props) => {
   const api = useApi();
   const { form, control, values } = useApiForm({
@@ -242,18 +245,9 @@ export const EditDialog = ({ vm, onClose }: Props) => {
           label="CD-ROM"
           options={[{ value: '', label: 'Empty' }, ...isos.map(({ name }) => ({ value: name, label: name }))]}
         />
-        <FormText
-          control={control}
-          name="startOrder"
-          label="Start order"
-          type="number"
-          required
-          min={0}
-          max={1_000}
-          hint="VMs with lower numbers start first and stop last."
-        />
       </div>
       <NicFields />
+      <SettingFields />
       <HaField pool={pool} />
     </FormDialog>
   );

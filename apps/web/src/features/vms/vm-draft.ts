@@ -6,6 +6,14 @@
 import type { Image } from '@quorate/core/api/images';
 import type { CreateVmInput, NicRequest, Vm } from '@quorate/core/api/vms';
 import type { Forward } from '@quorate/core/compute/vm';
+import {
+  formatVmSetting,
+  getVmSettings,
+  parseVmSetting,
+  type SomeVmSettings,
+  VM_SETTING_ENTRIES,
+  type VmSettingName,
+} from '@quorate/core/compute/vm-settings';
 import { formatForward } from '../../components/compute-components';
 import { toNumber } from '../../components/form/form-rules';
 import { formatBytes, formatPlural } from '../../lib/format';
@@ -18,8 +26,10 @@ const TINY = 'tiny';
 
 /** The form values of one NIC. `forwards` holds the port forwarding rules as typed. */
 export type NicDraft = { readonly network: string; readonly forwards: string };
+/** The form values of the table of VM settings. An empty string leaves the setting at its default. */
+export type SettingDrafts = { readonly [Name in VmSettingName]: string };
 /** The values of the Create VM form. Numbers are held as the text that the user typed. */
-export type VmDraft = {
+export type VmDraft = SettingDrafts & {
   readonly name: string;
   /** The image name, or an empty string for an empty disk. */
   readonly image: string;
@@ -57,6 +67,7 @@ export const createInitialDraft = (images: readonly ImageInfo[], existingNames: 
       images.find(supportsCloudInit) ??
       images.find(({ name }) => name === TINY),
   ),
+  ...toSettingDrafts(null),
   name: findUnusedName('vm', existingNames),
   cpus: '1',
   user: 'admin',
@@ -111,16 +122,27 @@ export const toNicDrafts = ({ nics }: Pick<Vm, 'nics'>): NicDraft[] =>
 export const toNicRequests = (nics: readonly NicDraft[]): NicRequest[] =>
   nics.map(({ network, forwards }) => ({ network, forwards: parseForwards(forwards) ?? [] }));
 
+/** Converts a VM's settings to form values. For null, which means a new VM, all values are empty. */
+export const toSettingDrafts = (vm: SomeVmSettings | null): SettingDrafts =>
+  Object.fromEntries(
+    VM_SETTING_ENTRIES.map(([name]) => [name, vm === null ? '' : formatVmSetting(getVmSettings(vm)[name])]),
+  ) as SettingDrafts;
+
+/** Converts the form values of settings to the fields of an API request. Empty values are left out. */
+export const toSettingRequests = (drafts: SettingDrafts): SomeVmSettings =>
+  Object.fromEntries(
+    VM_SETTING_ENTRIES.flatMap(([name, setting]) =>
+      drafts[name].trim() === '' ? [] : [[name, parseVmSetting(setting, drafts[name].trim())]],
+    ),
+  );
+
 /** Converts a size in GiB, as typed, to bytes, rounded up to a whole MiB. */
 export const gibToBytes = (text: string): number => Math.ceil((Number(text) * GIB) / MIB) * MIB;
 
 /**
  * Converts the form values to the input of `vms.create`. `image` is the selected image, or undefined for an empty disk.
  */
-export const toCreateVmInput = (
-  draft: VmDraft,
-  image: ImageInfo | undefined,
-): Omit<CreateVmInput, 'spread' | 'startOrder'> => {
+export const toCreateVmInput = (draft: VmDraft, image: ImageInfo | undefined): Omit<CreateVmInput, 'spread'> => {
   const { name, user, password, node, pool, ha, start } = draft;
   const sshKeys = draft.sshKeys.split('\n').flatMap((line) => line.trim() || []);
   return {
@@ -130,6 +152,7 @@ export const toCreateVmInput = (
     nics: toNicRequests(draft.nics),
     ha,
     start,
+    ...toSettingRequests(draft),
     ...(image === undefined ? {} : image.format === 'iso' ? { iso: image.name } : { image: image.name }),
     ...(draft.diskGib === '' ? {} : { diskBytes: gibToBytes(draft.diskGib) }),
     ...(supportsCloudInit(image) && user !== ''

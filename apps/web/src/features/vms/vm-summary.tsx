@@ -1,6 +1,7 @@
 'use client';
 
 import type { Vm } from '@quorate/core/api/vms';
+import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
 import { useNow } from '../../components/clock';
 import { Code, LINK_CLASSES, vmPagePath } from '../../components/compute-components';
 import { PageLink } from '../../components/page-link';
@@ -131,7 +132,11 @@ const ConfigurationFacts = ({ vm }: { readonly vm: Vm }) => {
       </Fact>
       <Fact name="Image">{vm.disks[0]?.image ?? 'None'}</Fact>
       <Fact name="CD-ROM">{vm.iso ?? 'Empty'}</Fact>
-      <Fact name="Start order">{vm.startOrder}</Fact>
+      {VM_SETTING_ENTRIES.map(([name, { label }]) => (
+        <Fact key={name} name={label}>
+          {formatVmSetting(getVmSettings(vm)[name])}
+        </Fact>
+      ))}
       <Fact name="High availability (HA)" wide>
         {vm.ha ? 'Enabled' : 'Disabled'}
         <span className="block text-xs text-soft">

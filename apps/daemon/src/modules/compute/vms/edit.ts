@@ -2,6 +2,7 @@
 import type { EditVmInput, ResizeVmInput } from '@quorate/core/api/vms';
 import { getNicAddresses, type VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { pickVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { z } from 'zod';
@@ -52,12 +53,7 @@ const planEdit = async (
   signal: AbortSignal,
 ): Promise<Plan> => {
   const { node, spec: current } = record;
-  const {
-    cpus = current.cpus,
-    memoryBytes = current.memoryBytes,
-    ha = current.ha,
-    startOrder = current.startOrder,
-  } = input;
+  const { cpus = current.cpus, memoryBytes = current.memoryBytes, ha = current.ha } = input;
   const { inventory, planNics, place, pool } = await readPlacementState(deps, signal);
   if (ha !== current.ha) await requireStopped(deps, { record, to: 'change its high availability setting' }, signal);
   const unsharedDisk = current.disks.find(({ volume }) => !pool(volume.pool.name).isShared);
@@ -80,7 +76,7 @@ const planEdit = async (
     cpus,
     memoryBytes,
     ha,
-    startOrder,
+    ...pickVmSettings(input),
     placement: planPlacementRules(deps, current.placement, input),
     nics,
     snapshots,

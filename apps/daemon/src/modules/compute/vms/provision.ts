@@ -17,6 +17,7 @@ import {
   type Volume,
 } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { confirmRecord, isConfirmed } from './confirm-restored-records';
@@ -140,7 +141,7 @@ const needsSeed = (image: UsableImage | null): boolean => image !== null && imag
 
 const planCreate = async (deps: VmsDeps, input: CreateVmInput, context: RequestContext): Promise<TaskPlan> => {
   const { signal } = context;
-  const { name, cpus, memoryBytes, ha, startOrder, start, cloudInit = null, nics: requests = DEFAULT_NICS } = input;
+  const { name, cpus, memoryBytes, ha, start, cloudInit = null, nics: requests = DEFAULT_NICS } = input;
   const placement = planPlacementRules(deps, undefined, input);
   const cluster = await readPlacementState(deps, signal);
   const [image, iso, nics, user] = await Promise.all([
@@ -167,7 +168,7 @@ const planCreate = async (deps: VmsDeps, input: CreateVmInput, context: RequestC
     { volume: volume(pool, 'disk0', 'qcow2'), sizeBytes: chooseDiskBytes(input, image), image: image?.name ?? null },
   ];
   const seed = cloudInit !== null || needsSeed(image) ? volume(pool, 'seed', 'raw') : null;
-  const spec = { ...fields, cpus, memoryBytes, disks, iso: null, seed, nics, ha, startOrder, placement };
+  const spec = { ...fields, ...getVmSettings(input), cpus, memoryBytes, disks, iso: null, seed, nics, ha, placement };
   requireQuota(deps.config, cluster.inventory, spec);
   return {
     records: [withMetadata(newStoredVm(spec, node, start), { labels: input.labels, description: input.description })],

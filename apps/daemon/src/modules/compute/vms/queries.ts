@@ -7,6 +7,7 @@ import type { ListVmsInput, ListVmsOutput, Vm } from '@quorate/core/api/vms';
 import { findRuleViolations } from '@quorate/core/compute/placement';
 import { hasProcess, type VmState, type VmStatus } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { compileSelector } from '@quorate/core/resources/label-selector';
 import { withCondition } from '@quorate/core/resources/metadata';
@@ -166,6 +167,7 @@ export const toVm = async (deps: VmsDeps, vm: VmResource, signal: AbortSignal): 
   const failed = task === null && job?.phase !== 'cancelled' ? job : null;
   return {
     ...spec,
+    ...getVmSettings(spec),
     labels: metadata.labels,
     description: metadata.description,
     node,
