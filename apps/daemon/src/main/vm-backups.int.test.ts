@@ -30,6 +30,8 @@ import { createLocalReplica, type LocalReplica, runEtcdctl } from './testing/loc
 
 const ADDRESS = '127.0.143.1';
 const BUCKET = 'machines';
+/** The settings of web1 that a backup must preserve. */
+const SETTINGS = { labels: { app: 'web' }, description: 'Shop', placement: { requiredNodeSelectors: ['!retired'] } };
 let replica: LocalReplica;
 let store: TestStore;
 let objects: ObjectStore;
@@ -121,7 +123,8 @@ describe.skipIf(installedQemu === null)('VM backups', () => {
     };
     await replica.serve({ node: { enabled: true, accel: 'tcg' }, workers: { backup: { s3, retention: 1 } } });
     await waitForReadyNodes(1);
-    await expectJobSucceeds('vms.create', { name: 'web1', image: 'tiny', memoryBytes: 16 * 2 ** 20, nics: [] });
+    const hardware = { image: 'tiny', memoryBytes: 16 * 2 ** 20, nics: [] };
+    await expectJobSucceeds('vms.create', { name: 'web1', ...hardware, ...SETTINGS });
   }, 100_000);
   afterAll(async () => {
     objects?.close();
@@ -152,6 +155,16 @@ describe.skipIf(installedQemu === null)('VM backups', () => {
     await expectJobSucceeds('vmBackups.restore', { id, as: 'again', start: true });
     await (await openConsole('again')).type('D', 'disk 2');
     await expect(mutate('vmBackups.restore', { id, as: 'web1' })).rejects.toThrow(/CONFLICT/);
+  });
+
+  it('keep labels, description and placement rules, and restore a stopped VM that no node matches', async () => {
+    const { id } = (await listBackups())[0] ?? {};
+    const labelNode = (retired: string | null) => mutate('resources.nodes.update', { name: 'n1', labels: { retired } });
+    await labelNode('yes');
+    onTestFinished(async () => void (await labelNode(null)));
+    await expect(mutate('vmBackups.restore', { id, as: 'ruled', start: true })).rejects.toThrow('!retired');
+    await expectJobSucceeds('vmBackups.restore', { id, as: 'ruled' });
+    expect(await query(VmSchema, 'vms.get', { name: 'ruled' })).toMatchObject(SETTINGS);
   });
 
   it('show the console output of their verification to operators but not to viewers', async () => {

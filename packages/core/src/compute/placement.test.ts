@@ -8,6 +8,7 @@ import {
   findPinReason,
   type PlacementCluster,
   type PlacementRequest,
+  requireSizeFits,
   toPlacementError,
 } from './placement';
 import { buildCluster, buildNode, buildVm, GIB } from './testing/placement-cluster';
@@ -40,6 +41,19 @@ describe('the scheduler', () => {
       errorWith('NODE_UNSCHEDULABLE', 'n1 has 512 MiB of unallocated memory'),
     );
     expect(placeVm(buildVm('web', 7), buildCluster([n1], { n1: [buildVm('web', 7)] }))).toBe('n1');
+  });
+
+  it('requires one node that is large enough for both the memory and the vCPUs of a VM', () => {
+    const nodes = [buildNode('cpus', { cpus: 16, state: 'not-ready' }), buildNode('memory', { memoryBytes: 64 * GIB })];
+    const limited = { ...buildCluster(nodes, { memory: [buildVm('a', 60)] }), overcommit: { memory: 2, cpu: 2 } };
+    const check = (cpus: number, gib: number, cluster: PlacementCluster) => () =>
+      requireSizeFits({ name: 'db', cpus, memoryBytes: gib * GIB }, cluster);
+    expect(check(32, 15, limited)).not.toThrow();
+    expect(check(8, 127, limited)).not.toThrow();
+    expect(check(9, 16, limited)).toThrow(errorWith('NODE_UNSCHEDULABLE', 'provides more than 8'));
+    expect(check(1, 128, limited)).toThrow(errorWith('NODE_UNSCHEDULABLE', 'the largest node provides 130048 MiB'));
+    expect(check(200, 1, buildCluster(nodes))).not.toThrow();
+    expect(check(200, 1_000, buildCluster([]))).not.toThrow();
   });
 
   it('applies the overcommit ratios', () => {

@@ -98,9 +98,8 @@ export const evaluateNode = (vm: PlacementVm, node: PlacementNode, cluster: Plac
   if (vm.memoryBytes > freeBytes)
     reject(`${name} has ${formatMib(freeBytes)} of unallocated memory, but ${formatMib(vm.memoryBytes)} is required`);
   const allocatedCpus = load.cpus - (existing?.cpus ?? 0);
-  const freeCpus = Math.max(0, Math.floor(node.cpus * cluster.overcommit.cpu) - allocatedCpus);
-  if (cluster.overcommit.cpu > 0 && vm.cpus > freeCpus)
-    reject(`${name} has ${freeCpus} unallocated vCPUs, but the VM requires ${vm.cpus}`);
+  const freeCpus = Math.max(0, getAllocatableCpus(node, cluster) - allocatedCpus);
+  if (vm.cpus > freeCpus) reject(`${name} has ${freeCpus} unallocated vCPUs, but the VM requires ${vm.cpus}`);
 
   const memoryShare = (allocatedBytes + vm.memoryBytes) / Math.max(1, node.memoryBytes);
   const vmCount = load.vms.size - (existing === undefined ? 0 : 1);
@@ -110,6 +109,33 @@ export const evaluateNode = (vm: PlacementVm, node: PlacementNode, cluster: Plac
 /** Returns the memory that all running VMs of a node may have together, in bytes. */
 export const getAllocatableBytes = ({ memoryBytes }: PlacementNode, { overcommit }: PlacementCluster): number =>
   (memoryBytes - Math.min(HOST_RESERVED_BYTES, memoryBytes / 4)) * overcommit.memory;
+
+const getAllocatableCpus = ({ cpus }: PlacementNode, { overcommit }: PlacementCluster): number =>
+  overcommit.cpu > 0 ? Math.floor(cpus * overcommit.cpu) : Number.POSITIVE_INFINITY;
+
+/**
+ * Checks that some node could run a VM of this size if the node were ready and had no other VMs. A stopped VM allocates
+ * nothing, so placement alone would accept any size. The check passes if no node has reported its size.
+ *
+ * @throws AppError `NODE_UNSCHEDULABLE`.
+ */
+export const requireSizeFits = (vm: Pick<VmSpec, 'name' | 'cpus' | 'memoryBytes'>, cluster: PlacementCluster): void => {
+  const nodes = cluster.nodes.filter(({ memoryBytes }) => memoryBytes > 0);
+  const withEnoughMemory = nodes.filter((node) => getAllocatableBytes(node, cluster) >= vm.memoryBytes);
+  if (nodes.length === 0 || withEnoughMemory.some((node) => getAllocatableCpus(node, cluster) >= vm.cpus)) return;
+  if (withEnoughMemory.length === 0) {
+    const maxBytes = Math.max(...nodes.map((node) => getAllocatableBytes(node, cluster)));
+    throw new AppError('NODE_UNSCHEDULABLE', {
+      message: `VM ${vm.name} requires ${formatMib(vm.memoryBytes)} of memory, but the largest node provides ${formatMib(maxBytes)}`,
+      hint: 'Specify less memory, add a larger node, or increase vms.memory_overcommit_ratio.',
+    });
+  }
+  const maxCpus = Math.max(...withEnoughMemory.map((node) => getAllocatableCpus(node, cluster)));
+  throw new AppError('NODE_UNSCHEDULABLE', {
+    message: `VM ${vm.name} requires ${vm.cpus} vCPUs, but no node with enough memory provides more than ${maxCpus}`,
+    hint: 'Specify fewer vCPUs, add a larger node, or increase vms.cpu_overcommit_ratio.',
+  });
+};
 
 /** Returns the required and preferred rules that a VM would violate on a node, each with a sentence for users. */
 export const findRuleViolations = (

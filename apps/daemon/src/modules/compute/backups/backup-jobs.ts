@@ -13,6 +13,7 @@ import { isInService } from '@quorate/core/compute/node';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { getLabelFields } from '@quorate/core/resources/metadata';
 import { findMembersWithoutFeature } from '@quorate/core/versions/features';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
@@ -147,7 +148,7 @@ const recordNewBackup = async (deps: BackupsDeps, request: TakeVmBackupInput, { 
         format: 'qcow2',
       }),
     );
-    const { cpus, memoryBytes, name } = spec;
+    const { cpus, memoryBytes, name, placement } = spec;
     const record: VmBackupRecord = {
       ...{
         v: 1,
@@ -164,6 +165,8 @@ const recordNewBackup = async (deps: BackupsDeps, request: TakeVmBackupInput, { 
         name,
         cpus,
         memoryBytes,
+        placement,
+        ...getLabelFields(vm.metadata),
         networks: spec.nics.map(({ network }) => network.name),
         hasSeed: spec.seed !== null,
         ...(seed !== null && { includesSeed: true }),

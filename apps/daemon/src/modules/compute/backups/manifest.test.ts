@@ -1,3 +1,4 @@
+import { NO_PLACEMENT_RULES } from '@quorate/core/compute/placement-rules';
 import { createClusterKey, parseClusterKey } from '@quorate/pki/cluster-key';
 import { describe, expect, it } from 'vitest';
 import { readManifest, writeManifest } from './manifest';
@@ -49,6 +50,9 @@ describe('the manifest of a VM backup', () => {
     { disks: [{ ...disk, key: null }] },
     { disks: [{ ...disk, key: { keyId: 'one', wrapped: 'other' } }] },
     { vm: { ...vm, includesSeed: true } },
+    { vm: { ...vm, labels: { app: 'db' } } },
+    { vm: { ...vm, description: 'Forged' } },
+    { vm: { ...vm, placement: { ...NO_PLACEMENT_RULES, spread: ['db'] } } },
     { disks: [disk, disk] },
     { signature: undefined },
     { signature: 'ab' },

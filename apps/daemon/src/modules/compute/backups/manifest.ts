@@ -25,6 +25,8 @@ export const requireClusterKey = ({ clusterKey }: Pick<BackupsDeps, 'clusterKey'
   return key;
 };
 
+const toSortedEntries = (object: object = {}) => Object.entries(object).sort(([a], [b]) => (a < b ? -1 : 1));
+
 /**
  * The signature covers every field and the kind of location, so that an unencrypted backup from a pool is not accepted
  * in the object store.
@@ -36,6 +38,7 @@ const computeSignature = (
   const signed = [
     [v, place.kind, id, fence, takenAtMs, takenBy, wasRunning],
     [vm.id, vm.name, vm.cpus, vm.memoryBytes, vm.networks, vm.hasSeed, vm.includesSeed ?? false],
+    [toSortedEntries(vm.labels), vm.description ?? '', toSortedEntries(vm.placement)],
     disks.map((disk) => [
       disk.sizeBytes,
       disk.virtualBytes,

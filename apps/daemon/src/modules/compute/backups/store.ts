@@ -4,6 +4,7 @@
  */
 import { JobIdSchema } from '@quorate/core/api/jobs';
 import { ComputeNameSchema, PoolLocationSchema, VmSpecSchema, VolumeSchema } from '@quorate/core/compute/vm';
+import { DescriptionSchema, LabelsSchema } from '@quorate/core/resources/metadata';
 import { z } from 'zod';
 import { createCodec, type RecordsEtcd } from '../../../platform/store/records';
 import { createRecordStore } from '../pools/store';
@@ -29,7 +30,10 @@ export const VmBackupManifestSchema = z.object({
    * the same file.
    */
   fence: z.string().regex(/^\d{1,20}$/),
-  vm: VmSpecSchema.pick({ id: true, name: true, cpus: true, memoryBytes: true }).extend({
+  vm: VmSpecSchema.pick({ id: true, name: true, cpus: true, memoryBytes: true, placement: true }).extend({
+    /** Backups of 0.3.2 have no labels, description or placement rules. */
+    labels: LabelsSchema.optional(),
+    description: DescriptionSchema.optional(),
     networks: z.array(ComputeNameSchema),
     hasSeed: z.boolean(),
     /** The last entry of `disks` is the cloud-init seed. A VM that has never booted has its user only there. */

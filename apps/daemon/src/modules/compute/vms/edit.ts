@@ -54,7 +54,7 @@ const planEdit = async (
 ): Promise<Plan> => {
   const { node, spec: current } = record;
   const { cpus = current.cpus, memoryBytes = current.memoryBytes, ha = current.ha } = input;
-  const { inventory, planNics, place, pool } = await readPlacementState(deps, signal);
+  const { inventory, planNics, place, pool, requireSizeFits } = await readPlacementState(deps, signal);
   if (ha !== current.ha) await requireStopped(deps, { record, to: 'change its high availability setting' }, signal);
   const unsharedDisk = current.disks.find(({ volume }) => !pool(volume.pool.name).isShared);
   if (ha && unsharedDisk !== undefined)
@@ -87,6 +87,7 @@ const planEdit = async (
   const isGrowing =
     memoryBytes > current.memoryBytes || (cpus > current.cpus && deps.config.vms.cpu_overcommit_ratio > 0);
   if (record.wanted === 'running' && isGrowing) await place({ ...getRequirements(spec), node, ignoresRules: true });
+  else if (isGrowing) requireSizeFits(spec);
   return {
     record: { ...record, spec },
     payload: { iso: input.iso ?? null },

@@ -15,6 +15,7 @@ import {
   type PlacementCluster,
   type PlacementRequest,
   type Rejection,
+  requireSizeFits,
   toPlacementError,
 } from '@quorate/core/compute/placement';
 import {
@@ -39,7 +40,7 @@ type VmRequirements = Omit<PlacementRequest, 'vm'> &
     readonly nics: readonly VmNic[];
     /** The VM's labels. The default is the labels of the existing VM. */
     readonly labels?: Labels | undefined;
-    /** Skips the required placement rules, for an operation that does not start the VM, such as a deletion. */
+    /** Treats required rules as preferred, for an operation that does not start the VM, such as a deletion. */
     readonly ignoresRules?: boolean;
   };
 type NicsRequest = {
@@ -94,6 +95,8 @@ export const readPlacementState = async (deps: VmsDeps, signal: AbortSignal) => 
     pools,
     /** Returns a pool by name. Throws `NOT_FOUND`. */
     pool,
+    /** Throws `NODE_UNSCHEDULABLE` if even an empty node would be too small for the VM. */
+    requireSizeFits: (vm: Parameters<typeof requireSizeFits>[0]): void => requireSizeFits(vm, cluster),
     findEmptiestSharedPool: () => findEmptiestSharedPool(deps, pools, signal),
     /** Assigns addresses to a VM's NICs. Throws `NOT_FOUND`, `INVALID_INPUT`, `IN_USE` or `QUOTA_EXCEEDED`. */
     planNics: ({ name, requests, currentNics = [], node = '' }: NicsRequest): Promise<VmNic[]> => {
@@ -167,6 +170,10 @@ const toVm = ({ store }: VmsDeps, requirements: VmRequirements): PlacementVm => 
 const withoutRuleRejections = (evaluation: NodeEvaluation): NodeEvaluation => ({
   ...evaluation,
   rejections: evaluation.rejections.filter(({ isRule }) => !isRule),
+  unmetPreferences: [
+    ...evaluation.rejections.filter(({ isRule }) => isRule).map(({ message }) => message),
+    ...evaluation.unmetPreferences,
+  ],
 });
 
 const requirePool = (pools: readonly KnownPool[], name: string): KnownPool => {

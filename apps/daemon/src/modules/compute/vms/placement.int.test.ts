@@ -27,6 +27,9 @@ const requestWithKey = (key: string) => {
 };
 const create = (replica: Replica, input: z.input<typeof CreateVmInputSchema>) =>
   replica.vms.create(CreateVmInputSchema.parse({ pool: 'nas', nics: [], ...input }), requestWithKey(input.name));
+const readRecord = async (name: string) => (await store().get(name, signal))?.value;
+const untilIdle = (name: string) =>
+  expect.poll(() => readRecord(name), { timeout: 45_000 }).toMatchObject({ task: { isDone: true } });
 
 describe('creating VMs', () => {
   it('fills the nodes exactly when 100 requests reach two replicas concurrently', async () => {
@@ -47,6 +50,21 @@ describe('creating VMs', () => {
     expect(first.commitAttempts() + second.commitAttempts()).toBeLessThan(500);
   });
 
+  it('rejects a stopped VM that is too large for every node, also in an edit', async () => {
+    const large = { ...fakeNode('large'), memoryBytes: 8_192 * MIB, isAlive: false };
+    const replica = startReplica(server.client, { nodes: [fakeNode('small'), large] });
+    const tooLarge = { name: 'db', memoryBytes: 8_000 * MIB };
+    const message = 'VM db requires 8000 MiB of memory, but the largest node provides 7680 MiB';
+    await expect(create(replica, { ...tooLarge, start: false })).rejects.toThrow(message);
+    await create(replica, { name: 'db', memoryBytes: 7_680 * MIB, start: false });
+    await untilIdle('db');
+    await expect(replica.vms.edit(tooLarge, requestWithKey('grow'))).rejects.toThrow(message);
+    // A VM that has become too large can still be edited.
+    large.memoryBytes = 4_096 * MIB;
+    await replica.vms.edit({ name: 'db', startOrder: 1 }, requestWithKey('reorder'));
+    expect((await readRecord('db'))?.spec).toMatchObject({ memoryBytes: 7_680 * MIB, startOrder: 1 });
+  });
+
   it('asks only the best node for its free space, and other nodes if its pool is full', async () => {
     const getFreeBytes = vi.fn(() => 2 ** 40);
     const nodes = ['n1', 'n2', 'n3'].map((name) => ({ ...fakeNode(name), getFreeBytes }));
@@ -64,9 +82,6 @@ describe('placement rules', () => {
   const labeledNodes = () =>
     ['n1', 'n2', 'n3', 'n4'].map((name) => ({ ...fakeNode(name), labels: { disk: name === 'n2' ? 'hdd' : 'ssd' } }));
   const placement = { requiredNodeSelectors: ['disk=ssd'], requiredAntiAffinity: ['app=db'] };
-  const readRecord = async (name: string) => (await store().get(name, signal))?.value;
-  const untilIdle = (name: string) =>
-    expect.poll(() => readRecord(name), { timeout: 45_000 }).toMatchObject({ task: { isDone: true } });
 
   /** Puts db1 on n1, db2 on n3 and a large VM on n4. Without its rules, db1 would prefer n2 and n3 to n4. */
   const startCluster = async () => {

@@ -151,6 +151,7 @@ const planCreate = async (deps: VmsDeps, input: CreateVmInput, context: RequestC
     cluster.planNics({ name, requests }),
     cloudInit && deps.networks.toSeedUser(cloudInit),
   ]);
+  if (!start) cluster.requireSizeFits(input);
   const pool = await choosePool(input, cluster);
   const pools = [{ name: pool.name, bytes: 0 }];
   const node = await cluster.place({
@@ -236,19 +237,15 @@ const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, context: 
   const { signal } = context;
   const { id, as: name, start } = input;
   const cluster = await readPlacementState(deps, signal);
-  const {
-    cpus,
-    memoryBytes,
-    networks,
-    hasSeed,
-    includesSeed,
-    disks: backupDisks,
-  } = await deps.backups.getVmTemplate(input, signal);
+  const template = await deps.backups.getVmTemplate(input, signal);
+  const { cpus, memoryBytes, placement, labels = {}, networks, hasSeed, includesSeed, disks: backupDisks } = template;
   const requests = input.nics ?? networks.map((network) => ({ network, forwards: [] }));
   const nics = await cluster.planNics({ name, requests });
   const pool = cluster.pool(input.pool ?? 'local').place;
   const pools = [{ name: pool.name, bytes: backupDisks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) }];
-  const node = await cluster.place({ name, cpus, memoryBytes: start ? memoryBytes : 0, pools, nics, node: input.node });
+  // The rules must not prevent a restore, for example in a rebuilt cluster whose nodes have no labels yet.
+  const requirements = { name, cpus, pools, nics, placement, labels, node: input.node, ignoresRules: !start };
+  const node = await cluster.place({ ...requirements, memoryBytes: start ? memoryBytes : 0 });
   const { fields, volume } = newVmIdentity(deps, name, context);
   const disks = backupDisks.map(({ virtualBytes }, index) => ({
     volume: volume(pool, `disk${index}`, 'qcow2'),
@@ -256,10 +253,10 @@ const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, context: 
     image: null,
   }));
   const seed = hasSeed ? volume(pool, 'seed', includesSeed ? 'qcow2' : 'raw') : null;
-  const spec = { ...fields, cpus, memoryBytes, disks, iso: null, seed, nics, ha: false, startOrder: 100 };
+  const spec = { ...fields, cpus, memoryBytes, disks, iso: null, seed, nics, ha: false, startOrder: 100, placement };
   requireQuota(deps.config, cluster.inventory, spec);
   return {
-    records: [newStoredVm(spec, node, start)],
+    records: [withMetadata(newStoredVm(spec, node, start), { labels, description: template.description })],
     payload: { backup: id, ...(input.allowUnauthenticated ? { allowUnauthenticated: true } : {}) },
     allocationGuard: cluster.inventory.allocationGuard,
   };

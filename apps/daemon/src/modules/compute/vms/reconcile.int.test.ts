@@ -93,6 +93,13 @@ describe('VMs that a node reports', () => {
     expect([await readNodeName('twin'), await readNodeName(`twin-${second.id.slice(0, 8)}`)]).toEqual(['n1', 'n1']);
   });
 
+  it('keep their placement rules when they are adopted', async () => {
+    const placement = { ...NO_PLACEMENT_RULES, requiredAntiAffinity: ['app=db'] };
+    await reconcileNode('n9', { n9: [{ ...buildSpec('with-rules'), placement }] });
+    const adopted = await createVmsStore(createResources({ etcd: server.client })).get('with-rules', signal);
+    expect(adopted?.value).toMatchObject({ isAdopted: true, spec: { placement } });
+  });
+
   it('cannot name a user as their creator or use up the quota, whether they are new or restored', async () => {
     const planted = { ...buildSpec('planted'), cpus: 500 };
     const restored = buildSpec('inflated');
