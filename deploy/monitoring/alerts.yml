@@ -75,6 +75,13 @@ groups:
         annotations:
           summary: "The cluster cannot restart all highly available VMs if a node fails"
           description: 'Run "quorate status" to see the nodes. Add a node, or stop VMs that you do not need.'
+      - alert: QuorateNodeWatchdogFailed
+        expr: max(quorate_health_check_status{code="NODE_WATCHDOG_FAILED"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A node runs highly available VMs but cannot arm its watchdog device"
+          description: 'Run "quorate status" to see the nodes and the reasons. Fix the device, or remove node.watchdog_device.'
       - alert: QuoratePoolNearlyFull
         expr: max(quorate_health_check_status{code="POOL_NEARLY_FULL"}) == 1
         for: 5m

@@ -34,17 +34,22 @@ const runHaProcess = async ({ nowayout = 0, timeout = 60, ttlSeconds = 600 } = {
   const helper = vi.fn(launcher.helper);
   const error = vi.fn();
   const agent = new AbortController();
+  let skippedMs = 0;
+  const clock = { ...context.clock, monotonic: () => context.clock.monotonic() + skippedMs };
   const agentContext = { ...context, logger: { ...context.logger, error }, signal: agent.signal };
   onTestFinished(() => agent.abort());
   const start = (configured = device) =>
-    startHostWatchdog(agentContext, { launcher: { helper }, device: configured, sysfsDir });
-  const ensure = await start();
+    startHostWatchdog({ ...agentContext, clock }, { launcher: { helper }, device: configured, sysfsDir });
+  const { ensure, getFailure } = await start();
   const pid = child.pid ?? Number.NaN;
   const qemu = { pid, startTime: (await processStartTime(pid)) ?? '', name: 'a-run', dir: context.dir };
   await createClaimService(agentContext, launcher, ensure).hold(SPEC, qemu, context.signal);
   const readDevice = () => readFileSync(device, 'utf8');
   return {
-    ...{ child, agent, start, ensure, helper, error, readDevice },
+    ...{ child, agent, start, ensure, getFailure, helper, error, readDevice, sysfsDir },
+    skipTime: (ms: number): void => {
+      skippedMs += ms;
+    },
     untilFed: () => expect.poll(readDevice, POLL_OPTIONS).toMatch(new RegExp(`^V{${readDevice().length + 1},}$`)),
     untilFeederExits: () =>
       expect.poll(async () => processStartTime(await helper.mock.results[0]?.value), POLL_OPTIONS).toBeNull(),
@@ -58,7 +63,7 @@ describe.runIf(process.platform === 'linux')('the watchdog device', { timeout: 4
     await untilFed();
     agent.abort();
     await untilFed();
-    (await start())();
+    (await start()).ensure();
     await untilFed();
     child.kill();
     await untilFeederExits();
@@ -93,5 +98,24 @@ describe.runIf(process.platform === 'linux')('the watchdog device', { timeout: 4
     };
     await expect.poll(readErrors, POLL_OPTIONS).toContain(reason);
     expect(readDevice()).toBe('');
+  });
+
+  it('is reported as failed while HA VMs run, until it is armed', async () => {
+    const { ensure, getFailure, skipTime, sysfsDir, untilFed } = await runHaProcess({ nowayout: 1 });
+    const pollFailure = () =>
+      expect.poll(() => {
+        ensure();
+        return getFailure();
+      }, POLL_OPTIONS);
+    await pollFailure().toMatch('cannot be disarmed');
+    // Time passes without calls of `ensure` only if no HA VM runs.
+    skipTime(600_000);
+    expect(getFailure()).toBeNull();
+    writeFileSync(join(sysfsDir, 'watchdog0/nowayout'), '0\n');
+    ensure();
+    expect(getFailure()).toContain('cannot be disarmed');
+    await untilFed();
+    skipTime(10_000);
+    await pollFailure().toBeNull();
   });
 });

@@ -7,6 +7,7 @@
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { MAX_WATCHDOG_FAILURE_LENGTH } from '@quorate/core/compute/node';
 import { errorChain } from '@quorate/core/errors/app-error';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { processStartTime } from '@quorate/kit/process-info';
@@ -23,10 +24,24 @@ type HostWatchdogOptions = {
   readonly sysfsDir?: string;
 };
 
+type HostWatchdog = {
+  /**
+   * Starts the feeder in the background unless it is running. Call it regularly while HA VMs run. A failure is logged
+   * and retried after a minute, and does not affect the VMs.
+   */
+  readonly ensure: () => void;
+  /** Returns why the device is not armed although HA VMs run, or null. */
+  readonly getFailure: () => string | null;
+};
+
 const FeederSchema = z.object({ pid: z.number().int().positive(), startTime: z.string(), device: z.string() });
 /** A shorter timeout could reset a host that is only busy. */
 const MIN_TIMEOUT_SECONDS = 5;
 const RETRY_DELAY_MS = 60_000;
+/** A feeder that cannot arm the device exits immediately, so one that has run for this long has armed it. */
+const ARMED_AFTER_MS = 5_000;
+/** Without a call of `ensure` for this long, no HA VM runs. The calls are at most 100 s apart, for the longest lease. */
+const UNUSED_AFTER_MS = 180_000;
 
 /**
  * Every write is the magic character `V`, so the kernel disarms the device whenever the feeder exits, even after
@@ -56,21 +71,19 @@ while read -r up _ < /proc/uptime; do
 done
 `;
 
-/**
- * Stops a feeder whose device is no longer configured.
- *
- * @returns A function that starts the feeder in the background unless it is running. Call it regularly while HA VMs
- *   run. A failure is logged and retried after a minute, and does not affect the VMs.
- */
+/** Prepares the use of the watchdog device, and stops a feeder whose device is no longer configured. */
 export const startHostWatchdog = async (
   { clock, dir: agentDir, logger }: Pick<AgentContext, 'clock' | 'dir' | 'logger'>,
   { launcher, device, sysfsDir = '/sys/class/watchdog' }: HostWatchdogOptions,
-): Promise<() => void> => {
+): Promise<HostWatchdog> => {
   const dir = join(agentDir, 'host-watchdog');
   const feederPath = join(dir, 'feeder.json');
   const logPath = join(dir, 'feeder.log');
   let feeder = await readFeeder(feederPath);
   let notBeforeMs = 0;
+  let startedAtMs = 0;
+  let neededAtMs = 0;
+  let failure: string | null = null;
   if (feeder !== null && feeder.device !== device) {
     try {
       if (await isAlive(feeder)) process.kill(feeder.pid, 'SIGTERM');
@@ -81,7 +94,10 @@ export const startHostWatchdog = async (
   }
 
   const ensureFeeder = async (): Promise<void> => {
-    if (feeder !== null && (await isAlive(feeder))) return;
+    if (feeder !== null && (await isAlive(feeder))) {
+      if (clock.monotonic() - startedAtMs >= ARMED_AFTER_MS) failure = null;
+      return;
+    }
     const output = (await readFileIfExists(logPath))?.trim();
     mkdirSync(dir, { recursive: true, mode: 0o700 });
     writeFileSync(logPath, '');
@@ -103,11 +119,13 @@ export const startHostWatchdog = async (
       mayKill: true,
       device,
     });
+    startedAtMs = clock.monotonic();
     const startTime = await processStartTime(pid);
     feeder = startTime === null ? null : { pid, startTime, device };
     writeFileSync(feederPath, JSON.stringify(feeder));
   };
-  return () => {
+  const ensure = (): void => {
+    neededAtMs = clock.monotonic();
     if (device === '' || clock.monotonic() < notBeforeMs) return;
     notBeforeMs = Number.POSITIVE_INFINITY;
     ensureFeeder().then(
@@ -116,10 +134,12 @@ export const startHostWatchdog = async (
       },
       (error: unknown) => {
         notBeforeMs = clock.monotonic() + RETRY_DELAY_MS;
+        failure = (error instanceof Error ? error.message : String(error)).slice(0, MAX_WATCHDOG_FAILURE_LENGTH);
         logger.error({ device, chain: errorChain(error) }, 'failed to arm the watchdog device');
       },
     );
   };
+  return { ensure, getFailure: () => (clock.monotonic() - neededAtMs < UNUSED_AFTER_MS ? failure : null) };
 };
 
 /** Returns the feeder that an earlier agent started, or null if the file is missing or invalid. */

@@ -64,15 +64,14 @@ export const startAgent = async (
   const { handle, serve, dispatch } = createDispatcher(context);
   const { callReplica, dial, changes } = createDialer(context, { membership, dispatch });
   handle(nodeCalls.free, async () => ({ diskBytes: await freeBytes(dir), memoryBytes: freemem() }));
-  const facts = {
-    ...getHostFacts(),
-    ...(await startServices({ ...context, handle, serve, callReplica }, config)),
-  };
+  const hostFacts = getHostFacts();
+  const getServiceFacts = await startServices({ ...context, handle, serve, callReplica }, config);
   let everyMs = config.heartbeat;
   const sendHeartbeat = async (loopSignal: AbortSignal): Promise<void> => {
     const addresses = (await localIpv4Networks()).slice(0, MAX_NODE_ADDRESSES);
+    const facts = { ...hostFacts, ...getServiceFacts(), addresses };
     try {
-      ({ everyMs } = await callReplica(nodeRequests.heartbeat, { facts: { ...facts, addresses } }, loopSignal));
+      ({ everyMs } = await callReplica(nodeRequests.heartbeat, { facts }, loopSignal));
     } catch (error) {
       await onHeartbeat?.({ qemuVersion: facts.qemuVersion, heartbeatError: toAppError(error).message });
       throw error;

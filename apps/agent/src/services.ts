@@ -18,13 +18,13 @@ import { startSeedService } from './seeds';
 import { startVmService } from './vms/service';
 
 /**
- * Starts the services in dependency order, and returns the facts about QEMU that the node reports. The agent connects
- * to no replica until this has finished.
+ * Starts the services in dependency order, and returns a function that reads their current facts for a heartbeat. The
+ * agent connects to no replica until this has finished.
  */
 export const startServices = async (
   context: AgentContext,
   config: Config['node'],
-): Promise<Pick<NodeFacts, 'accel' | 'qemuVersion' | 'hasUnexpectedSharedUser'>> => {
+): Promise<() => Pick<NodeFacts, 'accel' | 'qemuVersion' | 'hasUnexpectedSharedUser' | 'watchdogFailure'>> => {
   const qemu = await probeQemu(
     { searchPath: context.searchPath, accel: config.accel, dir: context.dir },
     context.signal,
@@ -38,8 +38,8 @@ export const startServices = async (
   const pools = createPoolService(context);
   const networks = await startNetworkService(context, { qemuVersion: qemu?.version, forwarding: config, launcher });
   const seeds = await startSeedService(context, { img: qemu?.img ?? null, pools });
-  const ensureHostWatchdog = await startHostWatchdog(context, { launcher, device: config.watchdog_device });
-  const claims = createClaimService(context, launcher, ensureHostWatchdog);
+  const hostWatchdog = await startHostWatchdog(context, { launcher, device: config.watchdog_device });
+  const claims = createClaimService(context, launcher, hostWatchdog.ensure);
   const vms = await startVmService(context, {
     qemu,
     launcher,
@@ -52,5 +52,10 @@ export const startServices = async (
   });
   await startBackupService(context, { qemu, launcher, pools, vms });
   const hasUnexpectedSharedUser = qemu !== null && launcher.users === null && !config.allow_shared_user;
-  return { accel: qemu?.accel ?? null, qemuVersion: qemu?.version ?? null, hasUnexpectedSharedUser };
+  return () => ({
+    accel: qemu?.accel ?? null,
+    qemuVersion: qemu?.version ?? null,
+    hasUnexpectedSharedUser,
+    watchdogFailure: hostWatchdog.getFailure(),
+  });
 };

@@ -1,15 +1,20 @@
 /** Tests the path from the stored state of VMs to health checks and alerts, on an in-process replica. */
+import { spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
+import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { installedQemu } from '@quorate/qemu/testing/installed';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import type { VmRecord } from '../modules/compute/vms/store';
 import { keys, keysForKind, keysForResource, keysForStatus } from '../platform/store/keys';
+import { createApiHelpers } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica, runEtcdctl } from './testing/local-replica';
 
 const POLL_OPTIONS = { timeout: 100_000, interval: 100 };
@@ -18,6 +23,7 @@ const SLOW_TEST = { tags: ['extended'], timeout: 150_000 };
 const LONG_AGO = '2020-01-01T00:00:00.000Z';
 
 let replica: LocalReplica;
+const { expectJobSucceeds, mutate } = createApiHelpers(() => replica);
 const alerts: unknown[] = [];
 const webhook = createServer((request, response) => {
   void json(request).then((alert) => {
@@ -31,19 +37,19 @@ const findCheck = async (code: string) =>
   ClusterStatusSchema.parse(await replica.call('query', 'cluster.status')).healthChecks.find(
     (check) => check.code === code,
   );
-/** Stores a VM on a node that never connects, so that no agent overwrites its status. */
-const putVm = (name: string) => {
-  const hardware = { cpus: 1, memoryBytes: 2 ** 24, disks: [], iso: null, seed: null, nics: [], snapshots: [] };
+/** Stores a VM on a node that never connects, so that no agent overwrites its status. An HA VM should be running. */
+const putVm = (name: string, { ha = false, memoryBytes = 2 ** 24 } = {}) => {
+  const hardware = { cpus: 1, memoryBytes, disks: [], iso: null, seed: null, nics: [], snapshots: [] };
   const spec = {
     id: randomUUID(),
     name,
     ...hardware,
-    ha: false,
+    ha,
     startOrder: 100,
     createdAt: LONG_AGO,
     createdBy: 'ada',
   };
-  const record: VmRecord = { v: 1, spec, node: 'h1', wanted: 'stopped', task: null, generation: 1 };
+  const record: VmRecord = { v: 1, spec, node: 'h1', wanted: ha ? 'running' : 'stopped', task: null, generation: 1 };
   return put(keysForResource('vms').getKey(name), record);
 };
 const putState = (name: string, state: string) => {
@@ -61,13 +67,14 @@ beforeAll(async () => {
   await once(webhook.listen(0, '127.0.0.1'), 'listening');
   replica = await createLocalReplica('127.0.241.1', 'r0');
   await replica.serve({
-    node: { enabled: true, accel: 'tcg', allow_shared_user: true },
+    node: { enabled: true, accel: 'tcg', allow_shared_user: true, watchdog_device: '/dev/watchdog999' },
     workers: { http_allow_local: true },
   });
   const listNodes = async () => ListNodesOutputSchema.parse(await replica.call('query', 'nodes.list')).nodes;
   await vi.waitFor(async () => expect(await listNodes()).toMatchObject([{ state: 'ready' }]), POLL_OPTIONS);
 }, 100_000);
 afterAll(async () => {
+  if (replica) killQemusUnder(replica.dataDir);
   await replica?.remove();
   webhook.close();
 });
@@ -88,6 +95,44 @@ it('reports crashed VMs in one health check and one alert, and clears the check 
   await putState('db', 'running');
   await putState('web', 'stopped');
   await expect.poll(() => findCheck('VM_FAILED'), POLL_OPTIONS).toBeUndefined();
+});
+
+it('reports an HA VM of a lost node that no other node can run', async () => {
+  await putVm('huge', { ha: true, memoryBytes: 2 ** 40 });
+  await expect
+    .poll(() => findCheck('VM_HA_RESTART_FAILED'), POLL_OPTIONS)
+    .toMatchObject({ severity: 'critical', evidence: expect.stringMatching(/^huge: .*unallocated memory/) });
+});
+
+it.runIf(installedQemu)('reports an HA VM without failover capacity or a watchdog device', SLOW_TEST, async () => {
+  const path = join(replica.dataDir, 'shared');
+  mkdirSync(path);
+  await mutate('pools.create', { name: 'shared', shared: true, path, nodes: ['r0'] });
+  await expectJobSucceeds('vms.create', { name: 'lone', ha: true, image: 'tiny', memoryBytes: 2 ** 24, nics: [] });
+  await expect
+    .poll(() => findCheck('VM_HA_CAPACITY_LOW'), POLL_OPTIONS)
+    .toMatchObject({ evidence: 'without r0, lone would stay down' });
+  await expect
+    .poll(() => findCheck('NODE_WATCHDOG_FAILED'), POLL_OPTIONS)
+    .toMatchObject({ evidence: expect.stringContaining('r0: /dev/watchdog999 does not exist') });
+  await mutate('vms.stop', { name: 'lone', force: true });
+  await expect.poll(() => findCheck('VM_HA_CAPACITY_LOW'), POLL_OPTIONS).toBeUndefined();
+});
+
+it('reports a nearly full pool, until space is freed', SLOW_TEST, async ({ skip }) => {
+  const path = join(replica.dataDir, 'small');
+  mkdirSync(path);
+  if (spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=64m', 'tmpfs', path]).status !== 0)
+    skip('this test cannot mount a tmpfs');
+  onTestFinished(() => void spawnSync('umount', ['--lazy', path]));
+  writeFileSync(join(path, 'filler'), Buffer.alloc(60 * 2 ** 20));
+  await mutate('pools.create', { name: 'small', path, nodes: ['r0'] });
+  // The file system of the other pools may also be nearly full.
+  const readEvidence = async () => (await findCheck('POOL_NEARLY_FULL'))?.evidence ?? '';
+  await expect.poll(readEvidence, POLL_OPTIONS).toContain('small on r0 has');
+  rmSync(join(path, 'filler'));
+  await expect.poll(readEvidence, POLL_OPTIONS).not.toContain('small on r0 has');
+  await runEtcdctl(replica, 'del', keysForKind('compute/pools').getKey('small'));
 });
 
 it('reports a failed backup job, and a schedule that has created no backup', SLOW_TEST, async () => {

@@ -6,6 +6,7 @@ import { LABEL_FIELDS } from '../resources/metadata';
 
 const ShortTextSchema = z.string().max(64);
 export const MAX_NODE_ADDRESSES = 256;
+export const MAX_WATCHDOG_FAILURE_LENGTH = 300;
 
 /** The static properties of a node's host. `qemuVersion` and `accel` are null if QEMU is not installed. */
 export const NodeFactsSchema = z.object({
@@ -24,6 +25,8 @@ export const NodeFactsSchema = z.object({
    * this.
    */
   hasUnexpectedSharedUser: z.boolean().optional(),
+  /** Why `node.watchdog_device` is not armed although HA VMs run, or null. Nodes older than 0.4.0 omit this. */
+  watchdogFailure: z.string().max(MAX_WATCHDOG_FAILURE_LENGTH).nullable().optional(),
 });
 export type NodeFacts = z.infer<typeof NodeFactsSchema>;
 

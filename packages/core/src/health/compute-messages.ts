@@ -22,6 +22,7 @@ export type ComputeFacts = {
   VM_HA_RESTART_FAILED: readonly { readonly vm: string; readonly reason: string }[];
   /** `vms` are the HA VMs that no other node could run if `node` failed. */
   VM_HA_CAPACITY_LOW: readonly { readonly node: string; readonly vms: readonly string[] }[];
+  NODE_WATCHDOG_FAILED: readonly { readonly node: string; readonly reason: string }[];
   /** `isFull` means that writes can fail at any moment. */
   POOL_NEARLY_FULL: readonly (PoolDirectory & {
     readonly freeBytes: number;
@@ -85,6 +86,15 @@ export const computeMessages = {
     ),
     remedy:
       'Add a node to the shared storage pool, return a drained or cordoned node to service, or stop VMs that you do not need. Run "quorate node list" to see the allocated memory of each node.',
+    subject: null,
+  }),
+  NODE_WATCHDOG_FAILED: (nodes) => ({
+    severity: 'warning',
+    title: `The watchdog device is not armed on ${nodes.length === 1 ? `node ${nodes[0]?.node}` : `${nodes.length} nodes`}.`,
+    why: 'The node runs HA VMs without its configured watchdog device. Self-fencing still works, but the host is not reset if it hangs.',
+    evidence: describeFirst(nodes, ({ node, reason }) => `${node}: ${reason}`),
+    remedy:
+      "Load the device's driver without nowayout and with a timeout of at least 5 seconds, and make sure that no other program uses the device. The node retries every minute. To run without the device, remove node.watchdog_device and restart the node's daemon.",
     subject: null,
   }),
   POOL_NEARLY_FULL: (directories) => ({

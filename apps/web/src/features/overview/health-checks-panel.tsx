@@ -23,6 +23,7 @@ const FIX_LINKS: Partial<Record<HealthCheckCode, { readonly label: string; reado
   VM_FAILED: { label: 'View VMs', href: '/vms' },
   VM_HA_RESTART_FAILED: { label: 'View VMs', href: '/vms' },
   VM_HA_CAPACITY_LOW: { label: 'View nodes', href: '/nodes' },
+  NODE_WATCHDOG_FAILED: { label: 'View nodes', href: '/nodes' },
   POOL_NEARLY_FULL: { label: 'View storage', href: '/storage' },
   POOL_UNUSABLE: { label: 'View storage', href: '/storage' },
   VM_BACKUP_FAILED: { label: 'View VM backups', href: '/vm-backups' },

@@ -90,6 +90,7 @@ export const startComputeHealth = (context: HealthContext, { links, listNodes, l
       evaluateVms();
       publishPools();
       checkPools();
+      publish({ NODE_WATCHDOG_FAILED: findWatchdogFailures(nodes) });
       publish({ VM_HA_CAPACITY_LOW: await findCapacityProblems({ vms: resources, nodes, pools, overcommit }) });
     }
     if (clock.monotonic() < overdueDueAtMs) return;
@@ -105,6 +106,9 @@ export const startComputeHealth = (context: HealthContext, { links, listNodes, l
   // This loop needs no quorum and must run while the cluster is idle.
   runLoop({ name: 'pool-health', everyMs: POOL_ROUND_INTERVAL_MS, signal, logger, run: checkPools });
 };
+
+const findWatchdogFailures = (nodes: readonly NodeInfo[]): ComputeFacts['NODE_WATCHDOG_FAILED'] =>
+  nodes.flatMap(({ name, isAlive, watchdogFailure: reason }) => (isAlive && reason ? [{ node: name, reason }] : []));
 
 /** Creates the function that finds overdue backups. It reads the backup records only if a backup schedule exists. */
 const createOverdueFinder = ({ clock, etcd, stores }: HealthContext, { cache }: VmsStore) => {
