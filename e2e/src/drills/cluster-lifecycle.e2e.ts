@@ -15,7 +15,7 @@ import { QUORATE_VERSION } from '@quorate/core/version';
 import { withCurrentResponseNames } from '@quorate/core/versions/legacy-names';
 import type { AppRouter } from '@quorate/daemon/router';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { buildEarlierRelease, EARLIER_RELEASE } from '../harness/earlier-release';
+import { buildEarlierRelease, EARLIER_RELEASE, hasEarlierRelease } from '../harness/earlier-release';
 import { createNodeHosts, createVmHelpers } from '../harness/node-host';
 import { childEnv, executable, testDir } from '../harness/paths';
 import { isAlive } from '../harness/processes';
@@ -47,9 +47,10 @@ const install = (dist: string): void => {
 };
 const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
-if (!hasQemu()) process.stderr.write('skipped: the cluster lifecycle drill needs QEMU\n');
+const canRun = hasQemu() && hasEarlierRelease();
+if (!canRun) process.stderr.write('skipped: the cluster lifecycle drill needs QEMU and the full git history\n');
 
-describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_000 }, () => {
+describe.runIf(canRun)('a VM, a job, a key watch and a file', { timeout: 240_000 }, () => {
   const config = { node: { heartbeat: '2s' }, workers: { backup: { enabled: false, copies: false } } };
   const getCluster = useCluster('lifecycle', { count: 3, founders: 3, block: 191, story: true, binaries, config });
   const hosts = createNodeHosts();

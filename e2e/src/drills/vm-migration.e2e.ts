@@ -97,6 +97,18 @@ describe.skipIf(!hasQemu())('VM migration', () => {
     await expectVmIntact('quorate-0');
   });
 
+  it('is started by a rebalance, but not by its preview', async () => {
+    await runCli('node label quorate-1 disk=ssd');
+    await runCli('vm set web --require-node disk=ssd');
+    expect(await runCli('cluster rebalance --include-local-disks --dry-run')).toMatch(/web +quorate-0 +quorate-1/);
+    await expectVmIntact('quorate-0');
+    await runCli('cluster rebalance --include-local-disks --yes');
+    expect(await getVm()).toMatchObject({ node: 'quorate-1' });
+    await expectVmIntact('quorate-1');
+    expect(await runCli('cluster rebalance --include-local-disks --dry-run')).toContain('No migration would improve');
+    await runCli('vm set web --require-node none');
+  });
+
   const crashMigrationAt = async (point: string, to: string) => {
     await restartJobRunner(`move.${point}`);
     await expect.poll(async () => (await runCli('node list')).match(/ ready/g)?.length, POLL).toBe(3);

@@ -1,4 +1,5 @@
 /** Builds the executables of an earlier release from this repository's git history, for upgrade drills. */
+import { spawnSync } from 'node:child_process';
 import { mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import path from 'node:path';
 import { repoRoot } from './paths';
@@ -6,6 +7,10 @@ import { expectSuccess, runCommand } from './run-command';
 
 /** The release that this version must be able to upgrade from. */
 export const EARLIER_RELEASE = { version: '0.3.2', commit: 'f1b41f70' } as const;
+
+/** Returns true if git has the commit of the earlier release. A shallow clone or a source archive does not. */
+export const hasEarlierRelease = (): boolean =>
+  spawnSync('git', ['-C', repoRoot(), 'cat-file', '-e', `${EARLIER_RELEASE.commit}^{commit}`]).status === 0;
 
 /**
  * Builds `quorated` and `quorate` of the earlier release.

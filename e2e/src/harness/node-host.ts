@@ -58,8 +58,20 @@ export const createVmHelpers = (replica: Replica) => {
   };
 };
 
-/** Creates a manager for simulated node hosts. `close` kills all agents and every process that they started. */
-export const createNodeHosts = () => {
+/** Returns the arguments of Node.js that run this checkout's agent. */
+export const getLocalAgentCommand = (): string[] => [
+  executable('quorated'),
+  'agent',
+  '--set',
+  'node.allow_shared_user=true',
+];
+
+/**
+ * Creates a manager for simulated node hosts. `close` kills all agents and every process that they started.
+ *
+ * @param getAgentCommand - Called whenever an agent starts, so that a test can change the agent's version.
+ */
+export const createNodeHosts = (getAgentCommand = getLocalAgentCommand) => {
   const group = createProcessGroup();
   const dirs: string[] = [];
   const killNodeProcesses = (dir: string): void => {
@@ -74,14 +86,11 @@ export const createNodeHosts = () => {
         command: [
           ...enter,
           process.execPath,
-          executable('quorated'),
-          'agent',
+          ...getAgentCommand(),
           '--set',
           `data_dir=${dir}`,
           '--set',
           'node.accel=tcg',
-          '--set',
-          'node.allow_shared_user=true',
           ...args,
         ],
         env: childEnv(),
