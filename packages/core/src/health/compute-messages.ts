@@ -85,7 +85,7 @@ export const computeMessages = {
         `without ${node}, ${vms[0]}${vms.length > 1 ? ` and ${pluralize(vms.length - 1, 'other VM')}` : ''} would stay down`,
     ),
     remedy:
-      'Add a node to the shared storage pool, return a drained or cordoned node to service, or stop VMs that you do not need. Run "quorate node list" to see the allocated memory of each node.',
+      'Add a node to the shared storage pool, return a drained or cordoned node to service, or stop VMs that you do not need. Run "quorate cluster simulate --nodes NAME" to see why the VMs of a node could not restart.',
     subject: null,
   }),
   NODE_WATCHDOG_FAILED: (nodes) => ({

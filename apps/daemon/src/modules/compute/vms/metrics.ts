@@ -39,6 +39,11 @@ export const renderVmMetrics = async (deps: VmsDeps): Promise<string> => {
     help: 'Whether the VM metrics are current (1), or may be outdated because etcd could not be read (0).',
     registers: [registry],
   }).set(Number(isCurrent));
+  new Gauge({
+    name: 'quorate_vm_records_unreadable',
+    help: 'Number of VMs that have no metrics because this replica cannot read their records.',
+    registers: [registry],
+  }).set(deps.store.cache.unreadable().length);
   const common = { labelNames: ['vm', 'node'], registers: [registry] };
   const state = new Gauge({
     ...common,

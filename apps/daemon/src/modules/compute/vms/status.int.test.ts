@@ -6,6 +6,7 @@ import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-e
 import { createLatch } from '@quorate/kit/abort';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
+import { keysForResource } from '../../../platform/store/keys';
 import { createNodesStore } from '../nodes/store';
 import { createVmsStore } from './store';
 import { type FakeNode, fakeNode, startReplica } from './testing/fake-nodes';
@@ -196,6 +197,14 @@ describe('reading VMs', { timeout: 60_000 }, () => {
       changeState('paused');
     }
     expect.unreachable('the stream ended before it reported the change');
+  });
+
+  it('counts an unreadable record in the metrics', async () => {
+    const { replica } = await setUp();
+    expect(await replica.metricsText()).toContain('quorate_vm_records_unreadable 0');
+    const put = { kind: 'put', key: keysForResource('vms').getKey('broken'), value: Buffer.from('{') } as const;
+    await server.client.txn({ compares: [], then: [put] }, { signal });
+    expect(await replica.metricsText()).toContain('quorate_vm_records_unreadable 1');
   });
 
   it('keeps them in the metrics, which are marked as outdated, when etcd cannot be read', async () => {
