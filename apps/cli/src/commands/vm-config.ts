@@ -13,8 +13,9 @@ import type { Session } from '../session';
 import { type CommandFactory, defineCommand, parseWholeNumber, readSecretLines, validateInput } from './command';
 import { parseLabels } from './labels';
 import { type PlacementOptions, parsePlacementOptions, withPlacementOptions } from './placement';
+import { defineVmChangeCommand, runChange } from './vm-change';
 import { parseSettingOptions, type SettingOptions, withSettingOptions } from './vm-setting-options';
-import { defineVmTaskCommand, NO_WAIT_OPTION, parseSize, runTask, type TaskOptions } from './vm-task';
+import { NO_WAIT_OPTION, parseSize, runTask, type TaskOptions } from './vm-task';
 
 const collect = (value: string, before: readonly string[] = []): readonly string[] => [...before, value];
 const parseOptional = <T>(text: string | undefined, read: (text: string) => T): T | undefined =>
@@ -212,7 +213,7 @@ export const vmCreateCommand: CommandFactory = (run) =>
 /** The `quorate vm set` command. */
 export const vmSetCommand: CommandFactory = (run) =>
   withSharedOptions(
-    defineVmTaskCommand(
+    defineVmChangeCommand(
       'set',
       'Change the configuration of a VM. If the VM is running, the changes take effect after "quorate vm reboot".',
       ['quorate vm set web1 --memory 4G --cpus 2', 'quorate vm set web1 --iso none --forward 8081:80'],
@@ -253,7 +254,7 @@ export const vmSetCommand: CommandFactory = (run) =>
           );
           const formatSuccess = () =>
             `Updated VM ${name}.${vm.pid === null || !needsReboot ? '' : ` To apply the changes, run "quorate vm reboot ${name}".`}`;
-          await runTask(session, {
+          await runChange(session, {
             ...options,
             request: (api, callOptions) => api.vms.edit.mutate(input, callOptions),
             formatSuccess,

@@ -4,6 +4,7 @@ import { parseDurationMs } from '@quorate/core/config/duration';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
 import { type CommandFactory, validateInput } from './command';
+import { defineVmChangeCommand, runChange } from './vm-change';
 import { defineVmTaskCommand, runTask, type TaskOptions } from './vm-task';
 
 type ShutdownOptions = TaskOptions & { readonly timeout?: string; readonly force?: boolean };
@@ -29,7 +30,7 @@ const parseTimeout = (text: string | undefined): string | undefined => {
 };
 
 const simpleCommand =
-  (action: 'start' | 'reset' | 'pause' | 'resume', description: string, result: string): CommandFactory =>
+  (action: 'reset' | 'pause' | 'resume', description: string, result: string): CommandFactory =>
   (run) =>
     defineVmTaskCommand(action, description, [`quorate vm ${action} web1`]).action(
       run((session, { wait }: TaskOptions, [name = '']) => {
@@ -42,9 +43,21 @@ const simpleCommand =
       }),
     );
 
+const startCommand: CommandFactory = (run) =>
+  defineVmChangeCommand('start', 'Start a VM.', ['quorate vm start web1']).action(
+    run((session, { wait }: TaskOptions, [name = '']) => {
+      const input = validateInput(NamedVmSchema, { name }, 'vm start');
+      return runChange(session, {
+        wait,
+        request: (api, callOptions) => api.vms.start.mutate(input, callOptions),
+        formatSuccess: ({ node }) => `VM ${name} is running on node ${node}.`,
+      });
+    }),
+  );
+
 const stopVm = (session: Session, { wait, timeout, force }: ShutdownOptions, name: string): Promise<void> => {
   const input = validateInput(StopVmInputSchema, { name, wait: parseTimeout(timeout), force }, 'vm stop');
-  return runTask(session, {
+  return runChange(session, {
     wait,
     request: (api, callOptions) => api.vms.stop.mutate(input, callOptions),
     formatSuccess: () => `VM ${name} is stopped.`,
@@ -52,7 +65,7 @@ const stopVm = (session: Session, { wait, timeout, force }: ShutdownOptions, nam
 };
 
 const shutdownCommand: CommandFactory = (run) =>
-  defineVmTaskCommand('shutdown', `Shut down a VM gracefully (ACPI). ${TIMEOUT_HELP}`, [
+  defineVmChangeCommand('shutdown', `Shut down a VM gracefully (ACPI). ${TIMEOUT_HELP}`, [
     'quorate vm shutdown web1',
     'quorate vm shutdown web1 --timeout 5m',
   ])
@@ -60,14 +73,14 @@ const shutdownCommand: CommandFactory = (run) =>
     .action(run((session, options: ShutdownOptions, [name = '']) => stopVm(session, options, name)));
 
 const poweroffCommand: CommandFactory = (run) =>
-  defineVmTaskCommand(
+  defineVmChangeCommand(
     'poweroff',
     'Power off a VM immediately, without shutting down the guest. Unsaved data in the guest is lost.',
     ['quorate vm poweroff web1'],
   ).action(run((session, { wait }: TaskOptions, [name = '']) => stopVm(session, { wait, force: true }, name)));
 
 const stopCommand: CommandFactory = (run) =>
-  defineVmTaskCommand('stop', `Shut down a VM gracefully (ACPI), or power it off with --force. ${TIMEOUT_HELP}`, [
+  defineVmChangeCommand('stop', `Shut down a VM gracefully (ACPI), or power it off with --force. ${TIMEOUT_HELP}`, [
     'quorate vm stop web1',
     'quorate vm stop web1 --force',
     'quorate vm stop web1 --timeout 30s --force       # power off if the guest is still running after 30 seconds',
@@ -97,7 +110,7 @@ const rebootCommand: CommandFactory = (run) =>
 
 /** The power subcommands of `quorate vm`, in the order in which the help lists them. */
 export const POWER_COMMANDS: readonly CommandFactory[] = [
-  simpleCommand('start', 'Start a VM.', 'is running'),
+  startCommand,
   stopCommand,
   shutdownCommand,
   poweroffCommand,

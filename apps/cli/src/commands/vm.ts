@@ -10,6 +10,7 @@ import {
   type Vm,
   VmSchema,
 } from '@quorate/core/api/vms';
+import { type VmState, VmStateSchema } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { Option } from 'commander';
 import type { Session } from '../session';
@@ -29,11 +30,14 @@ import { defineLabelCommand, SELECTOR_OPTION, type SelectorOptions } from './lab
 import { type ListOptions, printPages, withPagingAndSearch } from './paging';
 import { vmExplainCommand } from './placement';
 import { vmBackupCommand } from './vm-backup';
+import { vmWaitCommand } from './vm-change';
 import { vmCreateCommand, vmSetCommand } from './vm-config';
 import { consoleCommand, logsCommand } from './vm-console';
 import { POWER_COMMANDS } from './vm-power';
 import { vmSnapshotCommand } from './vm-snapshot';
 import { defineVmTaskCommand, parseSize, runTask, type TaskOptions, VM_ARGUMENT, YES_OPTION } from './vm-task';
+
+type ListVmsOptions = ListOptions & SelectorOptions & { readonly node?: string; readonly state?: VmState };
 
 const MIB = 2 ** 20;
 
@@ -53,25 +57,25 @@ const listCommand: CommandFactory = (run) =>
       'quorate vm list',
       'quorate vm list -o wide',
       'quorate vm list -l app=web',
+      'quorate vm list --state crashed',
       'quorate vm list --node n1 --watch',
     ]),
   )
     .option('--node <node>', 'show only the VMs on this node')
+    .addOption(new Option('--state <state>', 'show only the VMs in this state').choices(VmStateSchema.options))
     .option(...SELECTOR_OPTION)
     .action(
-      run(
-        async (session, { node, selector, ...options }: ListOptions & SelectorOptions & { readonly node?: string }) => {
-          const client = await session.connect();
-          await printPages(session, options, {
-            read: (page) =>
-              client.request(ListVmsOutputSchema, (api, callOptions) =>
-                api.vms.list.query({ ...page, node, selector }, callOptions),
-              ),
-            merge: (previous, next) => ({ ...next, vms: [...previous.vms, ...next.vms] }),
-            view: (page) => formatSelected(formatVms(page, session.terminal), page.vms.length, selector),
-          });
-        },
-      ),
+      run(async (session, { node, state, selector, ...options }: ListVmsOptions) => {
+        const client = await session.connect();
+        await printPages(session, options, {
+          read: (page) =>
+            client.request(ListVmsOutputSchema, (api, callOptions) =>
+              api.vms.list.query({ ...page, node, state, selector }, callOptions),
+            ),
+          merge: (previous, next) => ({ ...next, vms: [...previous.vms, ...next.vms] }),
+          view: (page) => formatSelected(formatVms(page, session.terminal, { node, state }), page.vms.length, selector),
+        });
+      }),
     );
 
 const showCommand: CommandFactory = (run) =>
@@ -223,6 +227,7 @@ export const vmCommand = defineCommandGroup('vm', 'Manage virtual machines (VMs)
   defineLabelCommand('vm', 'web1'),
   deleteCommand,
   ...POWER_COMMANDS,
+  vmWaitCommand,
   consoleCommand,
   logsCommand,
   resizeCommand,

@@ -1,13 +1,15 @@
 /** Formats the text output of `quorate vm list`, `quorate vm show` and `quorate vm snapshot list`. */
-import type { ListVmsOutput, Vm } from '@quorate/core/api/vms';
+import type { ListVmsInput, ListVmsOutput, Vm } from '@quorate/core/api/vms';
 import { listPlacementRules } from '@quorate/core/compute/placement-rules';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
+import { findUnmetSpec } from '@quorate/core/compute/unmet-spec';
 import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
+
 import { formatTime } from '@quorate/core/text/format';
 import type { Terminal } from '../terminal';
 import { formatBytes, formatSeconds, formatTimeAgo } from './format';
 import { getLabelLines, LABELS_COLUMN } from './labels';
-import { type DisplayOptions, formatKeyValues, formatNextPageHint, formatTable } from './table';
+import { type DisplayOptions, formatKeyValues, formatNextPageHint, formatTable, sanitizeLine } from './table';
 
 /** What a VM is doing while a job of each kind runs. */
 const ACTIVITIES: Readonly<Record<string, string>> = {
@@ -35,7 +37,7 @@ const formatStaleness = ({ reportedAt }: Vm, nowMs: number): string =>
 
 const formatStateWithActivity = (vm: Vm, nowMs: number): string => {
   const { state, task, isStale } = vm;
-  const activity = task === null ? state : (ACTIVITIES[task.kind] ?? task.kind);
+  const activity = task === null ? (findUnmetSpec(vm)?.summary ?? state) : (ACTIVITIES[task.kind] ?? task.kind);
   const notes = [
     ...(activity === state ? [] : [activity]),
     ...(isStale && state !== 'unknown' ? [formatStaleness(vm, nowMs)] : []),
@@ -46,11 +48,14 @@ const formatStateWithActivity = (vm: Vm, nowMs: number): string => {
 const joinUnique = (values: readonly (string | null)[]): string =>
   [...new Set(values)].filter((value) => value !== null).join(',') || '-';
 
-/** Formats a page of VMs as a table, followed by the command that shows the next page. */
+/** Formats a page of VMs as a table, followed by the command that shows the next page with the same `filter`. */
 export const formatVms = (
   { vms, nextCursor }: ListVmsOutput,
   display: DisplayOptions & Pick<Terminal, 'now'>,
+  { node: nodeFilter, state: stateFilter }: Pick<ListVmsInput, 'node' | 'state'> = {},
 ): string => {
+  const filter = `${nodeFilter ? ` --node ${nodeFilter}` : ''}${stateFilter ? ` --state ${stateFilter}` : ''}`;
+  if (vms.length === 0 && filter !== '') return `No VMs match${filter}.\n`;
   if (vms.length === 0) return 'No VMs found. To create a test VM, run "quorate vm create first --image tiny".\n';
   const rows = formatTable<Vm>(
     [
@@ -81,7 +86,16 @@ export const formatVms = (
     vms,
     display,
   );
-  return rows + formatNextPageHint('vm list', nextCursor);
+  return rows + formatFailedChanges(vms) + formatNextPageHint(`vm list${filter}`, nextCursor);
+};
+
+/** Lists why changes failed. These messages are too long for a column. */
+const formatFailedChanges = (vms: readonly Vm[]): string => {
+  const lines = vms.flatMap((vm) => {
+    const unmet = findUnmetSpec(vm);
+    return unmet?.isFailed ? [`  ${vm.name}: ${sanitizeLine(unmet.message)}\n`] : [];
+  });
+  return lines.length === 0 ? '' : `\nFailed changes:\n${lines.join('')}`;
 };
 
 /** Formats a table of a VM's snapshots. */
@@ -129,12 +143,19 @@ const formatStateLine = (vm: Vm, nowMs: number): string => {
 const formatUsage = ({ cpuPercent, memoryBytes }: NonNullable<Vm['usage']>): string =>
   `${cpuPercent === null ? '' : `${cpuPercent}% CPU, `}${formatBytes(memoryBytes)} of host memory`;
 
+const getUnmetSpecLines = (vm: Vm) => {
+  const unmet = findUnmetSpec(vm);
+  if (unmet === null) return [];
+  return [[unmet.isFailed ? 'Failed change' : 'Requested change', `${unmet.message} (${unmet.reason})`] as const];
+};
+
 /** Formats the state and configuration of one VM. */
 export const formatVm = (vm: Vm, nowMs: number): string =>
   formatKeyValues([
     ['Name', vm.name],
     ...getLabelLines(vm),
     ['State', formatStateLine(vm, nowMs)],
+    ...getUnmetSpecLines(vm),
     ['Usage', vm.usage && formatUsage(vm.usage)],
     ['Pending changes', vm.isRestartNeeded ? `yes (to apply them, run "quorate vm reboot ${vm.name}")` : null],
     ['Current job', vm.task && `${vm.task.kind} ${vm.task.jobId}`],

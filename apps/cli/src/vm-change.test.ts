@@ -1,0 +1,124 @@
+/** Tests how the CLI waits for a start, a stop or an edit, against an API whose progress the tests control. */
+import type { Vm, VmChangeProgress } from '@quorate/core/api/vms';
+import { AppError } from '@quorate/core/errors/app-error';
+import { OPERATOR_TOKEN } from '@quorate/daemon/api/testing/fake-access';
+import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
+import { fakeVms } from '@quorate/daemon/api/testing/fake-vms';
+import { servePublic } from '@quorate/daemon/api/testing/serve-public';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { runCommand } from './testing/run-command';
+
+type Scenario = {
+  /** Returns the response to each call of `vms.wait`. The first call has the number 0. */
+  readonly onWait?: (call: number) => VmChangeProgress;
+  /** Fields that replace those of the VM `web1`. */
+  readonly vm?: Partial<Vm>;
+};
+
+const APPLIED: VmChangeProgress = { state: 'applied', message: '', error: null };
+const PENDING: VmChangeProgress = { state: 'pending', message: 'Waiting for the guest to shut down.', error: null };
+
+const connect = async ({ onWait = () => APPLIED, vm: overrides = {} }: Scenario) => {
+  const vms = fakeVms(true);
+  const override = (vm: Vm): Vm => (vm.name === 'web1' ? { ...vm, ...overrides } : vm);
+  let calls = 0;
+  const fake = fakeServices({
+    vms: {
+      ...vms,
+      wait: async () => onWait(calls++),
+      get: (name, signal) => vms.get(name, signal).then(override),
+      list: (input, signal) => vms.list(input, signal).then((page) => ({ ...page, vms: page.vms.map(override) })),
+    },
+  });
+  const { url, close } = await servePublic({ fake });
+  onTestFinished(close);
+  return (line: string, signal = new AbortController().signal) =>
+    runCommand([...line.split(' '), '--endpoint', url], { env: { QUORATE_TOKEN: OPERATOR_TOKEN }, signal });
+};
+
+describe('waiting for a change', () => {
+  it('prints each progress message once, and then the result', async () => {
+    const quorate = await connect({ onWait: (call) => (call < 3 ? PENDING : APPLIED) });
+    expect(await quorate('vm stop web1')).toMatchObject({
+      status: 0,
+      out: 'VM web1 is stopped.\n',
+      err: 'Waiting for the guest to shut down.\n',
+    });
+  });
+
+  it('prints only the change with --json', async () => {
+    const quorate = await connect({ onWait: (call) => (call === 0 ? PENDING : APPLIED) });
+    const { out, err } = await quorate('vm set web1 --cpus 2 --json');
+    expect([JSON.parse(out), err]).toEqual([
+      { name: 'web1', node: 'quorate-0', generation: expect.any(Number), jobId: null },
+      '',
+    ]);
+  });
+
+  it('exits with the code and the hint of a failed change, also after --no-wait', async () => {
+    const error = { code: 'VM_SHUTDOWN_TIMEOUT', message: 'web1 did not shut down', hint: 'Power off the VM.' };
+    const quorate = await connect({ onWait: () => ({ state: 'failed', message: '', error }) });
+    const failure = { status: 65, err: expect.stringMatching(/VM_SHUTDOWN_TIMEOUT: web1 did not.*Power off the VM/s) };
+    expect(await quorate('vm stop web1')).toMatchObject(failure);
+    expect(await quorate('vm stop web1 --no-wait')).toMatchObject({ status: 0, out: expect.stringMatching(/vm wait/) });
+    expect(await quorate('vm wait web1')).toMatchObject(failure);
+  });
+
+  it('does not report success for a change that another request replaced', async () => {
+    const quorate = await connect({ onWait: () => ({ ...APPLIED, state: 'superseded' }) });
+    expect(await quorate('vm start old')).toMatchObject({ status: 75, out: '' });
+  });
+
+  it('says that the change stays requested after Ctrl-C', async () => {
+    const interrupt = new AbortController();
+    const onWait = () => {
+      interrupt.abort();
+      return PENDING;
+    };
+    const { status, err } = await (await connect({ onWait }))('vm stop web1', interrupt.signal);
+    expect(status).not.toBe(0);
+    expect(err).toBe('Stopped waiting. The change to VM web1 stays requested.\n');
+  });
+
+  it('stops waiting for a node that does not respond, and says that the change stays requested', async () => {
+    const quorate = await connect({ onWait: () => PENDING, vm: { isStale: true } });
+    expect((await quorate('vm stop web1')).err).toMatch(
+      /^Node quorate-0 is not responding\. [^\n]*\nerror NODE_UNREACHABLE.*The change stays requested/s,
+    );
+  });
+
+  it('keeps waiting while the cluster has no quorum', { tags: ['extended'] }, async () => {
+    let lostUntilMs = Number.POSITIVE_INFINITY;
+    const onWait = (call: number) => {
+      if (call === 0) lostUntilMs = performance.now() + 1_500;
+      if (performance.now() < lostUntilMs) throw new AppError('NO_QUORUM', { message: 'the cluster has no quorum' });
+      return APPLIED;
+    };
+    expect(await (await connect({ onWait }))('vm stop web1')).toMatchObject({ status: 0 });
+  });
+});
+
+describe('listing and showing VMs', () => {
+  const converged = { type: 'Converged', since: '2026-01-02T03:04:00.000Z' };
+
+  it('shows why a change failed', async () => {
+    const condition = { ...converged, status: 'false', reason: 'ShutdownTimeout', message: 'no response' } as const;
+    const quorate = await connect({ vm: { conditions: [condition] } });
+    expect((await quorate('vm list')).out).toMatch(/web1 +running \(shutdown timed out\).*\n {2}web1: no response\n$/s);
+    expect((await quorate('vm show web1')).out).toMatch(/Failed change +no response \(ShutdownTimeout\)/);
+  });
+
+  it('shows a change that is in progress', async () => {
+    const condition = { ...converged, status: 'unknown', reason: 'ShuttingDown', message: 'waiting' } as const;
+    const quorate = await connect({ vm: { conditions: [condition] } });
+    expect((await quorate('vm list')).out).toMatch(/web1 +running \(shutting down\)/);
+    expect((await quorate('vm show web1')).out).toMatch(/Requested change +waiting \(ShuttingDown\)/);
+  });
+
+  it('filters the list by state', async () => {
+    const quorate = await connect({});
+    expect((await quorate('vm list --state out-of-space')).out).toMatch(/^NAME.*\nlogs .*\n$/);
+    expect((await quorate('vm list --state crashed')).out).toBe('No VMs match --state crashed.\n');
+    expect(await quorate('vm list --state broken')).toMatchObject({ status: 64 });
+  });
+});

@@ -1,0 +1,32 @@
+/** Reads a VM's `Converged` condition, so that the CLI and the dashboard describe an unmet spec in the same words. */
+import type { Condition } from '../resources/metadata';
+
+/** A requested start, stop or edit that the VM's node has not applied. */
+export type UnmetSpec = Pick<Condition, 'message' | 'reason'> & {
+  /** True if the node tried and failed. False while the node works on the change or cannot be reached. */
+  readonly isFailed: boolean;
+  /** A few lowercase words for a list, such as "shutting down". */
+  readonly summary: string;
+};
+
+const SUMMARIES: Readonly<Record<string, string>> = {
+  Starting: 'starting',
+  ShuttingDown: 'shutting down',
+  NodeUnreachable: 'change waits for the node',
+  StartFailed: 'start failed',
+  ShutdownTimeout: 'shutdown timed out',
+};
+
+/** Returns the VM's unmet spec, or null if the spec is applied. A 0.3.2 replica reports no conditions. */
+export const findUnmetSpec = ({ conditions }: { readonly conditions: readonly Condition[] }): UnmetSpec | null => {
+  const converged = conditions.find(({ type }) => type === 'Converged');
+  if (converged === undefined || converged.status === 'true') return null;
+  const { reason, message } = converged;
+  const isFailed = converged.status === 'false';
+  return {
+    isFailed,
+    reason,
+    message,
+    summary: SUMMARIES[reason] ?? (isFailed ? 'change failed' : 'applying a change'),
+  };
+};
