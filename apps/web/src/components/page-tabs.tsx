@@ -1,5 +1,6 @@
 'use client';
 
+import { useEffect, useRef } from 'react';
 import { PageLink } from './page-link';
 
 export type PageTab = { readonly href: string; readonly label: string; readonly isCurrent: boolean };
@@ -7,17 +8,27 @@ export type PageTab = { readonly href: string; readonly label: string; readonly 
 type PageTabsProps = { readonly label: string; readonly tabs: readonly PageTab[] };
 
 /** The tab bar of a page. Each tab is a link with its own URL. */
-export const PageTabs = ({ label, tabs }: PageTabsProps) => (
-  <nav aria-label={label} className="flex gap-1 overflow-x-auto border-b border-line">
-    {tabs.map((tab) => (
-      <PageLink
-        key={tab.href}
-        href={tab.href}
-        aria-current={tab.isCurrent ? 'page' : undefined}
-        className="-mb-px border-b-2 border-transparent px-3 py-2 font-medium whitespace-nowrap text-soft hover:text-ink focus-visible:-outline-offset-2 aria-[current=page]:border-accent aria-[current=page]:text-ink"
-      >
-        {tab.label}
-      </PageLink>
-    ))}
-  </nav>
-);
+export const PageTabs = ({ label, tabs }: PageTabsProps) => {
+  const bar = useRef<HTMLElement>(null);
+  const currentIndex = tabs.findIndex(({ isCurrent }) => isCurrent);
+  // In a narrow window, the current tab may be outside the visible part of the bar.
+  useEffect(() => {
+    const tab = bar.current?.children[currentIndex];
+    if (bar.current && tab instanceof HTMLElement)
+      bar.current.scrollLeft = tab.offsetLeft - (bar.current.clientWidth - tab.offsetWidth) / 2;
+  }, [currentIndex]);
+  return (
+    <nav ref={bar} aria-label={label} className="relative flex gap-1 overflow-x-auto border-b border-line">
+      {tabs.map((tab) => (
+        <PageLink
+          key={tab.href}
+          href={tab.href}
+          aria-current={tab.isCurrent ? 'page' : undefined}
+          className="-mb-px border-b-2 border-transparent px-3 py-2 font-medium whitespace-nowrap text-soft hover:text-ink focus-visible:-outline-offset-2 aria-[current=page]:border-accent aria-[current=page]:text-ink"
+        >
+          {tab.label}
+        </PageLink>
+      ))}
+    </nav>
+  );
+};

@@ -134,6 +134,7 @@ export type VmSummary = z.infer<typeof VmSummarySchema>;
 /** The stream cannot be resumed, so `lastEventId` is accepted and ignored. */
 export const WatchVmsInputSchema = z.object({
   lastEventId: z.string().max(64).nullish(),
+  name: ComputeNameSchema.optional().describe('Stream only the VM with this name. The VM does not need to exist.'),
   changesOnly: z
     .boolean()
     .optional()

@@ -45,7 +45,7 @@ export const VmPlacementPanels = ({ vm }: { readonly vm: Vm }) => {
       </Panel>
       <Panel title="Nodes" note="The scheduler evaluates the cluster as it is now. Rank 1 is the best node." flush>
         <ListState query={query} subject="The placement" isEmpty={nodes.length === 0}>
-          <Table label="Placement by node" head={<ColumnHeads names={['Node', 'Result', 'Rank', 'Reasons']} />}>
+          <Table label="Placement by node" head={<ColumnHeads names={['Node', 'Result', 'Reasons']} />}>
             {nodes.map((verdict) => (
               <VerdictRow key={verdict.node} {...verdict} />
             ))}
@@ -61,16 +61,16 @@ const VerdictRow = ({ node, verdict, rank, reasons }: NodeVerdict) => {
   return (
     <tr>
       <RowHead>
-        <span className="whitespace-nowrap">{node}</span>
+        <span className="sm:whitespace-nowrap">{node}</span>
       </RowHead>
       <Cell>
         <StatusLabel tone={isNoLongerSuitable ? 'warning' : VERDICT_TONES[verdict]}>{verdict}</StatusLabel>
+        {rank !== null && <span className="block text-xs text-soft">rank {rank}</span>}
         {isNoLongerSuitable && <span className="block text-xs text-soft">The VM could not start here now.</span>}
       </Cell>
-      <Cell>{rank ?? '–'}</Cell>
       <Cell>
         {reasons.map((reason) => (
-          <span key={reason} className="block min-w-48">
+          <span key={reason} className="block wrap-anywhere">
             {reason}
           </span>
         ))}

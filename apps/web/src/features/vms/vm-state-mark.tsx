@@ -1,35 +1,25 @@
 import type { Vm } from '@quorate/core/api/vms';
 import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
+import { findUnmetSpec } from '@quorate/core/compute/unmet-spec';
 import { CirclePause, LoaderCircle } from 'lucide-react';
 import { useNow } from '../../components/clock';
-import { formatRelative } from '../../lib/format';
+import { capitalizeSentence, formatRelative } from '../../lib/format';
 import { StatusLabel } from '../../ui/status-label';
 import { describeFailedJob, describeRunningJob, VM_STATE_DISPLAY } from './describe-vm';
 
 /**
- * Shows a VM's state as reported by its node. In a list, a note below the state shows the running job, the last failure
- * or pending changes. With `pill`, the note is omitted, because the VM's own page shows these in detail. If the node is
- * not responding, the state is marked as the last known state.
+ * Shows a VM's state as reported by its node. In a list, a note below the state shows the running job, an unmet spec,
+ * the last failure or pending changes. With `pill`, the note is omitted, because the VM's own page shows these in
+ * detail. If the node is not responding, the state is marked as the last known state.
  */
-export const VmStateMark = ({
-  vm: { state, task, failure, isRestartNeeded, isStale, reportedAt },
-  pill = false,
-}: {
-  readonly vm: Vm;
-  readonly pill?: boolean;
-}) => {
+export const VmStateMark = ({ vm, pill = false }: { readonly vm: Vm; readonly pill?: boolean }) => {
+  const { state, task, isStale, reportedAt } = vm;
   const { label, tone } = VM_STATE_DISPLAY[state];
   // The node does not know a VM that is still being created, so the reported state is `unknown`.
   const isNew = state === 'unknown' && hasTaskTrait(task?.kind, 'createsVm');
   const icon = isNew ? LoaderCircle : state === 'paused' ? CirclePause : undefined;
   const isLastKnown = isStale && state !== 'unknown';
-  const note = task
-    ? `${describeRunningJob(task.kind)}…`
-    : failure
-      ? describeFailedJob(failure.kind)
-      : isRestartNeeded
-        ? 'Pending changes'
-        : null;
+  const note = getNote(vm);
   return (
     <>
       {isLastKnown ? (
@@ -43,10 +33,24 @@ export const VmStateMark = ({
       )}
       {!pill && isStale && <SilenceNote since={reportedAt} />}
       {!pill && note && (
-        <span className={`block text-xs ${failure && !task ? 'text-critical' : 'text-soft'}`}>{note}</span>
+        <span
+          title={note.text}
+          className={`line-clamp-3 max-w-56 text-xs wrap-anywhere ${note.isError ? 'text-critical' : 'text-soft'}`}
+        >
+          {note.text}
+        </span>
       )}
     </>
   );
+};
+
+const getNote = (vm: Vm): { readonly text: string; readonly isError: boolean } | null => {
+  if (vm.task) return { text: `${describeRunningJob(vm.task.kind)}…`, isError: false };
+  const unmet = findUnmetSpec(vm);
+  if (unmet?.isFailed) return { text: `${capitalizeSentence(unmet.summary)}: ${unmet.message}`, isError: true };
+  if (unmet) return { text: `${capitalizeSentence(unmet.summary)}…`, isError: false };
+  if (vm.failure) return { text: describeFailedJob(vm.failure.kind), isError: true };
+  return vm.isRestartNeeded ? { text: 'Pending changes', isError: false } : null;
 };
 
 /** This is a separate component, so that the clock's ticks render only the VMs of unresponsive nodes. */

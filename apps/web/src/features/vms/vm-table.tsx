@@ -14,7 +14,7 @@ import { VmLabels } from './vm-labels';
 import { VmStateMark } from './vm-state-mark';
 
 const COLUMNS = ['Name', 'State', 'Node', 'CPU', 'Memory', 'Disks', 'IP address', 'Labels'];
-const MAX_LABELS_PER_ROW = 3;
+const MAX_LABELS_PER_ROW = 2;
 
 type VmTableProps = { readonly selection: Selection<Vm>; readonly actions: VmActions };
 
@@ -71,9 +71,7 @@ const VmCells = ({ vm }: { readonly vm: Vm }) => (
         <TwoLines key={mac} first={address ?? 'External DHCP'} second={`on ${network}`} />
       ))}
     </Cell>
-    <Cell>
-      <VmLabels labels={vm.labels} limit={MAX_LABELS_PER_ROW} />
-    </Cell>
+    <Cell>{Object.keys(vm.labels).length > 0 && <VmLabels labels={vm.labels} limit={MAX_LABELS_PER_ROW} />}</Cell>
   </>
 );
 

@@ -1,16 +1,13 @@
 'use client';
 
 import type { Vm } from '@quorate/core/api/vms';
-import { useQuery } from '@tanstack/react-query';
-import { ArrowLeft, Monitor, Play } from 'lucide-react';
+import { findUnmetSpec } from '@quorate/core/compute/unmet-spec';
+import { ArrowLeft, LoaderCircle, Monitor, Play } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { JobFailure, JobNotice, vmPagePath } from '../../components/compute-components';
 import { ReadFailure } from '../../components/failure-notice';
 import { PageLink } from '../../components/page-link';
 import { PageTabs } from '../../components/page-tabs';
-import { useApi, useTRPC } from '../../lib/api-context';
-import { toApiFailure } from '../../lib/api-failure';
-import { POLL_BUSY_MS, POLL_MS, vmKey } from '../../lib/compute-queries';
 import { capitalizeSentence } from '../../lib/format';
 import { useQueryParams } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
@@ -20,7 +17,8 @@ import { Notice } from '../../ui/notice';
 import { Skeleton } from '../../ui/skeleton';
 import { ConsolePanel } from './console-panel';
 import type { CreatedVm } from './create-vm-dialog';
-import { describeFailedJob, describeRunningJob, VM_STATE_DISPLAY, withVmDefaults } from './describe-vm';
+import { describeFailedJob, describeRunningJob, VM_STATE_DISPLAY } from './describe-vm';
+import { useVm } from './use-vm';
 import { useVmActions, type VmActions } from './vm-actions';
 import { VmBackupsPanel } from './vm-backups-panel';
 import { VmPlacementPanels } from './vm-placement-panels';
@@ -52,13 +50,7 @@ type VmViewProps = {
 
 /** The page of one VM: its state, its action buttons and its tabs. */
 export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
-  const api = useApi();
-  const trpc = useTRPC();
-  const query = useQuery({
-    queryKey: vmKey(trpc, name),
-    queryFn: ({ signal }) => api.vms.get.query({ name }, { signal }).then(withVmDefaults, nullIfNotFound),
-    refetchInterval: ({ state }) => (state.data?.task && state.status !== 'error' ? POLL_BUSY_MS : POLL_MS),
-  });
+  const query = useVm(name);
   const [searchParams] = useQueryParams();
   const isMissing = query.data === null;
   const vm = query.data ?? undefined;
@@ -110,12 +102,6 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
       )}
     </>
   );
-};
-
-/** Turns a "not found" error into null. React Query keeps data during a refetch, but it would clear an error. */
-const nullIfNotFound = (error: unknown): null => {
-  if (['NOT_FOUND', 'INVALID_INPUT'].includes(toApiFailure(error).code)) return null;
-  throw error;
 };
 
 const Heading = ({ name, vm }: { readonly name: string; readonly vm: Vm | undefined }) => (
@@ -170,6 +156,27 @@ const ActionButton = ({
   </Button>
 );
 
+const UnmetSpecNotice = ({ vm, actions }: ActionProps) => {
+  const unmet = findUnmetSpec(vm);
+  if (unmet === null) return null;
+  const { isFailed, reason, summary, message } = unmet;
+  const canPowerOff = reason === 'ShuttingDown' || reason === 'ShutdownTimeout';
+  return (
+    <Notice
+      {...(isFailed ? { tone: 'critical' } : { tone: 'info', icon: LoaderCircle })}
+      role="status"
+      title={capitalizeSentence(summary)}
+    >
+      <p className="wrap-anywhere">{capitalizeSentence(message).replace(/\.$/, '')}.</p>
+      {canPowerOff && (
+        <div className="flex">
+          <ActionButton size="small" action={actions.getAction(vm, 'stop')} />
+        </div>
+      )}
+    </Notice>
+  );
+};
+
 const Notices = ({ vm, actions }: ActionProps) => {
   const { name, task, failure, detail } = vm;
   const { label, tone, meaning } = VM_STATE_DISPLAY[vm.state];
@@ -189,6 +196,7 @@ const Notices = ({ vm, actions }: ActionProps) => {
           </p>
         </Notice>
       )}
+      <UnmetSpecNotice vm={vm} actions={actions} />
       {failure && (
         <JobFailure title={describeFailedJob(failure.kind)} jobId={failure.jobId} error={failure}>
           {failure.code === 'VM_SHUTDOWN_TIMEOUT' && (

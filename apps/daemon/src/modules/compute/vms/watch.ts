@@ -5,7 +5,7 @@ import type { VmsDeps } from './deps';
 import { getUsage, readCaches, toVm, USAGE_WAIT_MS } from './queries';
 import { USAGE_INTERVAL_MS } from './usage';
 
-export type WatchOptions = { readonly changesOnly?: boolean | undefined };
+export type WatchOptions = { readonly changesOnly?: boolean | undefined; readonly name?: string | undefined };
 
 const VMS_PER_MESSAGE = 200;
 /** Changes within this time are combined into one message. */
@@ -19,22 +19,23 @@ const NO_CHANGES: VmsMessage = { isReset: false, isSynced: true, vms: [], delete
  * so the stream buffers at most one name per VM.
  *
  * @param options - With `changesOnly`, the initial list has only the VMs with an unfinished task, whose jobs the stream
- *   must follow.
+ *   must follow. With `name`, the stream omits all other VMs.
  * @throws The errors of a linearizable read, also if the replica loses its quorum later.
  */
 export async function* watchVms(
   deps: VmsDeps,
   signal: AbortSignal,
-  { changesOnly = false }: WatchOptions = {},
+  { changesOnly = false, name: onlyName }: WatchOptions = {},
 ): AsyncGenerator<VmsMessage, void, void> {
   const { clock } = deps;
   const cache = await readCaches(deps, signal);
-  const initial = cache.all().filter(({ value }) => !changesOnly || value.task?.isDone === false);
+  const initial = selectVms(cache, onlyName).filter(({ value }) => !changesOnly || value.task?.isDone === false);
   const changed = new Set(initial.map(({ name }) => name));
   /** The job IDs of the VMs that the client knows as busy, by VM name. */
   const busy = new Map<string, string>();
   const alarm = createAlarm(signal, clock);
   const markChanged = ({ name }: { readonly name: string }): void => {
+    if (onlyName !== undefined && name !== onlyName) return;
     changed.add(name);
     alarm.ring();
   };
@@ -42,12 +43,12 @@ export async function* watchVms(
   const unsubscribeNodes = deps.nodeRecords.subscribe(({ name, before, after }) => {
     if (before?.value.isAlive !== after?.value.isAlive) cache.find('node', name).forEach(markChanged);
   });
-  const readUsage = createUsageReader(deps);
+  const readUsage = createUsageReader(deps, onlyName);
   let unsentInitial = changed.size;
   let tasksCheckedAtMs = clock.monotonic();
   let usageReadAtMs = clock.monotonic();
   try {
-    await deps.usage.update(deps.links.connectedNodes(), { waitMs: USAGE_WAIT_MS });
+    await updateUsage(deps, onlyName);
     for (let isReset = true; !signal.aborted; isReset = false) {
       const names = [...changed].slice(0, VMS_PER_MESSAGE);
       for (const name of names) changed.delete(name);
@@ -79,15 +80,23 @@ export async function* watchVms(
   }
 }
 
+const selectVms = (cache: VmsDeps['store']['cache'], onlyName: string | undefined) =>
+  onlyName === undefined ? cache.all() : [cache.get(onlyName) ?? []].flat();
+
+/** Fetches usage samples from all nodes, or only from the node of the named VM. */
+const updateUsage = ({ links, store, usage }: VmsDeps, onlyName: string | undefined) => {
+  const isNeeded = (node: string) => onlyName === undefined || node === store.cache.get(onlyName)?.value.node;
+  return usage.update(links.connectedNodes().filter(isNeeded), { waitMs: USAGE_WAIT_MS });
+};
+
 /** Returns a function that returns the usage of all VMs that have a sample, or that had one in the previous call. */
-const createUsageReader = (deps: VmsDeps) => {
+const createUsageReader = (deps: VmsDeps, onlyName: string | undefined) => {
   let previous = new Set<string>();
   return async (signal: AbortSignal): Promise<VmsMessage['usage']> => {
     // This read also ends the stream on a replica without quorum, whose cache no longer changes.
     const cache = await deps.store.read(signal);
-    await deps.usage.update(deps.links.connectedNodes(), { waitMs: USAGE_WAIT_MS });
-    const entries = cache
-      .all()
+    await updateUsage(deps, onlyName);
+    const entries = selectVms(cache, onlyName)
       .map((vm) => ({ name: vm.name, usage: getUsage(deps, vm) }))
       .filter(({ name, usage }) => usage !== null || previous.has(name));
     previous = new Set(entries.flatMap(({ name, usage }) => (usage === null ? [] : [name])));

@@ -1,0 +1,119 @@
+/** Tests bulk actions, unmet specs and the watch of one VM in Chromium against a fake replica. */
+import type { Page } from '@playwright/test';
+import type { Vm } from '@quorate/core/api/vms';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { Condition } from '@quorate/core/resources/metadata';
+import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { expectPage } from '../harness/expect-page';
+import { resetAndGoTo } from '../pages/all-pages';
+import { createVmsPage, type VmsPage } from '../pages/vms-page';
+import { hasBrowser, useFakeReplica } from './testing/use-fake-replica';
+
+describe.runIf(hasBrowser)('changing VMs in the dashboard', () => {
+  /** The `Converged` condition of `web1`, or null to leave the VM as it is. */
+  let converged: Pick<Condition, 'message' | 'reason' | 'status'> | null = null;
+  let calls: (readonly [procedure: string, input: object])[] = [];
+  const watchedNames: (string | undefined)[] = [];
+  const withCondition = (vm: Vm): Vm =>
+    vm.name === 'web1' && converged
+      ? { ...vm, conditions: [{ ...converged, type: 'Converged', since: vm.createdAt }] }
+      : vm;
+  const record =
+    <Input extends object, Context, Output>(procedure: string, call: (input: Input, context: Context) => Output) =>
+    (input: Input, context: Context): Output => {
+      calls.push([procedure, input]);
+      return call(input, context);
+    };
+  const fake = useFakeReplica({
+    services: ({ vms }) => ({
+      vms: {
+        ...vms,
+        get: (name, signal) => vms.get(name, signal).then(withCondition),
+        list: (input, signal) => vms.list(input, signal).then((all) => ({ ...all, vms: all.vms.map(withCondition) })),
+        watch: async function* (signal, options) {
+          watchedNames.push(options?.name);
+          for await (const message of vms.watch(signal)) yield { ...message, vms: message.vms.map(withCondition) };
+        },
+        reboot: record('reboot', (input, context) => {
+          if (input.name === 'db1') throw new AppError('VM_BUSY', { message: 'VM db1 is being migrated' });
+          return vms.reboot(input, context);
+        }),
+        stop: record('stop', vms.stop),
+        remove: record('delete', vms.remove),
+      },
+    }),
+  });
+  let page: Page;
+  let vmsPage: VmsPage;
+  beforeAll(async () => {
+    ({ page } = await fake.signIn());
+    vmsPage = createVmsPage(page);
+  });
+  beforeEach(() => {
+    converged = null;
+    calls = [];
+  });
+  const row = (name: string) => page.getByRole('row').filter({ has: page.getByRole('link', { name, exact: true }) });
+  const select = async (...names: string[]) => {
+    for (const name of names) await row(name).getByRole('checkbox').check();
+  };
+  const expectText = (text: string | RegExp) => expectPage(page.getByText(text).first()).toBeVisible();
+
+  it('shows why a change failed, in the list and on the page of the VM', async () => {
+    converged = { status: 'false', reason: 'ShutdownTimeout', message: 'the guest ignored the request' };
+    await resetAndGoTo(page, '/vms');
+    await expectPage(row('web1')).toContainText('Shutdown timed out: the guest ignored the request');
+    await row('web1').getByRole('link', { name: 'web1' }).click();
+    const notice = page.getByRole('status').filter({ hasText: 'Shutdown timed out' });
+    await expectPage(notice).toContainText('The guest ignored the request.');
+    await expectPage(notice.getByRole('button', { name: 'Power off…' })).toBeEnabled();
+  });
+
+  it('watches only the VM of the page, and shows a change that another client requested', async () => {
+    converged = { status: 'unknown', reason: 'ShuttingDown', message: 'waiting for the guest' };
+    await resetAndGoTo(page, '/vms?name=web1');
+    await expectText('Shutting down');
+    await expect.poll(() => watchedNames.at(-1)).toBe('web1');
+    converged = null;
+    await fake.call({ method: 'POST', path: '/v1/vms/web1/stop', body: {} });
+    await expectPage(vmsPage.state).toHaveText('stopped');
+    await expectPage(page.getByText('Shutting down')).toHaveCount(0);
+    await vmsPage.press('Start');
+    await expectPage(vmsPage.state).toHaveText('running');
+  });
+
+  it('reboots the selected VMs that are running, and lists a VM that was rejected', async () => {
+    await resetAndGoTo(page, '/vms');
+    await select('db1', 'old', 'web1');
+    await vmsPage.press('Reboot 2 VMs…');
+    await vmsPage.press('Reboot 2 VMs');
+    await expectPage(page.getByRole('alert').filter({ hasText: '1 of 2 VMs rebooting' })).toBeVisible();
+    await expectPage(page.getByRole('list', { name: 'Failed' })).toContainText('VM db1 is being migrated');
+    expect(calls).toHaveLength(2);
+    expect(calls).toContainEqual(['reboot', { name: 'web1' }]);
+    await vmsPage.press('Done');
+  });
+
+  it('powers off only selected VMs, and never all results of a filter', async () => {
+    await resetAndGoTo(page, '/vms?state=running');
+    await expectPage(page.getByRole('button', { name: 'Shut down 2 VMs…' })).toBeVisible();
+    await expectPage(page.getByRole('button', { name: /^(Power off|Delete) \d/ })).toHaveCount(0);
+    await select('web1');
+    await vmsPage.press('Power off 1 VM…');
+    await vmsPage.press('Power off 1 VM');
+    await vmsPage.press('Done');
+    expect(calls).toEqual([['stop', { name: 'web1', force: true }]]);
+    await expectPage(row('web1')).toHaveCount(0);
+  });
+
+  it('deletes the selected VMs after "delete" is typed', async () => {
+    await resetAndGoTo(page, '/vms');
+    await select('logs', 'old');
+    await vmsPage.press('Delete 2 VMs…');
+    await vmsPage.confirm('delete', 'Delete 2 VMs');
+    await vmsPage.press('Done');
+    expect(calls).toHaveLength(2);
+    for (const name of ['logs', 'old']) expect(calls).toContainEqual(['delete', { name, confirm: name }]);
+    await expectText(/^2 total/);
+  });
+});
