@@ -1,5 +1,5 @@
 /** Tests how the CLI waits for a start, a stop or an edit, against an API whose progress the tests control. */
-import type { Vm, VmChangeProgress } from '@quorate/core/api/vms';
+import type { Vm, VmChange, VmChangeProgress } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import { OPERATOR_TOKEN } from '@quorate/daemon/api/testing/fake-access';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
@@ -18,13 +18,20 @@ type Scenario = {
 const APPLIED: VmChangeProgress = { state: 'applied', message: '', error: null };
 const PENDING: VmChangeProgress = { state: 'pending', message: 'Waiting for the guest to shut down.', error: null };
 
+const CONVERGED = { type: 'Converged', since: '2026-01-02T03:04:00.000Z' };
+const TIMED_OUT = { ...CONVERGED, status: 'false', reason: 'ShutdownTimeout', message: 'no response' } as const;
+
 const connect = async ({ onWait = () => APPLIED, vm: overrides = {} }: Scenario) => {
   const vms = fakeVms(true);
   const override = (vm: Vm): Vm => (vm.name === 'web1' ? { ...vm, ...overrides } : vm);
+  const withoutJob = (change: VmChange): VmChange => ({ ...change, jobId: null });
   let calls = 0;
   const fake = fakeServices({
     vms: {
       ...vms,
+      start: (...args) => vms.start(...args).then(withoutJob),
+      stop: (...args) => vms.stop(...args).then(withoutJob),
+      edit: (...args) => vms.edit(...args).then(withoutJob),
       wait: async () => onWait(calls++),
       get: (name, signal) => vms.get(name, signal).then(override),
       list: (input, signal) => vms.list(input, signal).then((page) => ({ ...page, vms: page.vms.map(override) })),
@@ -57,11 +64,15 @@ describe('waiting for a change', () => {
 
   it('exits with the code and the hint of a failed change, also after --no-wait', async () => {
     const error = { code: 'VM_SHUTDOWN_TIMEOUT', message: 'web1 did not shut down', hint: 'Power off the VM.' };
-    const quorate = await connect({ onWait: () => ({ state: 'failed', message: '', error }) });
+    const quorate = await connect({
+      onWait: () => ({ state: 'failed', message: '', error }),
+      vm: { conditions: [TIMED_OUT] },
+    });
     const failure = { status: 65, err: expect.stringMatching(/VM_SHUTDOWN_TIMEOUT: web1 did not.*Power off the VM/s) };
     expect(await quorate('vm stop web1')).toMatchObject(failure);
     expect(await quorate('vm stop web1 --no-wait')).toMatchObject({ status: 0, out: expect.stringMatching(/vm wait/) });
     expect(await quorate('vm wait web1')).toMatchObject(failure);
+    expect(await quorate('vm wait db1')).toMatchObject({ status: 0 });
   });
 
   it('does not report success for a change that another request replaced', async () => {
@@ -88,10 +99,8 @@ describe('waiting for a change', () => {
   });
 
   it('keeps waiting while the cluster has no quorum', { tags: ['extended'] }, async () => {
-    let lostUntilMs = Number.POSITIVE_INFINITY;
     const onWait = (call: number) => {
-      if (call === 0) lostUntilMs = performance.now() + 1_500;
-      if (performance.now() < lostUntilMs) throw new AppError('NO_QUORUM', { message: 'the cluster has no quorum' });
+      if (call < 2) throw new AppError('NO_QUORUM', { message: 'the cluster has no quorum' });
       return APPLIED;
     };
     expect(await (await connect({ onWait }))('vm stop web1')).toMatchObject({ status: 0 });
@@ -99,17 +108,14 @@ describe('waiting for a change', () => {
 });
 
 describe('listing and showing VMs', () => {
-  const converged = { type: 'Converged', since: '2026-01-02T03:04:00.000Z' };
-
   it('shows why a change failed', async () => {
-    const condition = { ...converged, status: 'false', reason: 'ShutdownTimeout', message: 'no response' } as const;
-    const quorate = await connect({ vm: { conditions: [condition] } });
+    const quorate = await connect({ vm: { conditions: [TIMED_OUT] } });
     expect((await quorate('vm list')).out).toMatch(/web1 +running \(shutdown timed out\).*\n {2}web1: no response\n$/s);
     expect((await quorate('vm show web1')).out).toMatch(/Failed change +no response \(ShutdownTimeout\)/);
   });
 
   it('shows a change that is in progress', async () => {
-    const condition = { ...converged, status: 'unknown', reason: 'ShuttingDown', message: 'waiting' } as const;
+    const condition = { ...CONVERGED, status: 'unknown', reason: 'ShuttingDown', message: 'waiting' } as const;
     const quorate = await connect({ vm: { conditions: [condition] } });
     expect((await quorate('vm list')).out).toMatch(/web1 +running \(shutting down\)/);
     expect((await quorate('vm show web1')).out).toMatch(/Requested change +waiting \(ShuttingDown\)/);

@@ -73,6 +73,9 @@ describe.runIf(hasBrowser)('changing VMs in the dashboard', () => {
     converged = { status: 'unknown', reason: 'ShuttingDown', message: 'waiting for the guest' };
     await resetAndGoTo(page, '/vms?name=web1');
     await expectText('Shutting down');
+    await expectPage(page.getByRole('button', { name: 'Reboot…' })).toHaveAccessibleDescription(
+      /busy \(shutting down\)/,
+    );
     await expect.poll(() => watchedNames.at(-1)).toBe('web1');
     converged = null;
     await fake.call({ method: 'POST', path: '/v1/vms/web1/stop', body: {} });

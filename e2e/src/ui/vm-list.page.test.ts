@@ -13,6 +13,7 @@ import { hasBrowser, useFakeReplica } from './testing/use-fake-replica';
 const VM_COUNT = 10_000;
 const NO_CHANGES: VmsMessage = { isReset: false, isSynced: true, vms: [], deleted: [], usage: [] };
 const TASK = { name: 'web1', node: 'quorate-0', jobId: '01jobofphase2runn', kind: 'vm.move' };
+const CHANGE = { name: 'db1', node: 'quorate-1', jobId: null, kind: 'vm.stop' };
 
 /** Copies a VM. One copy in a thousand has the label `app=db`. */
 const buildFleet = (template: Vm): Vm[] =>
@@ -51,7 +52,7 @@ describe.runIf(hasBrowser)('a cluster with 10,000 VMs', () => {
             if (!signal.aborted) throw error;
           }
         },
-        summary: async (signal) => ({ ...(await vms.summary(signal)), taskCount: 1, tasks: [TASK] }),
+        summary: async (signal) => ({ ...(await vms.summary(signal)), taskCount: 2, tasks: [CHANGE, TASK] }),
       },
     }),
   });
@@ -102,9 +103,11 @@ describe.runIf(hasBrowser)('a cluster with 10,000 VMs', () => {
     const summary = page.getByRole('region', { name: 'VMs and nodes' });
     await expectPage(summary.getByRole('progressbar', { name: 'Storage used' })).toHaveAttribute('aria-valuenow', '7');
     await expectPage(summary.getByRole('link', { name: '1 stopped' })).toHaveAttribute('href', /state=stopped$/);
-    await page.getByRole('button', { name: 'Tasks: 1 running' }).click();
+    await page.getByRole('button', { name: 'Tasks: 2 running' }).click();
     const tasks = page.getByRole('dialog', { name: 'Running VM tasks' });
     await expectPage(tasks).toContainText('Migrating (node quorate-0)');
+    await expectPage(tasks).toContainText('Stopping (node quorate-1)');
+    await expectPage(tasks.getByRole('link', { name: /^View job/ })).toHaveCount(1);
     await saveScreenshot(page, 'running-tasks');
     await tasks.getByRole('link', { name: 'web1', exact: true }).click();
     await expectPage(page.getByRole('heading', { level: 1, name: 'web1' })).toBeVisible();

@@ -34,6 +34,7 @@ type ChangeId = Pick<VmChange, 'generation' | 'name'>;
 const POLL_MS = 1_000;
 /** How long the command waits for a node that does not respond. This covers a restart of the node's agent. */
 const NODE_TIMEOUT_MS = 120_000;
+const CHANGE_JOB_KINDS = ['vm.start', 'vm.stop', 'vm.edit'];
 
 /** Creates a command that changes the spec of one VM, with the `<vm>` argument and the `--no-wait` option. */
 export const defineVmChangeCommand = (name: string, description: string, examples: readonly string[]): Command =>
@@ -81,7 +82,10 @@ export const vmWaitCommand: CommandFactory = (run) =>
           api.resources.vms.get.query(input, callOptions),
         );
         const change = { name, generation: metadata.generation };
-        await waitForChange(session, client, change);
+        const vm = await client.request(VmSchema, (api, callOptions) => api.vms.get.query(input, callOptions));
+        const hasChangeJob = CHANGE_JOB_KINDS.includes((vm.task ?? vm.failure)?.kind ?? '');
+        // `vms.wait` would report an old change as superseded if a job such as a reboot has run since.
+        if (hasChangeJob || findUnmetSpec(vm) !== null) await waitForChange(session, client, change);
         printResult(session, change, () => `All requested changes to VM ${name} are applied.\n`);
       }),
     );

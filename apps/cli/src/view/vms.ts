@@ -4,7 +4,6 @@ import { listPlacementRules } from '@quorate/core/compute/placement-rules';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import { findUnmetSpec } from '@quorate/core/compute/unmet-spec';
 import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
-
 import { formatTime } from '@quorate/core/text/format';
 import type { Terminal } from '../terminal';
 import { formatBytes, formatSeconds, formatTimeAgo } from './format';

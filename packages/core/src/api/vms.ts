@@ -125,9 +125,10 @@ export const VmSummarySchema = z.object({
   memoryBytes: z.object({ allocated: z.number(), used: z.number(), total: z.number() }),
   /** `allocated` is the size of all disks. `used` and `total` describe the pools, and are null until first measured. */
   storageBytes: z.object({ allocated: z.number(), used: z.number().nullable(), total: z.number().nullable() }),
-  /** The number of VMs on which a job is operating. `tasks` lists the first 100 of them by name. */
+  /** The number of VMs that have a job or a pending start, stop or edit. `tasks` lists the first 100 of them by name. */
   taskCount: z.number(),
-  tasks: z.array(z.object({ name: z.string(), node: z.string(), jobId: z.string(), kind: z.string() })),
+  /** `jobId` is null for a change that needs no job. Its `kind` is `vm.start`, `vm.stop` or `vm.edit`. */
+  tasks: z.array(z.object({ name: z.string(), node: z.string(), jobId: z.string().nullable(), kind: z.string() })),
 });
 export type VmSummary = z.infer<typeof VmSummarySchema>;
 

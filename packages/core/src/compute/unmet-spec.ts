@@ -12,8 +12,11 @@ export type UnmetSpec = Pick<Condition, 'message' | 'reason'> & {
 const SUMMARIES: Readonly<Record<string, string>> = {
   Starting: 'starting',
   ShuttingDown: 'shutting down',
-  NodeUnreachable: 'change waits for the node',
+  Stopping: 'powering off',
+  NodeUnreachable: 'waiting for the node',
   StartFailed: 'start failed',
+  StopFailed: 'stop failed',
+  UpdateFailed: 'update failed',
   ShutdownTimeout: 'shutdown timed out',
 };
 

@@ -5,6 +5,7 @@
 import type { Pool } from '@quorate/core/api/pools';
 import type { Vm } from '@quorate/core/api/vms';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
+import { findUnmetSpec } from '@quorate/core/compute/unmet-spec';
 import type { VmState } from '@quorate/core/compute/vm';
 import type { Tone } from '../../ui/tone';
 
@@ -133,15 +134,26 @@ const STATE_CHECKS: Partial<Record<VmOperation, (vm: Pick<Vm, 'state'>) => strin
   clone: (vm) => (isOff(vm) ? null : 'Shut down the VM before cloning it.'),
 };
 
+/** These operations change the spec. They replace a pending change, and an offline node applies them later. */
+const SPEC_OPERATIONS: readonly VmOperation[] = ['start', 'shutdown', 'stop', 'edit'];
+
 /** Returns the reason why the operation is not possible on the VM now, or null if it is possible. */
 export const getBlockedReason = (
-  vm: Pick<Vm, 'ha' | 'isStale' | 'node' | 'state' | 'task'>,
+  vm: Pick<Vm, 'conditions' | 'ha' | 'isStale' | 'node' | 'state' | 'task'>,
   operation: VmOperation,
 ): string | null => {
   // A VM can be powered off even while another job is running.
   if (vm.task !== null && operation !== 'stop')
     return `The VM is busy (${describeRunningJob(vm.task.kind).toLowerCase()}). Wait for the job to finish, or cancel it.`;
-  if (isUnreported(vm))
+  const changesSpec = SPEC_OPERATIONS.includes(operation);
+  const unmet = findUnmetSpec(vm);
+  if (unmet !== null && !unmet.isFailed) {
+    // A power-off also withdraws a pending start.
+    if (operation === 'stop') return null;
+    if (!changesSpec && operation !== 'delete')
+      return `The VM is busy (${unmet.summary}). Wait until the change is applied.`;
+  }
+  if (changesSpec ? vm.state === 'unknown' : isUnreported(vm))
     return operation === 'delete' || (operation === 'stop' && vm.ha)
       ? null
       : `Node ${vm.node} is not reporting the state of this VM.`;

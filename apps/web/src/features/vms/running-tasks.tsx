@@ -82,14 +82,16 @@ const TaskList = ({ summary: { tasks, taskCount }, onNavigate }: TaskListProps) 
               {describeRunningJob(kind)} (node {node})
             </span>
           </span>
-          <PageLink
-            href={`/jobs?id=${jobId}`}
-            aria-label={`View job of ${name}`}
-            onClick={onNavigate}
-            className="shrink-0 rounded-sm py-1 text-xs text-soft underline underline-offset-4"
-          >
-            View job
-          </PageLink>
+          {jobId !== null && (
+            <PageLink
+              href={`/jobs?id=${jobId}`}
+              aria-label={`View job of ${name}`}
+              onClick={onNavigate}
+              className="shrink-0 rounded-sm py-1 text-xs text-soft underline underline-offset-4"
+            >
+              View job
+            </PageLink>
+          )}
         </li>
       ))}
       {taskCount > tasks.length && (

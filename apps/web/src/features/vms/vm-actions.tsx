@@ -70,7 +70,7 @@ const needsDialog = (action: VmAction): action is ConfirmedAction => action in D
 
 /** The actions to offer, most common first. The first action is the one that changes the VM's current power state. */
 const listOfferedActions = (vm: Vm): readonly VmAction[] => {
-  const isPaused = getBlockedReason({ ...vm, task: null }, 'resume') === null;
+  const isPaused = getBlockedReason({ ...vm, task: null, conditions: [] }, 'resume') === null;
   const power = isOff(vm) ? 'start' : isPaused ? 'resume' : 'shutdown';
   return [
     power,

@@ -61,7 +61,7 @@ const VerdictRow = ({ node, verdict, rank, reasons }: NodeVerdict) => {
   return (
     <tr>
       <RowHead>
-        <span className="sm:whitespace-nowrap">{node}</span>
+        <span className="whitespace-nowrap">{node}</span>
       </RowHead>
       <Cell>
         <StatusLabel tone={isNoLongerSuitable ? 'warning' : VERDICT_TONES[verdict]}>{verdict}</StatusLabel>

@@ -207,6 +207,15 @@ describe('reading VMs', { timeout: 60_000 }, () => {
     expect(await replica.metricsText()).toContain('quorate_vm_records_unreadable 1');
   });
 
+  it('streams only the named VM', async () => {
+    const { replica } = await setUp();
+    const readNames = async (name: string) => {
+      for await (const { vms } of replica.vms.watch(signal, { name })) return vms.map((vm) => vm.name);
+      return null;
+    };
+    expect([await readNames('web'), await readNames('other')]).toEqual([['web'], []]);
+  });
+
   it('keeps them in the metrics, which are marked as outdated, when etcd cannot be read', async () => {
     await setUp();
     let isDown = false;
