@@ -12,6 +12,7 @@ import { SEED_BYTES } from '@quorate/core/compute/network-calls';
 import { isInService } from '@quorate/core/compute/node';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { Volume } from '@quorate/core/compute/vm';
+import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { getLabelFields } from '@quorate/core/resources/metadata';
 import { findMembersWithoutFeature } from '@quorate/core/versions/features';
@@ -166,6 +167,7 @@ const recordNewBackup = async (deps: BackupsDeps, request: TakeVmBackupInput, { 
         cpus,
         memoryBytes,
         placement,
+        settings: getVmSettings(spec),
         ...getLabelFields(vm.metadata),
         networks: spec.nics.map(({ network }) => network.name),
         hasSeed: spec.seed !== null,

@@ -53,6 +53,7 @@ describe('the manifest of a VM backup', () => {
     { vm: { ...vm, labels: { app: 'db' } } },
     { vm: { ...vm, description: 'Forged' } },
     { vm: { ...vm, placement: { ...NO_PLACEMENT_RULES, spread: ['db'] } } },
+    { vm: { ...vm, settings: { startOrder: 1 } } },
     { disks: [disk, disk] },
     { signature: undefined },
     { signature: 'ab' },

@@ -38,7 +38,7 @@ const computeSignature = (
   const signed = [
     [v, place.kind, id, fence, takenAtMs, takenBy, wasRunning],
     [vm.id, vm.name, vm.cpus, vm.memoryBytes, vm.networks, vm.hasSeed, vm.includesSeed ?? false],
-    [toSortedEntries(vm.labels), vm.description ?? '', toSortedEntries(vm.placement)],
+    [toSortedEntries(vm.labels), vm.description ?? '', toSortedEntries(vm.placement), toSortedEntries(vm.settings)],
     disks.map((disk) => [
       disk.sizeBytes,
       disk.virtualBytes,

@@ -4,6 +4,7 @@
  */
 import { JobIdSchema } from '@quorate/core/api/jobs';
 import { ComputeNameSchema, PoolLocationSchema, VmSpecSchema, VolumeSchema } from '@quorate/core/compute/vm';
+import { VM_SETTING_FIELDS } from '@quorate/core/compute/vm-settings';
 import { DescriptionSchema, LabelsSchema } from '@quorate/core/resources/metadata';
 import { z } from 'zod';
 import { createCodec, type RecordsEtcd } from '../../../platform/store/records';
@@ -31,9 +32,11 @@ export const VmBackupManifestSchema = z.object({
    */
   fence: z.string().regex(/^\d{1,20}$/),
   vm: VmSpecSchema.pick({ id: true, name: true, cpus: true, memoryBytes: true, placement: true }).extend({
-    /** Backups of 0.3.2 have no labels, description or placement rules. */
+    /** Backups of 0.3.2 have no labels, description, placement rules or settings. */
     labels: LabelsSchema.optional(),
     description: DescriptionSchema.optional(),
+    /** The entries of `VM_SETTINGS`. Unknown entries are kept, so that a newer version's signature stays valid. */
+    settings: z.looseObject(VM_SETTING_FIELDS).optional(),
     networks: z.array(ComputeNameSchema),
     hasSeed: z.boolean(),
     /** The last entry of `disks` is the cloud-init seed. A VM that has never booted has its user only there. */

@@ -253,7 +253,8 @@ const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, context: 
     image: null,
   }));
   const seed = hasSeed ? volume(pool, 'seed', includesSeed ? 'qcow2' : 'raw') : null;
-  const spec = { ...fields, cpus, memoryBytes, disks, iso: null, seed, nics, ha: false, startOrder: 100, placement };
+  const settings = getVmSettings(template.settings ?? {});
+  const spec = { ...fields, ...settings, cpus, memoryBytes, disks, iso: null, seed, nics, ha: false, placement };
   requireQuota(deps.config, cluster.inventory, spec);
   return {
     records: [withMetadata(newStoredVm(spec, node, start), { labels, description: template.description })],
