@@ -68,6 +68,7 @@ describe.skipIf(!hasQemu())('VMs', () => {
   }, async () => {
     await runCli(1, 'backup create --replica quorate-1 --wait');
     await runTask(1, 'vms.create', { name: 'late', ...SMALL_VM });
+    await runCli(1, 'vm set late --require-node !retired');
     await runTask(1, 'vms.snapshot', { name: 'a', snapshot: 'late' });
     await runTask(1, 'vms.delete', { name: 'b', confirm: 'b' });
     await runTask(1, 'vms.create', { name: 'b', ...SMALL_VM, start: false });
@@ -93,6 +94,7 @@ describe.skipIf(!hasQemu())('VMs', () => {
         ['late', 'running', 0],
       ]);
     expect([qemuPids(), await pids(0)]).toEqual([before, before]);
+    expect((await listVms(2)).at(-1)).toMatchObject({ placement: { requiredNodeSelectors: ['!retired'] } });
     await runTask(0, 'vms.delete', { name: 'b', confirm: 'b' });
     await runTask(0, 'vms.stop', { name: 'late' });
     expect(await runCli(0, 'cluster events --json')).toContain('vm.adopted');
