@@ -86,7 +86,7 @@ describe.runIf(canRun)(`VMs during an upgrade from ${EARLIER_RELEASE.version}`, 
     const change = async ({ name }: { readonly name: string }): Promise<void> => {
       await runCli(`vm stop ${name} --force`);
       expect(await vms(replica).vm(name)).toMatchObject({ state: 'stopped' });
-      await runCli(`vm set ${name} --memory ${memoryMib}M`);
+      await runCli(`vm ${cli === earlierExecutable('quorate') ? 'edit' : 'set'} ${name} --memory ${memoryMib}M`);
       await runCli(`vm start ${name}`);
       const { state, pid } = await vms(replica).vm(name);
       expect(state).toBe('running');
@@ -145,6 +145,7 @@ describe.runIf(canRun)(`VMs during an upgrade from ${EARLIER_RELEASE.version}`, 
   });
 
   it('keep running and can be changed when the node is upgraded', async () => {
+    await expectSameProcesses();
     await host.agent().stop();
     host.start();
     const restartedAtMs = Date.now();
@@ -157,9 +158,10 @@ describe.runIf(canRun)(`VMs during an upgrade from ${EARLIER_RELEASE.version}`, 
   });
 
   it('fail over from the upgraded node', async () => {
+    const { vm } = vms();
     await host.kill();
     await expect
-      .poll(() => vms().vm('ha-on-host'), { ...POLL, timeout: 120_000 })
+      .poll(() => vm('ha-on-host'), { ...POLL, timeout: 120_000 })
       .toMatchObject({ state: 'running', node: REPLICA_NODE });
   });
 });
