@@ -6,6 +6,7 @@ import type { Condition } from '@quorate/core/resources/metadata';
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { expectPage } from '../harness/expect-page';
 import { resetAndGoTo } from '../pages/all-pages';
+import { DEFAULT_VIEWPORT, NARROW_VIEWPORT } from '../pages/page-assertions';
 import { createVmsPage, type VmsPage } from '../pages/vms-page';
 import { hasBrowser, useFakeReplica } from './testing/use-fake-replica';
 
@@ -83,6 +84,13 @@ describe.runIf(hasBrowser)('changing VMs in the dashboard', () => {
     await expectPage(page.getByText('Shutting down')).toHaveCount(0);
     await vmsPage.press('Start');
     await expectPage(vmsPage.state).toHaveText('running');
+  });
+
+  it('scrolls to the current tab in a narrow window', { tags: ['extended'] }, async () => {
+    await page.setViewportSize(NARROW_VIEWPORT);
+    await resetAndGoTo(page, '/vms?name=web1&tab=placement');
+    await expectPage(page.getByRole('link', { name: 'Placement', exact: true })).toBeInViewport();
+    await page.setViewportSize(DEFAULT_VIEWPORT);
   });
 
   it('reboots the selected VMs that are running, and lists a VM that was rejected', async () => {

@@ -177,6 +177,17 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX_IMAGE))(
       await expectConsoleText('typed-42');
     });
 
+    it('powers off the VM and starts it again', slow, async () => {
+      await selectAction(page, VM_NAME, 'Power off…');
+      await vmsPage.press('Power off');
+      await expectPage(vmsPage.state).toHaveText('stopped', guestWait);
+      expect(listQemuProcesses()).toEqual([]);
+      await vmsPage.press('Start');
+      await expectPage(vmsPage.state).toHaveText('running', guestWait);
+      await vmsPage.openTab('Summary');
+      await expectPage(page.getByText('Converged: true')).toBeVisible(guestWait);
+    });
+
     it('deletes the VM after its name is typed, and leaves no QEMU process', slow, async () => {
       await vmsPage.openTab('Events');
       await expectPage(page.getByRole('listitem').first()).toBeVisible();
