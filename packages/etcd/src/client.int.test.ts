@@ -1,6 +1,6 @@
 // Tests the etcd client against a real single-member etcd. A TCP proxy simulates lost responses.
 
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { EtcdClient, Op } from './api';
 import { MAX_TXN_OPS } from './arguments';
 import { bytes, text } from './testing/bytes';
@@ -168,6 +168,37 @@ describe('leases', () => {
     await client.leaseRevoke(lease);
     expect(await client.leaseKeepAliveOnce(lease)).toEqual({ ttlSeconds: 0 });
     await expect(client.leaseRevoke(lease)).rejects.toMatchObject({ code: 'NOT_FOUND' });
+  });
+
+  it('gives concurrent renewals their own responses', async () => {
+    const leases = await Promise.all([60, 70, 80].map((ttlSeconds) => client.leaseGrant(ttlSeconds)));
+    for (const lease of leases) await client.leaseKeepAliveOnce(lease);
+    const renewals = await Promise.all(leases.map((lease) => client.leaseKeepAliveOnce(lease)));
+    expect(renewals.map(({ ttlSeconds }) => ttlSeconds)).toEqual([60, 70, 80]);
+  });
+
+  it('does not use the response to a canceled renewal for the next renewal', async () => {
+    const canceledLease = await client.leaseGrant(60);
+    const nextLease = await client.leaseGrant(70);
+    await client.leaseKeepAliveOnce(nextLease);
+    const controller = new AbortController();
+    const canceled = client.leaseKeepAliveOnce(canceledLease, { signal: controller.signal });
+    controller.abort(new Error('stopping'));
+    await expect(canceled).rejects.toMatchObject({ code: 'CANCELLED' });
+    expect(await client.leaseKeepAliveOnce(nextLease)).toEqual({ ttlSeconds: 70 });
+  });
+
+  it('times out a renewal without a response, and renews again on a new connection', async () => {
+    const behindProxy = etcd.connect(proxy.url);
+    onTestFinished(behindProxy.close);
+    const lease = await client.leaseGrant(60);
+    await behindProxy.leaseKeepAliveOnce(lease);
+    proxy.mute(true);
+    await expect(behindProxy.leaseKeepAliveOnce(lease, { timeoutMs: 50 })).rejects.toMatchObject({ code: 'TIMEOUT' });
+    proxy.cut();
+    proxy.mute(false);
+    await behindProxy.get('lease/none');
+    expect(await behindProxy.leaseKeepAliveOnce(lease)).toEqual({ ttlSeconds: 60 });
   });
 
   it('expires a lease that is not renewed', async () => {

@@ -12,6 +12,7 @@ import { isEtcdFailure } from './errors';
 import { Cluster, KV, Lease, type Member, RangeRequest_SortOrder, RangeRequestSchema } from './gen/rpc_pb';
 import { createGrpcTransport, type GrpcTransportOptions } from './grpc-transport';
 import { keyBytes, prefixRange } from './key-range';
+import { createLeaseKeepAlive } from './lease-keep-alive';
 import { createMaintenance } from './maintenance';
 import type { Transport } from './transport';
 import { decodeRangeResult, decodeTxnResult, encodeTxn } from './txn-wire';
@@ -54,15 +55,7 @@ const createLeases = (deps: {
     return TTL < 0n ? null : Number(TTL);
   },
 
-  leaseKeepAliveOnce: async (lease, call) => {
-    const stream = deps.transport.stream(Lease.method.leaseKeepAlive, writeCall(call));
-    stream.send({ ID: lease });
-    for await (const response of stream.messages) return { ttlSeconds: Number(response.TTL) };
-    throw new AppError('ETCD_UNAVAILABLE', {
-      message: 'etcd closed the lease keep-alive stream without a response',
-      data: { outcome: 'unknown' },
-    });
-  },
+  leaseKeepAliveOnce: createLeaseKeepAlive(deps.transport),
 
   leaseRevoke: async (lease, call) => {
     await deps.transport.unary(Lease.method.leaseRevoke, { ID: lease }, writeCall(call));

@@ -42,7 +42,8 @@ export type GrpcTransportOptions = TlsMember | { readonly socketPath: string } |
 type GrpcStatus = { readonly status: number; readonly details: string };
 const UNAVAILABLE = 14;
 const CANCELLED: GrpcStatus = { status: 1, details: 'Cancelled on client' };
-const DEADLINE_EXCEEDED: GrpcStatus = { status: 4, details: 'Deadline exceeded' };
+/** The status of a call that has timed out. */
+export const DEADLINE_EXCEEDED: GrpcStatus = { status: 4, details: 'Deadline exceeded' };
 const CLOSED: GrpcStatus = { status: UNAVAILABLE, details: 'Channel has been shut down' };
 
 /** Creates a transport that connects on the first call. */
@@ -201,6 +202,9 @@ const startCall = (connection: Connection, method: MethodName, call: StreamCall)
   const onHeaders = (headers: IncomingHttpHeaders): void => {
     lastHeaders = headers;
   };
+  const onError = (error: unknown): void => {
+    streamError = error;
+  };
   const end = (reason: GrpcStatus): void => {
     localStatus ??= reason;
     // Destroy a call that is waiting for a connection immediately, so that it is not sent in the meantime.
@@ -215,11 +219,12 @@ const startCall = (connection: Connection, method: MethodName, call: StreamCall)
   const deadline = timeoutMs === undefined ? undefined : setTimeout(onTimeout, timeoutMs);
   connection.register(end);
   // The gRPC status is in the headers for an immediate rejection, and in the trailers otherwise.
-  rpc.on('response', onHeaders).on('trailers', onHeaders);
-  rpc.on('error', (error: unknown) => {
-    streamError = error;
-  });
+  rpc.on('response', onHeaders).on('trailers', onHeaders).on('error', onError);
   rpc.once('close', () => {
+    // A closed HTTP/2 stream stays in memory until the next full garbage collection. Its listeners would keep the
+    // request, the response and the caller's signal there too.
+    rpc.off('response', onHeaders).off('trailers', onHeaders).off('error', onError).on('error', ignoreError);
+    rpc.removeAllListeners('data');
     clearTimeout(deadline);
     signal?.removeEventListener('abort', onAbort);
     connection.unregister(end);
@@ -252,6 +257,8 @@ const startCall = (connection: Connection, method: MethodName, call: StreamCall)
     },
   };
 };
+
+const ignoreError = (): void => undefined;
 
 /** A stream without an ID has not been sent. */
 const isSent = ({ id }: ClientHttp2Stream): boolean => id !== undefined;

@@ -49,7 +49,7 @@ export type UnaryCall = {
 };
 
 /** Like `UnaryCall`, but a stream without `timeoutMs` has no deadline. */
-export type StreamCall = Omit<UnaryCall, 'timeoutMs'> & { readonly timeoutMs?: number };
+export type StreamCall = Omit<UnaryCall, 'timeoutMs'> & { readonly timeoutMs?: number | undefined };
 
 export type MessageStream<I, O> = {
   readonly send: (message: I) => void;
