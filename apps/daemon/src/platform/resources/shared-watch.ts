@@ -6,6 +6,7 @@
  * watch has reached it. That costs one small read, however many keys are cached. Watch progress requests would avoid
  * the unrelated events, but they are unreliable before etcd 3.5.13.
  */
+import { setImmediate } from 'node:timers/promises';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EtcdClient, KeyValue, WatchEvent } from '@quorate/etcd/api';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
@@ -48,8 +49,7 @@ export const createSharedWatch = ({ etcd, background }: SharedWatchDeps) => {
   /** The revision up to which all loaded copies are complete, or null before the watch has started. */
   let watched: bigint | null = null;
 
-  const readRevision = async (signal: AbortSignal): Promise<bigint> =>
-    (await confirmedRead(etcd, () => etcd.range({ prefix: keys.ca, keysOnly: true, limit: 1 }, { signal }))).revision;
+  const readRevision = createRevisionReader(etcd);
   const advance = (revision: bigint): void => {
     watched = revision;
     for (const waiter of waiters) if (waiter.revision <= revision) waiter.resolve();
@@ -117,6 +117,23 @@ export const createSharedWatch = ({ etcd, background }: SharedWatchDeps) => {
   };
 };
 export type SharedWatch = ReturnType<typeof createSharedWatch>;
+
+/**
+ * Returns a function that reads etcd's current revision. The callers within one event loop iteration share a request.
+ * The request is sent after all of their calls, so the read is linearizable for each of them.
+ */
+const createRevisionReader = (etcd: SharedWatchDeps['etcd']) => {
+  let unsent: Promise<bigint> | null = null;
+  const send = async (): Promise<bigint> => {
+    await setImmediate();
+    unsent = null;
+    return (await confirmedRead(etcd, () => etcd.range({ prefix: keys.ca, keysOnly: true, limit: 1 }))).revision;
+  };
+  return (signal: AbortSignal): Promise<bigint> => {
+    unsent ??= send();
+    return raceAbort(unsent, signal);
+  };
+};
 
 const deliver = (subscription: Subscription, event: WatchEvent): void => {
   const { copy, buffered, loadedAt } = subscription;
