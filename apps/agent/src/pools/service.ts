@@ -8,9 +8,9 @@
 import { open } from 'node:fs/promises';
 import {
   type FoundVolume,
-  MAX_LISTED_VOLUMES,
   poolCalls,
   poolStreams,
+  VOLUMES_PER_PAGE,
   volumeCalls,
 } from '@quorate/core/compute/pool-calls';
 import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
@@ -122,14 +122,13 @@ const registerPoolCalls = ({ handle, serve }: PoolContext, { getDriver, tool }: 
   }));
   const probeHealth = createHealthProbe(getDriver);
   handle(poolCalls.health, ({ pool }, { signal }) => probeHealth(pool, signal));
-  handle(poolCalls.list, async ({ pool }, { signal }) => {
+  handle(poolCalls.list, async ({ pool, after = '' }, { signal }) => {
     const driver = getDriver(pool);
-    await driver.sweep();
-    const names = (await driver.names()).filter(isFinished);
-    return {
-      volumes: await describeAll(driver, names.slice(0, MAX_LISTED_VOLUMES), signal),
-      isComplete: names.length <= MAX_LISTED_VOLUMES,
-    };
+    if (after === '') await driver.sweep();
+    const remaining = (await driver.names()).filter((name) => isFinished(name) && name > after);
+    const page = remaining.slice(0, VOLUMES_PER_PAGE);
+    const isComplete = page.length === remaining.length;
+    return { volumes: await describeAll(driver, page, signal), isComplete, next: isComplete ? undefined : page.at(-1) };
   });
   // A "trial" is a probe that tests whether nodes share a pool. Each node creates and locks a probe file for as long as
   // its stream is open. The `witness` call then reports which probe files this node sees, and whether they are locked.

@@ -19,12 +19,13 @@ import type { NodeLinks } from '@quorate/agent/client/links';
 import { createPoolService } from '@quorate/agent/pools/service';
 import { linkInMemory } from '@quorate/agent/testing/link-in-memory';
 import type { NodeInfo } from '@quorate/core/compute/node';
-import { poolCalls, volumeCalls } from '@quorate/core/compute/pool-calls';
+import { poolCalls, VOLUMES_PER_PAGE, volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { systemClock } from '@quorate/kit/clock';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { checkImageOnNodes } from '../modules/compute/pools/image-jobs';
+import { listVolumesOnNode } from '../modules/compute/pools/list-volumes';
 import { probePool } from '../modules/compute/pools/probe';
 import { transferVolume, writeVolume } from '../modules/compute/pools/volume-transfer';
 
@@ -224,6 +225,14 @@ describe.skipIf(installedQemu === null)('volumes', () => {
 
     await expect(driver.scratch(() => driver.scratch(use, half), half)).rejects.toMatchObject({ code: 'POOL_FULL' });
     expect([await driver.scratch(use, Math.floor(half / 2)), await driver.names()]).toEqual(['fits', []]);
+  });
+
+  it('lists a pool that has more volumes than fit into one response', async () => {
+    const { links, path, pool } = await createPool();
+    const names = Array.from({ length: VOLUMES_PER_PAGE + 1 }, (_, index) => `disk-${index}.raw`).sort();
+    for (const name of names) writeFileSync(join(path, name), '');
+    const { volumes, isComplete } = await listVolumesOnNode(links, { node: 'n1', pool }, signal);
+    expect({ names: volumes.map(({ name }) => name), isComplete }).toEqual({ names, isComplete: true });
   });
 
   it('writes nothing while the pool is unmounted', async () => {

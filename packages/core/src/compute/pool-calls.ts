@@ -8,8 +8,8 @@ import { currentErrorCode } from '../versions/legacy-names';
 import { nodeCall, nodeStream } from './link';
 import { PoolLocationSchema, VolumeSchema } from './vm';
 
-/** The maximum number of volumes that a node reports for one pool. */
-export const MAX_LISTED_VOLUMES = 4_000;
+/** The maximum number of volumes in one response to `pool.list`. */
+export const VOLUMES_PER_PAGE = 4_000;
 
 const EmptySchema = z.object({});
 const PoolInputSchema = z.object({ pool: PoolLocationSchema });
@@ -49,10 +49,18 @@ export const poolCalls = {
    * system hangs. Nodes older than 0.4.0 do not have this call.
    */
   health: nodeCall('pool.health', PoolInputSchema, z.object({ freeBytes: z.number(), totalBytes: z.number() })),
+  /**
+   * Lists one page of volumes, in the order of their names. If more volumes follow, `isComplete` is false, and `next`
+   * is the value of `after` for the next page. A 0.3.2 node returns only the first page, without `next`.
+   */
   list: nodeCall(
     'pool.list',
-    PoolInputSchema,
-    z.object({ volumes: z.array(FoundVolumeSchema).max(MAX_LISTED_VOLUMES), isComplete: z.boolean() }),
+    PoolInputSchema.extend({ after: z.string().max(255).optional() }),
+    z.object({
+      volumes: z.array(FoundVolumeSchema).max(VOLUMES_PER_PAGE),
+      isComplete: z.boolean(),
+      next: z.string().max(255).optional(),
+    }),
   ),
   /**
    * Lists the files of a sharing probe (`trial` is its ID) that this node sees, and whether QEMU finds each file

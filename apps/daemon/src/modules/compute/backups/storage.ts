@@ -3,7 +3,7 @@
  * encrypted only in the object store, because only that is outside the cluster.
  */
 import { text } from 'node:stream/consumers';
-import { poolCalls, volumeCalls } from '@quorate/core/compute/pool-calls';
+import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { CHUNK_BYTES, decryptChunks, encryptChunks, TAG_BYTES } from '@quorate/etcd/chunk-encryption';
@@ -11,6 +11,7 @@ import type { ObjectStore } from '@quorate/host/object-store';
 import type { ExternalPass } from '@quorate/kit/external-gate';
 import { createRateLimit } from '@quorate/kit/rate-limit';
 import { createFileKey } from '@quorate/pki/snapshot-keys';
+import { listVolumesOnNode } from '../pools/list-volumes';
 import type { VolumeBytes } from '../pools/volume-transfer';
 import type { BackupsDeps, TransferRun } from './deps';
 import { requireClusterKey } from './manifest';
@@ -96,11 +97,8 @@ const createPoolStorage = (deps: BackupsDeps, location: Extract<BackupLocation, 
           await links.call({ node, call: volumeCalls.remove }, { volume: toBackupVolume(location, name) }, { signal });
     },
     list: async (signal) => {
-      const { volumes, isComplete } = await links.call(
-        { node: await requireNode(signal), call: poolCalls.list },
-        { pool: location.pool },
-        { signal },
-      );
+      const node = await requireNode(signal);
+      const { volumes, isComplete } = await listVolumesOnNode(links, { node, pool: location.pool }, signal);
       return { names: volumes.map(({ name }) => name), isComplete };
     },
   };

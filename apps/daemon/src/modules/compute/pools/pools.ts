@@ -1,4 +1,4 @@
-/** The API operations on storage pools, and the cached free space that VM placement uses. */
+/** The API operations on storage pools. */
 import {
   type CreatePoolInput,
   type DeletePoolInput,
@@ -10,8 +10,8 @@ import {
   type PoolTask,
 } from '@quorate/core/api/pools';
 import { poolCalls } from '@quorate/core/compute/pool-calls';
-import { getOwnedVolumes, type PoolLocation } from '@quorate/core/compute/vm';
-import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { getOwnedVolumes } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
 import { getLabelFields } from '@quorate/core/resources/metadata';
 import { withTimeout } from '@quorate/kit/abort';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
@@ -20,60 +20,32 @@ import type { StoredVm } from '../vms/store';
 import { findPool, formatNames, type KnownPool, listPools, type PoolsDeps, poolNotFoundError } from './deps';
 import { probePool, unmarkPool } from './probe';
 import { listPoolVolumes } from './scan';
+import { createSpaceCache, type ReadSpace } from './space-cache';
 import { type PoolRecord, type ScanRecord, toScanId } from './store';
-
-type PoolNodeStatus = Pool['nodes'][number];
 
 const MAX_POOLS = 64;
 const LIST_TIMEOUT_MS = 5_000;
-/** A cached free space value older than this is refreshed in the background. */
-const SPACE_CACHE_TTL_MS = 10_000;
-/** A cached value below this is always refreshed first, so that a stale value does not cause a rejection. */
-const LOW_SPACE_BYTES = 2 ** 30;
 
 /** Creates the pool operations. */
 export const createPools = (deps: PoolsDeps) => {
-  const { clock, links, store } = deps;
-  const spaceCache = new Map<string, { readonly freeBytes: number | null; readonly atMs: number }>();
-  const fetchSpace = async (pool: PoolLocation, node: string, signal: AbortSignal): Promise<PoolNodeStatus> => {
-    const status = await links
-      .call({ node, call: poolCalls.space }, { pool }, { signal: withTimeout(signal, links.statusTimeoutMs(node)) })
-      .then(
-        (space): PoolNodeStatus => ({ node, state: 'ready', problem: null, ...space }),
-        (thrown: unknown): PoolNodeStatus => {
-          const { code, message } = toAppError(thrown);
-          const [state, problem] =
-            code === 'POOL_UNUSABLE'
-              ? (['unusable', message] as const)
-              : (['unknown', 'the node is not responding'] as const);
-          return { node, state, problem, freeBytes: null, totalBytes: null, volumes: null };
-        },
-      );
-    spaceCache.set(`${pool.name} ${node}`, { freeBytes: status.freeBytes, atMs: clock.monotonic() });
-    return status;
-  };
-  const getFreeBytes = async (pool: PoolLocation, node: string, signal: AbortSignal): Promise<number | null> => {
-    const cached = spaceCache.get(`${pool.name} ${node}`);
-    if (cached === undefined || (cached.freeBytes ?? LOW_SPACE_BYTES) < LOW_SPACE_BYTES)
-      return (await fetchSpace(pool, node, signal)).freeBytes;
-    if (clock.monotonic() - cached.atMs > SPACE_CACHE_TTL_MS) void fetchSpace(pool, node, deps.signal);
-    return cached.freeBytes;
-  };
-  const describe = async (pools: readonly KnownPool[], signal: AbortSignal): Promise<Pool[]> => {
+  const { store } = deps;
+  const { getFreeBytes, readCurrent, readRecent } = createSpaceCache(deps);
+  const describe = async (pools: readonly KnownPool[], readSpace: ReadSpace, signal: AbortSignal): Promise<Pool[]> => {
     const [{ vms }, scans] = await Promise.all([deps.vms.inventory(signal), store.scans.all(signal)]);
     return Promise.all(
       pools.map(async ({ metadata, place: location, nodes, isShared, locksHold, createdAt, createdBy }) => ({
         ...location,
         ...getLabelFields(metadata),
         ...{ isShared, supportsLocks: locksHold, createdAt, createdBy },
-        nodes: await Promise.all(nodes.map((node) => fetchSpace(location, node, signal))),
+        nodes: await Promise.all(nodes.map((node) => readSpace(location, node))),
         vms: listVmsUsingPool(location.name, vms).map(({ value }) => value.spec.name),
         lastScan: summarizeScans(scans.flatMap(({ value }) => (value.pool === location.name ? [value] : []))),
       })),
     );
   };
   const show = async (name: string, signal: AbortSignal): Promise<Pool> =>
-    (await describe([await findPool(deps, name, signal)], signal))[0] ?? Promise.reject(poolNotFoundError(name));
+    (await describe([await findPool(deps, name, signal)], readCurrent, signal))[0] ??
+    Promise.reject(poolNotFoundError(name));
   return {
     /** Returns a pool's cached free space on a node, or null if it is unknown. Waits if the value is missing or low. */
     getFreeBytes,
@@ -90,8 +62,9 @@ export const createPools = (deps: PoolsDeps) => {
           ),
         })),
       ),
+    /** Lists the pools. The space on a node can be up to 10 seconds old. */
     list: async (signal: AbortSignal): Promise<ListPoolsOutput> => ({
-      pools: await describe(await listPools(deps, signal), signal),
+      pools: await describe(await listPools(deps, signal), readRecent, signal),
     }),
     /** Returns a pool with its current volumes. Throws `NOT_FOUND`. */
     get: async (name: string, signal: AbortSignal): Promise<GetPoolOutput> => {

@@ -4,7 +4,7 @@
  */
 import { TINY_IMAGE } from '@quorate/core/api/images';
 import type { PoolScanResult, PoolVolume } from '@quorate/core/api/pools';
-import { type FoundVolume, poolCalls } from '@quorate/core/compute/pool-calls';
+import { poolCalls } from '@quorate/core/compute/pool-calls';
 import { getOwnedVolumes } from '@quorate/core/compute/vm';
 import { withTimeout } from '@quorate/kit/abort';
 import type { Stored } from '../../../platform/store/records';
@@ -21,6 +21,7 @@ import {
   type PoolsDeps,
   queryDirectory,
 } from './deps';
+import { listVolumesOnNode, type NodeListing } from './list-volumes';
 import { type ScanRecord, toScanId } from './store';
 
 type Owner = NonNullable<PoolVolume['owner']>;
@@ -43,6 +44,8 @@ type DirectoryListing = {
 const SCAN_TIMEOUT_MS = 60_000;
 /** The maximum number of names of each kind in the job's result. */
 const MAX_REPORTED_NAMES = 50;
+/** The maximum number of names of each kind in a scan record, which must fit into one etcd request. */
+const MAX_STORED_NAMES = 4_000;
 /** Before this attempt, the job fails if a node does not respond. From this attempt on, it scans the nodes that do. */
 const PARTIAL_SCAN_FROM_ATTEMPT = 3;
 
@@ -105,7 +108,6 @@ const readKnownVolumes = async (
   ];
 };
 
-type NodeListing = { readonly volumes: readonly FoundVolume[]; readonly isComplete: boolean };
 type ComparisonInput = {
   readonly node: string | null;
   readonly before: readonly KnownVolume[];
@@ -162,7 +164,7 @@ const listDirectories = async (
   const list = async (directory: Directory) => {
     const last = await deps.store.scans.get(toScanId({ pool: place.name, node: directory.node }), signal);
     const query = (node: string) =>
-      deps.links.call({ node, call: poolCalls.list }, { pool: place }, { signal: withTimeout(signal, timeoutMs) });
+      listVolumesOnNode(deps.links, { node, pool: place, pageTimeoutMs: timeoutMs }, signal);
     const response = await queryDirectory(deps, directory, query).then(
       (seen) => ({ seen, error: null }),
       (error: unknown) => ({ seen: { volumes: [], isComplete: false }, error }),
@@ -213,7 +215,10 @@ const saveScan = async (
 ): Promise<ScanRecord> => {
   if (last?.value.jobId === run.id) return last.value;
   const namesWhere = (predicate: (volume: PoolVolume) => boolean): string[] =>
-    volumes.filter(predicate).map(({ name }) => name);
+    volumes
+      .filter(predicate)
+      .slice(0, MAX_STORED_NAMES)
+      .map(({ name }) => name);
   const appeared = namesWhere(({ state }) => state === 'appeared');
   const missing = namesWhere(({ state }) => state === 'missing');
   const unowned = namesWhere(({ state, owner }) => state !== 'missing' && owner === null);

@@ -1,0 +1,71 @@
+/** Caches the space of each storage pool on each node, so that lists and VM placement call the nodes rarely. */
+import type { NodeLinks } from '@quorate/agent/client/links';
+import type { Pool } from '@quorate/core/api/pools';
+import { poolCalls } from '@quorate/core/compute/pool-calls';
+import type { PoolLocation } from '@quorate/core/compute/vm';
+import { toAppError } from '@quorate/core/errors/app-error';
+import { raceAbort, withTimeout } from '@quorate/kit/abort';
+import type { Clock } from '@quorate/kit/clock';
+
+type Deps = {
+  readonly clock: Pick<Clock, 'monotonic'>;
+  readonly links: Pick<NodeLinks, 'call' | 'statusTimeoutMs'>;
+};
+type PoolNodeStatus = Pool['nodes'][number];
+/** Returns the status of a pool on a node. If the node does not respond, the state is `unknown`. */
+export type ReadSpace = (pool: PoolLocation, node: string) => Promise<PoolNodeStatus>;
+
+const MAX_AGE_MS = 10_000;
+/** A cached value below this is always refreshed first, so that a stale value does not cause a rejection. */
+const LOW_SPACE_BYTES = 2 ** 30;
+
+/** Creates the cache. A call to a node ends with its timeout or its link, because several callers can share it. */
+export const createSpaceCache = ({ clock, links }: Deps) => {
+  const cache = new Map<string, { readonly status: PoolNodeStatus; readonly atMs: number }>();
+  const pending = new Map<string, Promise<PoolNodeStatus>>();
+  const toKey = ({ name, path }: PoolLocation, node: string): string => `${name} ${node} ${path}`;
+
+  const readCurrent: ReadSpace = async (pool, node) => {
+    const options = { signal: withTimeout(undefined, links.statusTimeoutMs(node)) };
+    const status = await links.call({ node, call: poolCalls.space }, { pool }, options).then(
+      (space): PoolNodeStatus => ({ node, state: 'ready', problem: null, ...space }),
+      (error: unknown) => toFailedStatus(node, error),
+    );
+    cache.set(toKey(pool, node), { status, atMs: clock.monotonic() });
+    return status;
+  };
+  const refresh: ReadSpace = (pool, node) => {
+    const key = toKey(pool, node);
+    const request = pending.get(key) ?? readCurrent(pool, node).finally(() => pending.delete(key));
+    pending.set(key, request);
+    return request;
+  };
+  const readRecent: ReadSpace = async (pool, node) => {
+    const cached = cache.get(toKey(pool, node));
+    const isUsable = cached?.status.state === 'ready' && clock.monotonic() - cached.atMs <= MAX_AGE_MS;
+    return isUsable ? cached.status : refresh(pool, node);
+  };
+
+  return {
+    /** Always calls the node. */
+    readCurrent,
+    /** Calls the node only if the pool was not found ready on it within the last 10 seconds. */
+    readRecent,
+    /** Returns the cached free space in bytes, or null if it is unknown. Waits only if the value is missing or low. */
+    getFreeBytes: async (pool: PoolLocation, node: string, signal: AbortSignal): Promise<number | null> => {
+      const cached = cache.get(toKey(pool, node));
+      if (cached === undefined || (cached.status.freeBytes ?? LOW_SPACE_BYTES) < LOW_SPACE_BYTES)
+        return (await raceAbort(readCurrent(pool, node), signal)).freeBytes;
+      if (clock.monotonic() - cached.atMs > MAX_AGE_MS) void refresh(pool, node);
+      return cached.status.freeBytes;
+    },
+  };
+};
+
+const toFailedStatus = (node: string, error: unknown): PoolNodeStatus => {
+  const { code, message } = toAppError(error);
+  const sizes = { freeBytes: null, totalBytes: null, volumes: null };
+  return code === 'POOL_UNUSABLE'
+    ? { node, state: 'unusable', problem: message, ...sizes }
+    : { node, state: 'unknown', problem: 'the node is not responding', ...sizes };
+};
