@@ -165,6 +165,8 @@ export const createResources = (
   const stores = new Map<ResourceKind, unknown>();
   return {
     etcd,
+    /** Keeps copies of other records current with the same watch. See `SharedWatch`. */
+    sync: watch.sync,
     /** Returns the store for a kind of resource. */
     of: <R extends ResourceRecord, Report, Index extends string>(definition: ResourceDefinition<R, Report, Index>) => {
       if (!stores.has(definition.kind))

@@ -40,9 +40,11 @@ export const createVmBackups = (deps: BackupsDeps) => {
   };
   return {
     list: async ({ vm }: ListVmBackupsInput, signal: AbortSignal): Promise<ListVmBackupsOutput> => {
-      const records = (await deps.store.all(signal)).flatMap(({ value }) =>
-        value.phase === 'kept' && value.vm.name === (vm ?? value.vm.name) ? [value] : [],
-      );
+      const found =
+        vm === undefined
+          ? (await deps.store.all(signal)).map(({ value }) => value)
+          : await deps.index.readByVmName(vm, signal);
+      const records = found.filter(({ phase }) => phase === 'kept');
       const all = records.sort((a, b) => b.takenAtMs - a.takenAtMs).map(toApiBackup);
       return {
         backups: all.filter((backup) => backup.isAuthenticated),

@@ -117,13 +117,13 @@ export const vmNotFoundError = (name: string): AppError =>
 /** Records which files will be written and where, so that they can be cleaned up after any crash. */
 const recordNewBackup = async (deps: BackupsDeps, request: TakeVmBackupInput, { id, fence, signal }: JobRun) => {
   const { store } = deps;
-  const [{ createdBy }, all, vmCache] = await Promise.all([
+  const [{ createdBy }, backupCount, vmCache] = await Promise.all([
     deps.queue.jobs.show(id, signal),
-    store.all(signal),
+    deps.index.countAuthenticated(signal),
     deps.vms.read(signal),
   ]);
   const limit = Math.max(BACKUP_LIMIT.atLeast, BACKUP_LIMIT.perVm * vmCache.all().length);
-  if (all.filter(({ value }) => !value.isUnauthenticated).length >= limit)
+  if (backupCount >= limit)
     throw new AppError('QUOTA_EXCEEDED', {
       message: `the limit of ${limit} VM backups has been reached`,
       hint: 'Delete old backups with "quorate vm backup delete".',

@@ -8,6 +8,7 @@ import type { JobQueue } from '../../jobs/queue/service';
 import type { NodesService } from '../nodes/service';
 import type { PoolsService } from '../pools/service';
 import type { VmsStore } from '../vms/store';
+import type { VmBackupIndex } from './backup-index';
 import type { VmBackupsStore } from './store';
 
 /** The part of the service context that the VM backup service uses. */
@@ -30,4 +31,4 @@ export type VmBackupsServiceDeps = {
 };
 
 export type BackupsDeps = VmBackupsContext &
-  VmBackupsServiceDeps & { readonly store: VmBackupsStore; readonly vms: VmsStore };
+  VmBackupsServiceDeps & { readonly store: VmBackupsStore; readonly index: VmBackupIndex; readonly vms: VmsStore };

@@ -144,21 +144,16 @@ const getSchedule = ({ takenBy }: VmBackupRecord): string | null => (takenBy.sta
  * newest verified backup of each group is always kept.
  */
 const findExpiredBackups = async (
-  { clock, policy }: BackupsDeps,
-  { rows: records, latest }: { rows: readonly VmBackupRecord[]; latest: VmBackupRecord },
+  { clock, index, policy }: BackupsDeps,
+  latest: VmBackupRecord,
   signal: AbortSignal,
 ) => {
   const getBucket = ({ place }: VmBackupRecord): string => (place.kind === 'node' ? '' : place.bucket);
   const toSnapshotName = ({ takenAtMs }: VmBackupRecord): string =>
     formatSnapshotName(takenAtMs, String(takenAtMs % 1_000).padStart(8, '0'));
-  const group = records
+  const group = (await index.readByVmId(latest.vm.id, signal))
     .filter((record) => record.phase === 'kept' && !record.isUnauthenticated)
-    .filter(
-      (record) =>
-        record.vm.id === latest.vm.id &&
-        getBucket(record) === getBucket(latest) &&
-        getSchedule(record) === getSchedule(latest),
-    )
+    .filter((record) => getBucket(record) === getBucket(latest) && getSchedule(record) === getSchedule(latest))
     .sort((a, b) => b.takenAtMs - a.takenAtMs);
   // If no backup has passed verification and the newest one has failed it, an unverified backup may be the last good
   // one.
@@ -186,7 +181,6 @@ export const cleanUpBackups = async (
   latest: VmBackupRecord | null,
   { id: jobId, log, signal }: JobRun,
 ): Promise<void> => {
-  const records = (await deps.store.all(signal)).map(({ value }) => value);
   const logFailure = ({ id }: VmBackupRecord, step: Promise<unknown>) =>
     step.catch((error: unknown) => log(`failed to clean up VM backup ${id}: ${toAppError(error).message}`, 'err'));
   const prune = async (record: VmBackupRecord): Promise<void> => {
@@ -198,7 +192,7 @@ export const cleanUpBackups = async (
         log(`deleted VM backup ${record.id} according to the retention policy`, 'note'),
       );
   };
-  for (const record of records)
+  for (const record of await deps.index.readInUse(signal))
     if (record.work !== null && (await deps.queue.jobFactory.isOver(record.work.jobId, signal)))
       await logFailure(
         record,
@@ -207,8 +201,7 @@ export const cleanUpBackups = async (
         ),
       );
   if (latest !== null)
-    for (const record of await findExpiredBackups(deps, { rows: records, latest }, signal))
-      await logFailure(record, prune(record));
+    for (const record of await findExpiredBackups(deps, latest, signal)) await logFailure(record, prune(record));
 };
 
 /**

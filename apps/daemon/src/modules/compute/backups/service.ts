@@ -13,6 +13,7 @@ import { z } from 'zod';
 import { defineVmJobKind } from '../vm-job';
 import { createVmsStore } from '../vms/store';
 import { createVmBackups } from './api';
+import { getVmBackupIndex } from './backup-index';
 import { runBackupJob, runVerifyJob } from './backup-jobs';
 import type { BackupsDeps, VmBackupsContext, VmBackupsServiceDeps } from './deps';
 import { deleteBackup, scanBackups } from './maintenance';
@@ -26,6 +27,7 @@ export const createVmBackupsService = (context: VmBackupsContext, services: VmBa
     ...context,
     ...services,
     store: createVmBackupsStore(context.etcd),
+    index: getVmBackupIndex(context.resources),
     vms: createVmsStore(context.resources),
   };
   const { getVmTemplate, restoreDisks, ...api } = createVmBackups(deps);

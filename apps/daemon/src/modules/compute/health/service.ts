@@ -9,11 +9,8 @@ import type { ComputeFacts } from '@quorate/core/health/compute-messages';
 import { coalesce } from '@quorate/kit/coalesce';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
-import { keysForKind } from '../../../platform/store/keys';
-import { createMirror } from '../../../platform/store/mirror';
-import { tryDecode } from '../../../platform/store/records';
 import type { WithJobsStores } from '../../jobs/stores';
-import { vmBackupCodec } from '../backups/store';
+import { getVmBackupIndex } from '../backups/backup-index';
 import type { KnownPool } from '../pools/deps';
 import { createVmsStore, type VmsStore } from '../vms/store';
 import { findCapacityProblems } from './capacity';
@@ -22,7 +19,7 @@ import { findOverdueBackups, findVmProblems, isActiveBackupSchedule } from './vm
 
 type HealthContext = Pick<
   ServiceContext,
-  'clock' | 'config' | 'etcd' | 'logger' | 'observer' | 'resources' | 'signal' | 'untilServing'
+  'clock' | 'config' | 'logger' | 'observer' | 'resources' | 'signal' | 'untilServing'
 > &
   WithJobsStores & { readonly setComputeProblems: (problems: Partial<ComputeFacts>) => void };
 
@@ -111,17 +108,8 @@ const findWatchdogFailures = (nodes: readonly NodeInfo[]): ComputeFacts['NODE_WA
   nodes.flatMap(({ name, isAlive, watchdogFailure: reason }) => (isAlive && reason ? [{ node: name, reason }] : []));
 
 /** Creates the function that finds overdue backups. It reads the backup records only if a backup schedule exists. */
-const createOverdueFinder = ({ clock, etcd, stores }: HealthContext, { cache }: VmsStore) => {
-  const backups = createMirror(etcd, {
-    prefix: keysForKind('compute/vm-backups').prefix,
-    pageSize: 500,
-    keep: (kv) => {
-      const record = tryDecode(vmBackupCodec, kv);
-      return record?.phase === 'kept' && !record.isUnauthenticated
-        ? { id: record.vm.id, atMs: record.takenAtMs }
-        : null;
-    },
-  });
+const createOverdueFinder = ({ clock, resources, stores }: HealthContext, { cache }: VmsStore) => {
+  const backups = getVmBackupIndex(resources);
   return async (signal: AbortSignal): Promise<ComputeFacts['VM_BACKUP_OVERDUE']> => {
     if (cache.all().length === 0) return [];
     // The store omits the content of large schedules, and the payload of a VM backup is small.
@@ -130,8 +118,9 @@ const createOverdueFinder = ({ clock, etcd, stores }: HealthContext, { cache }: 
       .filter(isActiveBackupSchedule);
     if (schedules.length === 0) return [];
     const latestBackupsMs = new Map<string, number>();
-    for (const backup of await backups.read(signal))
-      if (backup !== null) latestBackupsMs.set(backup.id, Math.max(backup.atMs, latestBackupsMs.get(backup.id) ?? 0));
+    for (const { vmId, takenAtMs, phase, isAuthenticated } of await backups.list(signal))
+      if (phase === 'kept' && isAuthenticated)
+        latestBackupsMs.set(vmId, Math.max(takenAtMs, latestBackupsMs.get(vmId) ?? 0));
     const getVm = (name: string) => cache.get(name)?.value.spec;
     return findOverdueBackups(schedules, { nowMs: clock.now(), getVm, latestBackupsMs });
   };
