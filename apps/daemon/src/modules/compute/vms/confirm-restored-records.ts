@@ -11,10 +11,9 @@ import { withTimeout } from '@quorate/kit/abort';
 import { commit } from '../../../platform/store/txn';
 import { createFenceOffsetStore } from '../../jobs/fencing/store';
 import type { VmsDeps } from './deps';
+import { LOCATE_TIMEOUT_MS } from './locator';
 import { isLarger } from './quota';
 import type { StoredVm, VmRecord } from './store';
-
-const QUERY_TIMEOUT_MS = 3_000;
 
 /** Returns the desired state that matches a VM's actual status. */
 export const toDesiredState = ({ state }: VmStatus): VmRecord['wanted'] => (hasProcess(state) ? 'running' : 'stopped');
@@ -60,15 +59,13 @@ export const confirmRecord = async (
   const { id, name, createdAt, createdBy } = record.spec;
   const queryNode = async (node: string) => {
     const response = await links
-      .call({ node, call: vmCalls.specs }, { id }, { signal: withTimeout(signal, QUERY_TIMEOUT_MS) })
+      .call({ node, call: vmCalls.specs }, { id }, { signal: withTimeout(signal, LOCATE_TIMEOUT_MS) })
       .catch(() => null);
     return { node, isUnreachable: response === null, copy: response?.vms.find(({ spec }) => spec.id === id) };
   };
-  const responses = await Promise.all(
-    [...new Set([record.node, ...links.connectedNodes(), ...(await deps.nodes(signal)).map((node) => node.name)])].map(
-      queryNode,
-    ),
-  );
+  const knownNodes = (await deps.nodes(signal)).map((node) => node.name);
+  const located = await deps.locateVm(id, [...new Set([record.node, ...links.connectedNodes(), ...knownNodes])]);
+  const responses = await Promise.all(located.holders.map(queryNode));
   signal.throwIfAborted();
   const lastFence = await getLastFenceBefore(deps, { value: record, modRevision }, signal);
   const holders = responses.flatMap(({ node, copy }) =>
@@ -80,7 +77,10 @@ export const confirmRecord = async (
       hint: 'Retry when the migration has finished.',
     });
   const [newest] = holders.sort((a, b) => Number(BigInt(b.fence) - BigInt(a.fence)));
-  const unreachable = responses.flatMap(({ node, isUnreachable }) => (isUnreachable ? [node] : []));
+  const unreachable = [
+    ...located.unreachable,
+    ...responses.flatMap(({ node, isUnreachable }) => (isUnreachable ? [node] : [])),
+  ];
   // An HA VM must not wait for a lost node, and its claim prevents it from running twice.
   if (newest === undefined && unreachable.length > 0 && !record.spec.ha)
     throw new AppError('NODE_UNREACHABLE', {

@@ -11,6 +11,7 @@ import type { NodesStore } from '../nodes/store';
 import type { PoolsService } from '../pools/service';
 import type { Allocations } from './allocations';
 import type { Claims } from './claims';
+import type { VmLocator } from './locator';
 import type { VmStatuses } from './status';
 import type { VmsStore } from './store';
 import type { UsageCache } from './usage';
@@ -52,5 +53,6 @@ export type VmsDeps = VmsContext &
     readonly allocations: Allocations;
     readonly statuses: VmStatuses;
     readonly usage: UsageCache;
+    readonly locateVm: VmLocator;
     readonly nodeRecords: Pick<NodesStore, 'cache' | 'read' | 'subscribe'>;
   };

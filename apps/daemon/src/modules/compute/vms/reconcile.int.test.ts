@@ -6,6 +6,7 @@ import type { VmSpec } from '@quorate/core/compute/vm';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import type { Op } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { systemClock } from '@quorate/kit/clock';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
 import { createFenceOffsetStore } from '../../jobs/fencing/store';
@@ -13,6 +14,7 @@ import { unconfirmVmRecords } from '../recovery/unconfirm-vm-records';
 import { createAllocations } from './allocations';
 import { createClaimsStore } from './claims-store';
 import type { VmsDeps } from './deps';
+import { createVmLocator } from './locator';
 import { getUsedAmounts, requireQuota } from './quota';
 import { reconcile } from './reconcile';
 import { createVmsStore, type StoredVm, type VmRecord } from './store';
@@ -47,6 +49,12 @@ const storeVm = (spec: VmSpec, node: string, generation: number) => {
   );
 };
 
+const withLocator = (stubs: object): VmsDeps => {
+  const deps = stubs as VmsDeps;
+  const links = { ...deps.links, onConnected: () => undefined };
+  return { ...deps, locateVm: createVmLocator({ clock: systemClock, links }) };
+};
+
 /**
  * Reconciles `node`. `vmsByNode` lists the VMs that each node reports, and unlisted nodes do not respond. Returns "NODE
  * ID" for each `vm.undefine` call.
@@ -79,7 +87,7 @@ const reconcileNode = async (
     nodes: async () => [],
     links: { call, connectedNodes: () => Object.keys(vmsByNode) },
   };
-  await reconcile(deps as unknown as VmsDeps, node);
+  await reconcile(withLocator(deps), node);
   return undefineCalls;
 };
 const readNodeName = async (name: string) =>
@@ -197,7 +205,7 @@ describe('VMs that a node reports', () => {
       kind: 'vm.delete',
       plan: () => Promise.reject(new Error('it was planned')),
     } as const;
-    await expect(startTask(deps as unknown as VmsDeps, request, { actor: { name: 'ada' }, signal })).rejects.toThrow(
+    await expect(startTask(withLocator(deps), request, { actor: { name: 'ada' }, signal })).rejects.toThrow(
       'cannot locate VM hidden after the cluster was restored or recovered, because these nodes have not reported their VMs yet: n2',
     );
   });

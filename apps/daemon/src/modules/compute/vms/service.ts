@@ -21,6 +21,7 @@ import { createDeleteHandler, createDeleteOperation } from './delete';
 import type { VmsContext, VmsDeps, VmsServiceDeps } from './deps';
 import { createEditHandlers, createEditOperations } from './edit';
 import { startFailoverLoop } from './failover';
+import { createVmLocator } from './locator';
 import { renderVmMetrics } from './metrics';
 import { createMigrationHandler, createMigrations } from './migrate';
 import { getMigrationVerdict } from './migration-verdict';
@@ -53,6 +54,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
     allocations: createAllocations(store),
     statuses: startVmStatuses(base),
     usage: createUsageCache(base),
+    locateVm: createVmLocator(base),
     nodeRecords: createNodesStore(context.etcd, context.resources),
   };
   const { scheduleReconcile, watch } = createReconciler(deps);
