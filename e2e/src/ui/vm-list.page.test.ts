@@ -11,7 +11,7 @@ import { expectAccessible } from '../pages/expect-accessible';
 import { hasBrowser, useFakeReplica } from './testing/use-fake-replica';
 
 const VM_COUNT = 10_000;
-const NO_CHANGES: VmsMessage = { isReset: false, isSynced: true, vms: [], deleted: [], usage: [] };
+const NO_CHANGES: VmsMessage = { isReset: false, isSynced: true, vms: [], deleted: [] };
 const TASK = { name: 'web1', node: 'quorate-0', jobId: '01jobofphase2runn', kind: 'vm.move' };
 const CHANGE = { name: 'db1', node: 'quorate-1', jobId: null, kind: 'vm.stop' };
 
@@ -84,8 +84,10 @@ describe.runIf(hasBrowser)('a cluster with 10,000 VMs', () => {
     const reportedAt = new Date(Date.now() - 3 * 3_600_000).toISOString();
     const message: VmsMessage = {
       ...NO_CHANGES,
-      vms: fleet.slice(0, 1).map((vm) => ({ ...vm, isStale: true, reportedAt, usage: null })),
-      usage: [{ name: 'vm-1000', usage: { cpuPercent: 87, memoryBytes: 2 ** 27 } }],
+      vms: [
+        ...fleet.slice(0, 1).map((vm) => ({ ...vm, isStale: true, reportedAt, usage: null })),
+        ...fleet.slice(1_000, 1_001).map((vm) => ({ ...vm, usage: { cpuPercent: 87, memoryBytes: 2 ** 27 } })),
+      ],
     };
     await expect
       .poll(() => {

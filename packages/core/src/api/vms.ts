@@ -147,12 +147,10 @@ export const VmsMessageSchema = z.object({
   isReset: z.boolean(),
   /** False while more batches of the initial list follow. */
   isSynced: z.boolean(),
-  /** The VMs that were created or have changed. */
+  /** The VMs that were created or have changed. A new usage sample does not count as a change. */
   vms: z.array(VmSchema),
   /** The names of the VMs that were deleted. */
   deleted: z.array(z.string()),
-  /** New usage samples, about every 10 seconds. A new sample does not count as a change of the VM. */
-  usage: z.array(z.object({ name: z.string(), usage: VmUsageSchema.nullable() })),
 });
 export type VmsMessage = z.infer<typeof VmsMessageSchema>;
 

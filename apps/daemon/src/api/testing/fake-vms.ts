@@ -108,7 +108,6 @@ async function* watchVms(vms: ReadonlyMap<string, Vm>, changes: AsyncIterable<un
       isSynced: true,
       vms: [...vms.values()].filter((vm) => previous?.get(vm.name) !== vm),
       deleted: [...(previous?.keys() ?? [])].filter((name) => !vms.has(name)),
-      usage: [],
     };
   }
 }

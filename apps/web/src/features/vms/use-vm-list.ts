@@ -17,10 +17,12 @@ import { applyVmsMessage } from './vm-list-page';
 export const VMS_PER_PAGE = 100;
 /** The delay before the page is requested again. All changes within this time share one request. */
 const REFETCH_DELAYS_MS = { rows: 500, totals: 10_000 } as const;
+/** The stream does not report new usage samples, which a node takes at this interval. */
+const USAGE_POLL_MS = 10_000;
 
 /**
  * Returns the query for the current page of VMs, and functions to change the page. A new filter starts on the first
- * page. The query polls only while the stream is down.
+ * page. The query polls for the usage of the page's VMs, and polls faster while the stream is down.
  */
 export const useVmList = (filter: VmFilter) => {
   const api = useApi();
@@ -54,7 +56,7 @@ export const useVmList = (filter: VmFilter) => {
     },
     enabled: !hasInvalidSelector(filter),
     placeholderData: keepPreviousData,
-    refetchInterval: ({ state }) => (isLive && state.status !== 'error' ? false : POLL_MS),
+    refetchInterval: ({ state }) => (isLive && state.status !== 'error' ? USAGE_POLL_MS : POLL_MS),
   });
   const nextCursor = query.data?.nextCursor ?? null;
   return {

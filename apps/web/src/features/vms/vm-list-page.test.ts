@@ -11,7 +11,7 @@ const PAGE = { vms: [buildVm('d'), buildVm('f')], nextCursor: 'f' } as ListVmsOu
 const apply = (message: Partial<VmsMessage>, input: PageInput = {}, page = PAGE) =>
   applyVmsMessage(
     page,
-    { isReset: false, isSynced: true, vms: [], deleted: [], usage: [], ...message },
+    { isReset: false, isSynced: true, vms: [], deleted: [], ...message },
     { cursor: 'b', ...input },
   );
 
@@ -21,13 +21,6 @@ describe('applyVmsMessage', () => {
     expect(page.vms[0]).toBe(PAGE.vms[0]);
     expect(page.vms[1]?.state).toBe('crashed');
     expect(outdated).toBe('totals');
-  });
-
-  it('applies usage samples without a new request', () => {
-    const usage = { cpuPercent: 40, memoryBytes: 1 };
-    const { page, outdated } = apply({ usage: [{ name: 'd', usage }] });
-    expect(page.vms.map((vm) => vm.usage)).toEqual([usage, null]);
-    expect(outdated).toBeNull();
   });
 
   it('keeps the page when only VMs of other pages or other filters change', () => {

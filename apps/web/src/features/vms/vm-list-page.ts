@@ -21,11 +21,8 @@ export type PageUpdate = {
  */
 export const applyVmsMessage = (page: ListVmsOutput, message: VmsMessage, input: PageInput): PageUpdate => {
   const changed = new Map(message.vms.map((vm) => [vm.name, vm]));
-  const usage = new Map(message.usage.map((sample) => [sample.name, sample.usage]));
   const deleted = new Set(message.deleted);
-  const vms = page.vms
-    .filter(({ name }) => !deleted.has(name))
-    .map((vm) => changed.get(vm.name) ?? (usage.has(vm.name) ? { ...vm, usage: usage.get(vm.name) ?? null } : vm));
+  const vms = page.vms.filter(({ name }) => !deleted.has(name)).map((vm) => changed.get(vm.name) ?? vm);
   const hasLostRows = vms.length < page.vms.length;
   const updated = hasLostRows || vms.some((vm, index) => vm !== page.vms[index]) ? { ...page, vms } : page;
 

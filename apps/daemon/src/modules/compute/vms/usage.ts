@@ -14,7 +14,7 @@ type UsageDeps = Pick<ServiceContext, 'clock' | 'signal'> & {
 type NodeSamples = { readonly fetchedAtMs: number; readonly byId: ReadonlyMap<string, LatestVmSample> };
 
 /** An agent takes a sample every 10 seconds, so more frequent requests would return the same values. */
-export const USAGE_INTERVAL_MS = 10_000;
+const USAGE_INTERVAL_MS = 10_000;
 /** Older samples no longer describe the VM, and are not shown. */
 const MAX_SAMPLE_AGE_MS = 60_000;
 

@@ -2,8 +2,7 @@
 import type { VmsMessage } from '@quorate/core/api/vms';
 import { createAlarm } from '@quorate/kit/alarm';
 import type { VmsDeps } from './deps';
-import { getUsage, readCaches, toVm, USAGE_WAIT_MS } from './queries';
-import { USAGE_INTERVAL_MS } from './usage';
+import { readCaches, toVm, USAGE_WAIT_MS } from './queries';
 
 export type WatchOptions = { readonly changesOnly?: boolean | undefined; readonly name?: string | undefined };
 
@@ -12,7 +11,8 @@ const VMS_PER_MESSAGE = 200;
 const BATCH_DELAY_MS = 100;
 /** A job that fails does not change the VM's record, so the jobs of busy VMs are checked at this interval. */
 const TASK_CHECK_INTERVAL_MS = 2_000;
-const NO_CHANGES: VmsMessage = { isReset: false, isSynced: true, vms: [], deleted: [], usage: [] };
+/** The cache of a replica without quorum no longer changes, so a linearizable read at this interval ends the stream. */
+const QUORUM_CHECK_INTERVAL_MS = 10_000;
 
 /**
  * Yields the messages of `vms.watch` until the signal aborts. A slow client receives only the latest state of each VM,
@@ -43,12 +43,10 @@ export async function* watchVms(
   const unsubscribeNodes = deps.nodeRecords.subscribe(({ name, before, after }) => {
     if (before?.value.isAlive !== after?.value.isAlive) cache.find('node', name).forEach(markChanged);
   });
-  const readUsage = createUsageReader(deps, onlyName);
   let unsentInitial = changed.size;
   let tasksCheckedAtMs = clock.monotonic();
-  let usageReadAtMs = clock.monotonic();
+  let quorumCheckedAtMs = clock.monotonic();
   try {
-    await updateUsage(deps, onlyName);
     for (let isReset = true; !signal.aborted; isReset = false) {
       const names = [...changed].slice(0, VMS_PER_MESSAGE);
       for (const name of names) changed.delete(name);
@@ -58,6 +56,7 @@ export async function* watchVms(
       const deleted = names.filter((name) => cache.get(name) === undefined);
       for (const name of names) busy.delete(name);
       const examined = [...names, ...(isTaskCheckDue ? busy.keys() : [])].flatMap((name) => cache.get(name) ?? []);
+      await deps.usage.update(new Set(examined.map(({ value }) => value.node)), { waitMs: USAGE_WAIT_MS });
       const vms = (await Promise.all(examined.map((vm) => toVm(deps, vm, signal)))).filter(
         ({ name, task }) => !busy.has(name) || busy.get(name) !== task?.jobId,
       );
@@ -65,12 +64,10 @@ export async function* watchVms(
         if (task === null) busy.delete(name);
         else busy.set(name, task.jobId);
       }
-      if (isReset || vms.length + deleted.length > 0)
-        yield { ...NO_CHANGES, isReset, isSynced: unsentInitial <= 0, vms, deleted };
-      if (unsentInitial <= 0 && clock.monotonic() - usageReadAtMs >= USAGE_INTERVAL_MS) {
-        const usage = await readUsage(signal);
-        usageReadAtMs = clock.monotonic();
-        if (usage.length > 0) yield { ...NO_CHANGES, usage };
+      if (isReset || vms.length + deleted.length > 0) yield { isReset, isSynced: unsentInitial <= 0, vms, deleted };
+      if (clock.monotonic() - quorumCheckedAtMs >= QUORUM_CHECK_INTERVAL_MS) {
+        await deps.store.read(signal);
+        quorumCheckedAtMs = clock.monotonic();
       }
       if (changed.size === 0 && (await alarm.sleep(TASK_CHECK_INTERVAL_MS))) await clock.sleep(BATCH_DELAY_MS, signal);
     }
@@ -82,24 +79,3 @@ export async function* watchVms(
 
 const selectVms = (cache: VmsDeps['store']['cache'], onlyName: string | undefined) =>
   onlyName === undefined ? cache.all() : [cache.get(onlyName) ?? []].flat();
-
-/** Fetches usage samples from all nodes, or only from the node of the named VM. */
-const updateUsage = ({ links, store, usage }: VmsDeps, onlyName: string | undefined) => {
-  const isNeeded = (node: string) => onlyName === undefined || node === store.cache.get(onlyName)?.value.node;
-  return usage.update(links.connectedNodes().filter(isNeeded), { waitMs: USAGE_WAIT_MS });
-};
-
-/** Returns a function that returns the usage of all VMs that have a sample, or that had one in the previous call. */
-const createUsageReader = (deps: VmsDeps, onlyName: string | undefined) => {
-  let previous = new Set<string>();
-  return async (signal: AbortSignal): Promise<VmsMessage['usage']> => {
-    // This read also ends the stream on a replica without quorum, whose cache no longer changes.
-    const cache = await deps.store.read(signal);
-    await updateUsage(deps, onlyName);
-    const entries = selectVms(cache, onlyName)
-      .map((vm) => ({ name: vm.name, usage: getUsage(deps, vm) }))
-      .filter(({ name, usage }) => usage !== null || previous.has(name));
-    previous = new Set(entries.flatMap(({ name, usage }) => (usage === null ? [] : [name])));
-    return entries;
-  };
-};
