@@ -1,14 +1,22 @@
 /** The VMs of a simulated node. They start instantly and have no QEMU, but HA VMs hold claims like real ones. */
 import { randomUUID } from 'node:crypto';
-import { hasProcess, type ProcessState, type VmSpec, type VmStatus } from '@quorate/core/compute/vm';
-import { vmCalls, vmRequests } from '@quorate/core/compute/vm-calls';
+import { toChangeError } from '@quorate/core/compute/change-result';
+import { type ChangeResult, hasProcess, type ProcessState, type VmSpec, type VmStatus } from '@quorate/core/compute/vm';
+import { type DesiredVm, vmCalls, vmRequests } from '@quorate/core/compute/vm-calls';
 import type { Launcher } from '@quorate/qemu/launcher';
 import { createClaimService } from '../claims';
 import type { AgentContext } from '../context';
 import { createStatusReporter } from '../vms/status-reporter';
 import { SIMULATED_PROCESS } from './simulated-processes';
 
-type SimulatedVm = { spec: VmSpec; fence: string; state: ProcessState; since: string; run: string };
+type SimulatedVm = {
+  spec: VmSpec;
+  fence: string;
+  state: ProcessState;
+  since: string;
+  run: string;
+  change?: ChangeResult;
+};
 type Context = Pick<AgentContext, 'callReplica' | 'clock' | 'dir' | 'handle' | 'logger' | 'signal'>;
 /** The times say when a replica last read the specs or the statuses of all VMs, by the monotonic clock. */
 export type VmCounters = { selfFencedVms: number; specsReadAtMs: number; statusReadAtMs: number };
@@ -16,16 +24,17 @@ export type VmCounters = { selfFencedVms: number; specsReadAtMs: number; statusR
 const PID = SIMULATED_PROCESS.pid;
 const IDLE_COUNTERS = { diskReadBytes: 0, diskWrittenBytes: 0, networkReceivedBytes: 0, networkSentBytes: 0 };
 
-const toStatus = ({ spec, state, since }: SimulatedVm): VmStatus => ({
+const toStatus = ({ spec, state, since, change }: SimulatedVm): VmStatus => ({
   id: spec.id,
   state,
   since,
   pid: hasProcess(state) ? PID : null,
   detail: null,
   isRestartNeeded: false,
+  change,
 });
 
-/** Registers the handlers of the VM calls that creation, reconciliation and failover use. */
+/** Registers the handlers of the VM calls that creation, convergence, reconciliation and failover use. */
 export const startSimulatedVms = (context: Context, counters: VmCounters) => {
   const { callReplica, clock, dir, handle, signal } = context;
   const vms = new Map<string, SimulatedVm>();
@@ -65,6 +74,21 @@ export const startSimulatedVms = (context: Context, counters: VmCounters) => {
     }
     setState(vm, 'running');
   };
+  const converge = async ({ spec, fence, changeId: id, power }: DesiredVm): Promise<void> => {
+    const vm = define(spec, fence);
+    if (vm.change?.id === id || vm.state === 'starting') return;
+    try {
+      if (power?.state === 'stopped') setState(vm, 'stopped');
+      if (power?.state === 'running' && !hasProcess(vm.state)) {
+        setState(vm, 'starting');
+        await boot(vm);
+      }
+      vm.change = { id, state: 'applied', error: null };
+    } catch (error) {
+      vm.change = { id, state: 'failed', error: toChangeError(error) };
+    }
+    reporter.check();
+  };
   const listRunning = () => [...vms.values()].filter(({ state }) => state === 'running').map(({ spec }) => spec);
 
   handle(vmCalls.define, async ({ spec, fence }) => toStatus(define(spec, fence)));
@@ -74,6 +98,10 @@ export const startSimulatedVms = (context: Context, counters: VmCounters) => {
     setState(vm, 'starting');
     await boot(vm);
     return toStatus(vm);
+  });
+  handle(vmCalls.converge, async (desired) => {
+    await Promise.all(desired.vms.map(converge));
+    return { staleIds: [] };
   });
   handle(vmCalls.undefine, async ({ id }) => {
     vms.delete(id);

@@ -80,6 +80,7 @@ export class ManagedVm {
       pid: this.activeRun?.process.pid ?? null,
       detail: reportedState === state ? detail : null,
       isRestartNeeded,
+      change: this.record.change,
     };
   }
 

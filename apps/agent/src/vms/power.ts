@@ -294,6 +294,23 @@ export const stop = async (
   if (vm.record.state !== 'stopped' || vm.record.run !== null) await vm.setState({ state: 'stopped' }, { run: null });
 };
 
+/**
+ * Prepares a forced stop: aborts the operations ahead of it, and terminates the process if `waitMs` is 0. It does not
+ * wait for the VM's lock, because the lock's holder may be waiting for a QEMU that never responds.
+ *
+ * @throws AppError `JOB_LEASE_LOST` for an outdated fencing token, or `TIMEOUT` if the process does not exit.
+ */
+export const interruptForForcedStop = async (
+  vm: ManagedVm,
+  { fence, waitMs }: { readonly fence: string; readonly waitMs: number },
+): Promise<void> => {
+  vm.checkFence(fence);
+  vm.interrupt('was powered off');
+  const { move } = vm.record;
+  if (move !== null) vm.record = { ...vm.record, move: { ...move, isRunning: false } };
+  if (waitMs === 0) await vm.terminate({ state: 'stopped' });
+};
+
 const requestShutdown = async (vm: ManagedVm, waitMs: number, callerSignal: AbortSignal): Promise<void> => {
   const { activeRun } = vm;
   const qmp = activeRun?.qmp;

@@ -5,7 +5,7 @@
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MigrationMarkSchema } from '@quorate/core/compute/migration-calls';
-import { PROCESS_STATES, VmIdSchema, VmSpecSchema } from '@quorate/core/compute/vm';
+import { ChangeResultSchema, PROCESS_STATES, VmIdSchema, VmSpecSchema } from '@quorate/core/compute/vm';
 import { FencedSchema } from '@quorate/core/compute/vm-calls';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Logger } from '@quorate/kit/logger';
@@ -19,8 +19,10 @@ const MAX_DELETED_FENCES = 500;
 const RecordSchema = z.object({
   v: z.literal(1),
   spec: VmSpecSchema,
-  /** The highest fencing token of any job attempt that has changed the VM. */
+  /** The highest fencing token of any job attempt or desired state that has changed the VM. */
   fence: FenceSchema,
+  /** The result of the last attempt to apply a desired state. It prevents a change from being applied twice. */
+  change: ChangeResultSchema.optional(),
   /**
    * The current run. It is written before a process starts, and cleared when the process is known to have exited.
    * `boot` is the host's boot ID at the start.

@@ -12,11 +12,12 @@ import { readGuestMemoryBytes } from '@quorate/qemu/process';
 import type { Qmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
 import type { AgentContext, CallContext } from '../context';
+import { createConverger } from './converge';
 import type { VmContext, VmDeps } from './deps';
 import { createSnapshot, deleteSnapshot, resizeDisk, revertToSnapshot } from './disk-operations';
 import { ManagedVm } from './managed-vm';
 import { pollMigrationVerdict, registerMigrationCalls, settleMigration } from './migration';
-import { pause, reattach, reset, restartAfterReboot, resume, start, stop } from './power';
+import { interruptForForcedStop, pause, reattach, reset, restartAfterReboot, resume, start, stop } from './power';
 import { openRecordStore } from './record';
 import { getBusyCpus } from './samples';
 import { createStatusReporter } from './status-reporter';
@@ -94,6 +95,7 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
   const table = createVmTable(context, vms, settleMigration);
   registerChangeCalls(agent, table);
   registerReadCalls(agent, table);
+  agent.handle(vmCalls.converge, createConverger(context, table));
   agent.handle(vmCalls.list, async (input) => reporter.list(input));
   registerMigrationCalls(agent, context, table);
   return {
@@ -131,15 +133,7 @@ const registerChangeCalls = ({ handle }: ServiceContext, { find, get, change }: 
     changeAndGetStatus(input, call, (vm, signal) => start(vm, input.spec, signal)),
   );
   handle(vmCalls.stop, async (input, call) => {
-    if (input.isForced) {
-      const vm = get(input.id);
-      vm.checkFence(input.fence);
-      vm.interrupt('was powered off');
-      const { move } = vm.record;
-      if (move !== null) vm.record = { ...vm.record, move: { ...move, isRunning: false } };
-      // Do not wait for the lock, because its holder may be waiting for a QEMU that never responds.
-      if (input.waitMs === 0) await vm.terminate({ state: 'stopped' });
-    }
+    if (input.isForced) await interruptForForcedStop(get(input.id), input);
     return changeAndGetStatus(input, call, (vm, signal) => stop(vm, input, signal));
   });
   handle(vmCalls.reset, (input, call) => changeAndGetStatus(input, call, reset));

@@ -45,6 +45,7 @@ import {
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
+import { createApiHelpers } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
 const MIB = 2 ** 20;
@@ -62,6 +63,7 @@ let stopH1 = async (): Promise<void> => undefined;
 /** One-time actions that run when the migration job reaches a failpoint, by failpoint name. */
 const failpointActions = new Map<string, () => void>();
 
+const { expectChangeApplied } = createApiHelpers(() => replica);
 const getDir = (node: string): string => (node === 'r0' ? getAgentDir(replica.dataDir) : join(replica.dataDir, node));
 const getVm = async () => VmSchema.parse(await replica.call('query', 'vms.get', { name: 'web' }));
 /** Waits for a job to finish, and returns "succeeded" or the job's phase and error message. */
@@ -277,7 +279,7 @@ describe.skipIf(installedQemu === null)('VM migration', { timeout: 90_000 }, () 
       const { tasks } = DrainNodeOutputSchema.parse(await replica.call('mutation', 'nodes.drain', { name }));
       expect(await Promise.all(tasks.map(({ jobId }) => waitForJob(jobId)))).toEqual(['succeeded']);
     };
-    await expectTaskSucceeds('stop', { force: true });
+    await expectChangeApplied('vms.stop', { name: 'web', force: true });
     await expectTaskSucceeds('migrate', { pool: 'shared' });
     expect([await getVm(), listVmFiles()]).toMatchObject([
       { node: 'r0', state: 'stopped' },
@@ -285,7 +287,7 @@ describe.skipIf(installedQemu === null)('VM migration', { timeout: 90_000 }, () 
     ]);
     await drain('r0');
     expect(await getVm()).toMatchObject({ node: 'h1', state: 'stopped' });
-    await expectTaskSucceeds('start');
+    await expectChangeApplied('vms.start', { name: 'web' });
     await waitForBoot(3);
     await typeAndExpect('D', 'disk 4');
     await drain('h1');
@@ -346,7 +348,7 @@ describe.skipIf(installedQemu === null)('a migrated VM', { tags: ['extended'], t
       join(getDir('shared'), readdirSync(getDir('shared')).find((name) => name.startsWith('web-')) ?? ''),
       replica.dataDir,
     );
-    await expectTaskSucceeds('start');
+    await expectChangeApplied('vms.start', { name: 'web' });
     await vi.waitFor(
       () => expect(readFileSync(join(getVmDir(node), 'console.log'), 'utf8')).toBe(MEMORY_WRITER_READY),
       POLL_OPTIONS,
@@ -381,8 +383,8 @@ describe.skipIf(installedQemu === null)('a migrated VM', { tags: ['extended'], t
         expect([await getVm(), await processMemoryBytes()]).toMatchObject([{ node, state: 'running' }, WRITER_BYTES]);
         expect(await getLastMigrationDetail()).toContain('paused while its memory was copied');
       }
-      await expectTaskSucceeds('stop', { force: true });
-      await expectTaskSucceeds('start');
+      await expectChangeApplied('vms.stop', { name: 'web', force: true });
+      await expectChangeApplied('vms.start', { name: 'web' });
       expect(await processMemoryBytes()).toBe(WRITER_BYTES + 8_192);
     },
   );

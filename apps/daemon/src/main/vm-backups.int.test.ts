@@ -35,7 +35,8 @@ const SETTINGS = { labels: { app: 'web' }, description: 'Shop', placement: { req
 let replica: LocalReplica;
 let store: TestStore;
 let objects: ObjectStore;
-const { query, expectJobSucceeds, listEventTypes, runJob, mutate, waitForReadyNodes } = createApiHelpers(() => replica);
+const { query, expectChangeApplied, expectJobSucceeds, listEventTypes, runJob, mutate, waitForReadyNodes } =
+  createApiHelpers(() => replica);
 
 const listBackups = async () => (await query(ListVmBackupsOutputSchema, 'vmBackups.list')).backups;
 const createBackup = async (input: object) =>
@@ -216,7 +217,7 @@ describe.skipIf(installedQemu === null)('VM backups', () => {
 
   it('follow the retention policy, and the newest verified backup is always kept', { tags: ['extended'] }, async () => {
     await expect(mutate('vmBackups.create', { vm: 'web1', to: 'node' })).rejects.toThrow(/NODE_UNSCHEDULABLE/);
-    await expectJobSucceeds('vms.stop', { name: 'web1' });
+    await expectChangeApplied('vms.stop', { name: 'web1' });
     const [offSite] = await listBackups();
     const verified = await createBackup({ node: 'n1' });
     await createBackup({ node: 'n1', verify: false });
@@ -426,8 +427,8 @@ describe.skipIf(installedQemu === null)('VM backups', () => {
 
     await expectJobSucceeds('vmBackups.restore', { id, as: 'restored' });
     await expectJobSucceeds('vms.clone', { name: 'restored', as: 'cloned' });
-    await expectJobSucceeds('vms.edit', { name: 'cloned', nics: [{ network: 'default' }] });
-    await expectJobSucceeds('vms.start', { name: 'cloned' });
+    await expectChangeApplied('vms.edit', { name: 'cloned', nics: [{ network: 'default' }] });
+    await expectChangeApplied('vms.start', { name: 'cloned' });
     const cloned = await query(VmSchema, 'vms.get', { name: 'cloned' });
     expect(cloned.disks).toHaveLength(1);
     for (const part of [hash, '"local-hostname": "cloned"', `"macaddress": "${cloned.nics[0]?.mac}"`])

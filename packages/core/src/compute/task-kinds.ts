@@ -11,6 +11,8 @@ type TaskTrait =
   | 'createsVm'
   /** The task leaves the VM stopped or deletes it. */
   | 'stopsVm'
+  /** The task decides whether the VM runs, so it replaces a start or a stop that has not been applied yet. */
+  | 'setsPowerState'
   /** The VM no longer runs on its node after the task, so a drain waits for the task instead of starting another. */
   | 'vacatesNode'
   /** A forced stop may replace the task, because the task never leaves a disk partly written. */
@@ -28,19 +30,19 @@ const TASK_TRAITS = {
   'vm.create': ['createsVm'],
   'vm.clone': ['createsVm'],
   'vm.restore': ['createsVm'],
-  'vm.start': ['interruptible', 'acceptsAdoptedVm'],
-  'vm.stop': ['stopsVm', 'vacatesNode', 'interruptible', 'opensNoDisk', 'delaysFailover'],
-  'vm.reboot': ['interruptible'],
+  'vm.start': ['setsPowerState', 'interruptible', 'acceptsAdoptedVm'],
+  'vm.stop': ['setsPowerState', 'stopsVm', 'vacatesNode', 'interruptible', 'opensNoDisk', 'delaysFailover'],
+  'vm.reboot': ['setsPowerState', 'interruptible'],
   'vm.reset': ['interruptible', 'opensNoDisk'],
   'vm.pause': ['interruptible', 'opensNoDisk'],
   'vm.resume': ['interruptible', 'opensNoDisk'],
   'vm.edit': ['opensNoDisk', 'acceptsAdoptedVm'],
   'vm.grow': ['acceptsAdoptedVm'],
   'vm.snapshot': [],
-  'vm.revert': ['delaysFailover'],
+  'vm.revert': ['setsPowerState', 'delaysFailover'],
   'vm.delete-snapshot': [],
   'vm.move': ['vacatesNode'],
-  'vm.delete': ['stopsVm', 'vacatesNode'],
+  'vm.delete': ['setsPowerState', 'stopsVm', 'vacatesNode'],
 } as const satisfies Partial<Record<BuiltInKind, readonly TaskTrait[]>>;
 
 export type TaskKindName = keyof typeof TASK_TRAITS;

@@ -4,7 +4,16 @@
  */
 import { z } from 'zod';
 import { agentRequest, nodeCall, nodeStream } from './link';
-import { ComputeNameSchema, VmIdSchema, VmSampleSchema, VmSnapshotSchema, VmSpecSchema, VmStatusSchema } from './vm';
+import {
+  ChangeResultSchema,
+  ComputeNameSchema,
+  DesiredPowerSchema,
+  VmIdSchema,
+  VmSampleSchema,
+  VmSnapshotSchema,
+  VmSpecSchema,
+  VmStatusSchema,
+} from './vm';
 
 const VmInputSchema = z.object({ id: VmIdSchema });
 /**
@@ -34,8 +43,27 @@ const LatestVmSampleSchema = VmSampleSchema.extend({
 });
 export type LatestVmSample = z.infer<typeof LatestVmSampleSchema>;
 
+/** The desired state of one VM. `fence` is derived from the etcd revision of the VM's record. */
+const DesiredVmSchema = FencedSchema.extend({
+  spec: VmSpecSchema,
+  changeId: ChangeResultSchema.shape.id,
+  /** Null leaves the VM running or stopped as it is. */
+  power: DesiredPowerSchema.nullable(),
+});
+export type DesiredVm = z.infer<typeof DesiredVmSchema>;
+
 /** The calls that a replica makes about VMs. */
 export const vmCalls = {
+  /**
+   * Gives the node the desired state of its VMs. The node applies it in the background, and reports each result in the
+   * VM's status. A VM that is not listed is left as it is. `staleIds` lists the VMs that the node has ignored because
+   * it has seen a higher fencing token. A 0.3.2 node rejects this call.
+   */
+  converge: nodeCall(
+    'vm.converge',
+    z.object({ vms: z.array(DesiredVmSchema).max(MAX_CHANGED_VMS) }),
+    z.object({ staleIds: VmIdsSchema }),
+  ),
   /**
    * Returns the status of all VMs, or of the VMs in `ids`, immediately from the agent's memory. `reportsChanges` is
    * true if the agent sends `vmRequests.changed`. A 0.3.2 node ignores `ids`.

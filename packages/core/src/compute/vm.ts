@@ -183,6 +183,25 @@ export const hasProcess = (state: ProcessState): boolean =>
 /** Whether QEMU has paused the guest because a disk write failed. QEMU retries the write when the guest resumes. */
 export const isPausedByDisk = (state: ProcessState): boolean => state === 'out-of-space' || state === 'io-error';
 
+/** The power state that a start or a stop requests. `waitMs` and `isForced` have the same meaning as in `vm.stop`. */
+export const DesiredPowerSchema = z.discriminatedUnion('state', [
+  z.object({ state: z.literal('running') }),
+  z.object({ state: z.literal('stopped'), waitMs: z.number().int().min(0), isForced: z.boolean() }),
+]);
+export type DesiredPower = z.infer<typeof DesiredPowerSchema>;
+
+export const MAX_CHANGE_ERROR_LENGTH = 1_000;
+const ChangeErrorTextSchema = z.string().max(MAX_CHANGE_ERROR_LENGTH);
+/** The result of a node's last attempt to apply a change of a VM's spec. */
+export const ChangeResultSchema = z.object({
+  /** The ID of the change. Unlike a generation, an ID is not used again after a restore. */
+  id: z.string().max(64),
+  /** `retrying` means that the attempt failed and that a later attempt may succeed. `failed` is final. */
+  state: z.enum(['applied', 'retrying', 'failed']),
+  error: z.object({ code: z.string().max(64), message: ChangeErrorTextSchema, hint: ChangeErrorTextSchema }).nullable(),
+});
+export type ChangeResult = z.infer<typeof ChangeResultSchema>;
+
 /** The status that a node reports for a VM. */
 export const VmStatusSchema = z.object({
   id: VmIdSchema,
@@ -194,6 +213,8 @@ export const VmStatusSchema = z.object({
   detail: z.string().nullable(),
   /** True if the spec has changed since the process started. The changes take effect after a stop and a start. */
   isRestartNeeded: z.boolean(),
+  /** Absent if the node has not tried to apply a change to this VM. */
+  change: ChangeResultSchema.optional(),
 });
 export type VmStatus = z.infer<typeof VmStatusSchema>;
 

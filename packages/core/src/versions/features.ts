@@ -37,6 +37,8 @@ export const features = {
   'vm-status': '0.4.0',
   /** The health checks for VMs, pools and VM backups: an older replica cannot read a status with their codes. */
   'vm-health-checks': '0.4.0',
+  /** Starts, stops and edits without a job: an older replica would drop a pending change from the VM's record. */
+  'vm-convergence': '0.4.0',
 } as const satisfies Record<string, string>;
 export type Feature = keyof typeof features;
 

@@ -1,4 +1,4 @@
-import type { ListVmsInput, ListVmsOutput, Vm, VmSummary, VmsMessage, VmTask } from '@quorate/core/api/vms';
+import type { ListVmsInput, ListVmsOutput, Vm, VmChange, VmSummary, VmsMessage, VmTask } from '@quorate/core/api/vms';
 import { mergePlacementRules } from '@quorate/core/compute/placement-rules';
 import { AppError } from '@quorate/core/errors/app-error';
 import { compileSelector } from '@quorate/core/resources/label-selector';
@@ -121,10 +121,10 @@ export const fakeVms = (hasSampleData = false): ApiServices['vms'] => {
     if (vm === undefined) throw new AppError('NOT_FOUND', { message: `VM ${name} does not exist` });
     return vm;
   };
-  const put = (vm: Vm): VmTask => {
+  const put = (vm: Vm): VmTask & Pick<VmChange, 'generation'> => {
     vms.set(vm.name, vm);
     version.set(version.get() + 1);
-    return { name: vm.name, node: vm.node, jobId: JOB_ID };
+    return { name: vm.name, node: vm.node, jobId: JOB_ID, generation: version.get() };
   };
   const change =
     <Input extends { readonly name: string }>(getChanges: (vm: Vm, input: Input) => Partial<Vm>) =>
@@ -153,6 +153,7 @@ export const fakeVms = (hasSampleData = false): ApiServices['vms'] => {
         networkSentBytes: index * 20_000,
       })),
     }),
+    wait: async () => ({ state: 'applied', message: 'The node has applied the spec.', error: null }),
     consoleLog: async (name) => ({ text: `${get(name).name} login: ` }),
     create: async ({ name, cpus, memoryBytes, ha, start, placement, spread }) =>
       add(name, {

@@ -2,6 +2,7 @@
 
 import { type Job, JobSchema } from '@quorate/core/api/jobs';
 import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
+import { VmChangeProgressSchema, VmChangeSchema } from '@quorate/core/api/vms';
 import { EventSchema } from '@quorate/core/events/event';
 import { isJobFinished } from '@quorate/core/jobs/phase';
 import { expect, vi } from 'vitest';
@@ -33,6 +34,15 @@ export const createApiHelpers = (replica: () => LocalReplica) => {
       const { phase, error, result } = await runJob(procedure, input);
       expect({ phase, error }).toMatchObject({ phase: 'succeeded' });
       return result;
+    },
+    /** Starts, stops or edits a VM, and asserts that the VM's node applies the change. */
+    expectChangeApplied: async (procedure: string, input: object): Promise<void> => {
+      const { name, generation } = VmChangeSchema.parse(await mutate(procedure, input));
+      const progress = await vi.waitUntil(async () => {
+        const current = await query(VmChangeProgressSchema, 'vms.wait', { name, generation, waitMs: 2_000 });
+        return current.state !== 'pending' && current;
+      }, POLL_OPTIONS);
+      expect(progress).toMatchObject({ state: 'applied', error: null });
     },
     waitForReadyNodes: (count: number) =>
       vi.waitFor(

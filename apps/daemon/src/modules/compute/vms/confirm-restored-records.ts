@@ -10,6 +10,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
 import { commit } from '../../../platform/store/txn';
 import { createFenceOffsetStore } from '../../jobs/fencing/store';
+import { failRestoredChange } from './change-state';
 import type { VmsDeps } from './deps';
 import { LOCATE_TIMEOUT_MS } from './locator';
 import { isLarger } from './quota';
@@ -95,6 +96,7 @@ export const confirmRecord = async (
     wanted: isStoppedHaVm ? record.wanted : toDesiredState(newest.status),
   };
   const adopted = newest !== undefined && isLarger(newest.spec, record.spec) ? { isAdopted: true } : {};
+  const change = failRestoredChange(record);
   const hasChangedNode = update !== undefined && update.node !== record.node;
   const event = hasChangedNode
     ? [
@@ -113,7 +115,7 @@ export const confirmRecord = async (
     deps,
     {
       compares,
-      then: [store.put({ ...record, ...update, ...adopted, generation, trueUpToFence: undefined }), ...event],
+      then: [store.put({ ...record, ...update, ...adopted, change, generation, trueUpToFence: undefined }), ...event],
     },
     { signal },
   );

@@ -43,7 +43,7 @@ const deleteVm = async (deps: VmsDeps, task: TaskContext): Promise<'removed'> =>
   const { store } = deps;
   const { record, run, fenced, call } = task;
   const { spec } = record;
-  await requireNotRunningElsewhere(deps, task);
+  await requireNotRunningElsewhere(deps, task.record, task.run.signal);
   const isDefined = await isDefinedOnNode(task);
   if (isDefined) await call(vmCalls.stop, { ...fenced, waitMs: 0, isForced: true });
   // An unusable pool must not block the deletion of a VM that was never created.

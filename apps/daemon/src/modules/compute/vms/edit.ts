@@ -6,8 +6,9 @@ import { pickVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { z } from 'zod';
+import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
 import type { VmsDeps } from './deps';
-import { createOperationFactory, defineOnNode, type Plan } from './operation';
+import { createOperationFactory, defineOnNode } from './operation';
 import { getRequirements, planPlacementRules, readPlacementState } from './placement-state';
 import { requireImage } from './provision';
 import { requireStopped } from './queries';
@@ -16,10 +17,11 @@ import type { VmRecord } from './store';
 import { defineTaskHandler, type TaskHandler } from './tasks';
 
 /** Creates the API methods that edit a VM and resize a disk. */
-export const createEditOperations = (deps: VmsDeps) => {
+export const createEditOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
   const defineOperation = createOperationFactory(deps);
+  const defineChange = createChangeFactory(deps, hooks);
   return {
-    edit: defineOperation('vm.edit', (record, input: EditVmInput, signal) => planEdit(deps, { record, input }, signal)),
+    edit: defineChange('vm.edit', (record, input: EditVmInput, signal) => planEdit(deps, { record, input }, signal)),
     resize: defineOperation('vm.grow', async ({ spec }, { disk, sizeBytes }: ResizeVmInput, signal) => {
       const currentBytes = spec.disks[disk]?.sizeBytes;
       if (currentBytes === undefined)
@@ -44,14 +46,14 @@ const withResizedDisk = (spec: VmSpec, { disk, sizeBytes }: Omit<ResizeVmInput, 
 });
 
 /**
- * Plans an edit. The new spec is recorded immediately, so that no other VM gets its addresses. The job then sends the
- * spec to the node.
+ * Plans an edit. The new spec is recorded immediately, so that no other VM gets its addresses. Attaching an ISO
+ * image needs a job, because the image may have to be copied into the VM's pool.
  */
 const planEdit = async (
   deps: VmsDeps,
   { record, input }: { readonly record: VmRecord; readonly input: EditVmInput },
   signal: AbortSignal,
-): Promise<Plan> => {
+): Promise<ChangePlan> => {
   const { node, spec: current } = record;
   const { cpus = current.cpus, memoryBytes = current.memoryBytes, ha = current.ha } = input;
   const { inventory, planNics, place, pool, requireSizeFits } = await readPlacementState(deps, signal);
@@ -86,11 +88,13 @@ const planEdit = async (
   // Only capacity is checked. New rules may exclude the current node, because they apply to the VM's next placement.
   const isGrowing =
     memoryBytes > current.memoryBytes || (cpus > current.cpus && deps.config.vms.cpu_overcommit_ratio > 0);
-  if (record.wanted === 'running' && isGrowing) await place({ ...getRequirements(spec), node, ignoresRules: true });
+  if (record.wanted === 'running' && isGrowing)
+    await place({ ...getRequirements(spec), node, ignoresRules: true, acceptsOfflineNode: true });
   else if (isGrowing) requireSizeFits(spec);
   return {
     record: { ...record, spec },
     payload: { iso: input.iso ?? null },
+    needsJob: typeof input.iso === 'string',
     allocationGuard: inventory.allocationGuard,
   };
 };

@@ -7,6 +7,7 @@ import { decideRestart, RESTART_LIMIT, type UnclaimedVm } from '@quorate/core/co
 import { isAppError } from '@quorate/core/errors/app-error';
 import { runLoop } from '@quorate/kit/loop';
 import type { Txn } from '../../../platform/store/txn';
+import { getOpenChange } from './change-state';
 import { confirmRecord, isConfirmed } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
 import { getRequirements, type PlacementState, readPlacementState } from './placement-state';
@@ -129,6 +130,10 @@ const checkVm = async (
   signal: AbortSignal,
 ): Promise<CheckResult> => {
   const { value: record } = stored;
+  // A pending start is left to its node while that node is alive. A pending stop needs no node (see converge.ts).
+  const requested = isConfirmed(deps, record) ? getOpenChange(record)?.power?.state : undefined;
+  if (requested === 'stopped' || (requested === 'running' && view.isAlive(record.node)))
+    return { nextCheckMs: SHORT_DELAY_MS };
   const job = await getPendingJob(deps, record, signal);
   const openTask = record.task?.isDone === false && record.task.generation === deps.generation ? record.task : null;
   const task: UnclaimedVm['task'] = openTask && {

@@ -8,12 +8,40 @@ import type { VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import type { VmsDeps } from './deps';
 import type { StoredVm, VmRecord } from './store';
-import { type RequestContext, requireIdle, startTask, type TaskContext, type TaskPlan, throwVmNotFound } from './tasks';
+import {
+  type RequestContext,
+  requireIdle,
+  requireNoActiveJob,
+  startTask,
+  type TaskContext,
+  type TaskPlan,
+  throwVmNotFound,
+} from './tasks';
 
 /** The input of an operation, which contains at least the name of the VM. */
 export type Named = { readonly name: string };
 /** The task that an operation records. If `record` is absent, the task is added to the current record. */
 export type Plan = Omit<TaskPlan, 'records'> & { readonly record?: VmRecord };
+
+/**
+ * Checks that a request may change a VM now. A forced stop may replace an interruptible task. With `replacesChange`,
+ * the request does not wait for a pending start, stop or edit.
+ *
+ * @throws AppError `VM_BUSY`.
+ */
+export const requireAvailable = async (
+  deps: VmsDeps,
+  {
+    record,
+    input,
+    replacesChange,
+  }: { readonly record: VmRecord; readonly input: Named; readonly replacesChange: boolean },
+  signal: AbortSignal,
+): Promise<void> => {
+  const isForced = 'force' in input && input.force === true;
+  if (isForced && hasTaskTrait(record.task?.kind, 'interruptible')) return;
+  await (replacesChange ? requireNoActiveJob : requireIdle)(deps, record, signal);
+};
 
 /**
  * Returns `defineOperation`, which builds an API method that records a task if the VM is idle. A forced stop may
@@ -29,9 +57,8 @@ export const createOperationFactory =
   (input: Input, context: RequestContext): Promise<VmTask> => {
     const planTask = async (found: StoredVm | null): Promise<TaskPlan> => {
       const { value, modRevision } = found ?? throwVmNotFound(input.name);
-      const isForced = 'force' in input && input.force === true;
-      if (!(isForced && hasTaskTrait(value.task?.kind, 'interruptible')))
-        await requireIdle(deps, value, context.signal);
+      const replacesChange = hasTaskTrait(kind, 'stopsVm');
+      await requireAvailable(deps, { record: value, input, replacesChange }, context.signal);
       const { record = value, ...rest } = await plan(value, input, context.signal);
       return { ...rest, records: [{ value: record, modRevision }] };
     };

@@ -42,6 +42,8 @@ type VmRequirements = Omit<PlacementRequest, 'vm'> &
     readonly labels?: Labels | undefined;
     /** Treats required rules as preferred, for an operation that does not start the VM, such as a deletion. */
     readonly ignoresRules?: boolean;
+    /** True if the node may be offline, because it applies the change when it returns. */
+    readonly acceptsOfflineNode?: boolean;
   };
 type NicsRequest = {
   readonly name: string;
@@ -84,7 +86,8 @@ export const readPlacementState = async (deps: VmsDeps, signal: AbortSignal) => 
         : findPinReason(record, { pools, networks: await deps.networks.places(signal) });
     const checkNode = (_vm: PlacementVm, candidate: string) => (candidate === record?.node ? null : pinReason);
     const request = { vm: toVm(deps, requirements), node, excludedNodes };
-    const evaluations = evaluateNodes(request, { ...cluster, checkNode });
+    const all = evaluateNodes(request, { ...cluster, checkNode });
+    const evaluations = requirements.acceptsOfflineNode ? all.map(withoutOfflineRejection) : all;
     return { request, evaluations: requirements.ignoresRules ? evaluations.map(withoutRuleRejections) : evaluations };
   };
 
@@ -176,6 +179,11 @@ const withoutRuleRejections = (evaluation: NodeEvaluation): NodeEvaluation => ({
   ],
 });
 
+const withoutOfflineRejection = (evaluation: NodeEvaluation): NodeEvaluation => ({
+  ...evaluation,
+  rejections: evaluation.rejections.filter(({ code }) => code !== 'NODE_UNREACHABLE'),
+});
+
 const requirePool = (pools: readonly KnownPool[], name: string): KnownPool => {
   const found = pools.find(({ place }) => place.name === name);
   if (found !== undefined) return found;
@@ -234,7 +242,7 @@ const probeNode = async (
   const needed = requirements.nics.flatMap(({ network }) => network.bridge ?? []);
   const bridges = needed.length === 0 ? [] : await deps.networks.getBridges(node, { maxAgeMs, signal });
   const missing = needed.find((bridge) => !bridges?.includes(bridge));
-  if (missing !== undefined) {
+  if (missing !== undefined && !(bridges === null && requirements.acceptsOfflineNode)) {
     const problem = bridges === null ? 'did not report its network bridges' : `has no bridge named ${missing}`;
     rejections.push({ code: 'NODE_UNSCHEDULABLE', message: `node ${node} ${problem}` });
   }

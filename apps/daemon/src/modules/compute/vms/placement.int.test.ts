@@ -28,6 +28,8 @@ const requestWithKey = (key: string) => {
 const create = (replica: Replica, input: z.input<typeof CreateVmInputSchema>) =>
   replica.vms.create(CreateVmInputSchema.parse({ pool: 'nas', nics: [], ...input }), requestWithKey(input.name));
 const readRecord = async (name: string) => (await store().get(name, signal))?.value;
+const untilApplied = (name: string) =>
+  expect.poll(() => readRecord(name), { timeout: 45_000 }).toMatchObject({ change: { state: 'applied' } });
 const untilIdle = (name: string) =>
   expect.poll(() => readRecord(name), { timeout: 45_000 }).toMatchObject({ task: { isDone: true } });
 
@@ -142,7 +144,7 @@ describe('placement rules', () => {
   it('can be edited to exclude the current node, which a rebalance then plans to fix', async () => {
     const { replica } = await startCluster();
     await replica.vms.edit({ name: 'db1', placement: { requiredNodeSelectors: ['disk=hdd'] } }, requestWithKey('a'));
-    await untilIdle('db1');
+    await untilApplied('db1');
     expect((await replica.vms.get('db1', signal)).placement).toMatchObject({ requiredAntiAffinity: ['app=db'] });
     const { migrations } = await replica.vms.planRebalance({ maxMigrations: 1, includeLocalDisks: false }, signal);
     expect(migrations).toMatchObject([{ name: 'db1', from: 'n1', to: 'n2' }]);

@@ -1,8 +1,12 @@
-/** Starts, stops, reboots, resets, pauses and resumes a VM. The job handler for reboots is in `reboot.ts`. */
+/**
+ * Starts, stops, reboots, resets, pauses and resumes a VM. A start and a stop change the VM's spec. Their job handlers
+ * serve failover, drains and clusters that still run 0.3.2. The job handler for reboots is in `reboot.ts`.
+ */
 import type { RebootVmInput, StopVmInput } from '@quorate/core/api/vms';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { z } from 'zod';
+import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
 import type { VmsDeps } from './deps';
 import { hasLostItsNode, planOnAnotherNode } from './failover';
 import { createOperationFactory, type Named } from './operation';
@@ -14,28 +18,40 @@ import { defineTaskHandler, storeStatus, type TaskContext, type TaskHandler } fr
 
 const SHUTDOWN_TIMEOUT_MS = 120_000;
 
-/** Creates the API methods that change a VM's power state. */
-export const createPowerOperations = (deps: VmsDeps) => {
-  const defineOperation = createOperationFactory(deps);
+const planStop = (record: VmRecord, { wait, force }: StopVmInput): ChangePlan => {
+  const options = { waitMs: wait ?? (force ? 0 : SHUTDOWN_TIMEOUT_MS), isForced: force };
   return {
-    start: defineOperation('vm.start', async (record, _input: Named, signal) => {
+    // During a graceful shutdown the guest keeps running, so its memory stays allocated.
+    // Stopping a VM that failover has given up on clears its health check.
+    record: { ...record, wanted: force ? 'stopped' : record.wanted, isGivenUp: undefined },
+    power: { state: 'stopped', ...options },
+    payload: options,
+  };
+};
+
+/** Creates the operation that stops a VM with a job. A drain uses it, because a drain responds with jobs. */
+export const createStopJobOperation = (deps: VmsDeps) => createOperationFactory(deps)('vm.stop', planStop);
+
+/** Creates the API methods that change a VM's power state. */
+export const createPowerOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
+  const defineOperation = createOperationFactory(deps);
+  const defineChange = createChangeFactory(deps, hooks);
+  return {
+    start: defineChange('vm.start', async (record, _input: Named, signal) => {
       const starting: VmRecord = {
         ...record,
         wanted: 'running',
         ...(record.spec.ha ? { restartsMs: [], isStranded: false, isGivenUp: undefined } : {}),
       };
+      const power = { state: 'running' } as const;
+      const { memoryBytes } = record.spec;
       if (await hasLostItsNode(deps, record, signal))
-        return planOnAnotherNode(deps, { record: starting, memoryBytes: record.spec.memoryBytes }, signal);
+        return { ...(await planOnAnotherNode(deps, { record: starting, memoryBytes }, signal)), power };
       const { inventory, place } = await readPlacementState(deps, signal);
-      await place({ ...getRequirements(record.spec), node: record.node });
-      return { record: starting, allocationGuard: inventory.allocationGuard };
+      await place({ ...getRequirements(record.spec), node: record.node, acceptsOfflineNode: true });
+      return { record: starting, power, allocationGuard: inventory.allocationGuard };
     }),
-    stop: defineOperation('vm.stop', (record, { wait, force }: StopVmInput) => ({
-      // During a graceful shutdown the guest keeps running, so its memory stays allocated.
-      // Stopping a VM that failover has given up on clears its health check.
-      record: { ...record, wanted: force ? 'stopped' : record.wanted, isGivenUp: undefined },
-      payload: { waitMs: wait ?? (force ? 0 : SHUTDOWN_TIMEOUT_MS), isForced: force },
-    })),
+    stop: defineChange('vm.stop', planStop),
     reboot: defineOperation('vm.reboot', async (record, { wait = SHUTDOWN_TIMEOUT_MS }: RebootVmInput, signal) => {
       await requireRebootable(deps, record, signal);
       return { record: { ...record, wanted: 'running' }, payload: { waitMs: wait } };
@@ -65,7 +81,7 @@ export const createPowerHandlers = (deps: VmsDeps): readonly TaskHandler[] => {
       kind: 'vm.start',
       shape: {},
       work: async (_, task) => {
-        await requireNotRunningElsewhere(deps, task);
+        await requireNotRunningElsewhere(deps, task.record, task.run.signal);
         await task.call(vmCalls.start, { ...task.fenced, spec: task.record.spec });
         return void (await recordEvent('vm.started', task));
       },

@@ -13,6 +13,7 @@ import { compileSelector } from '@quorate/core/resources/label-selector';
 import { withCondition } from '@quorate/core/resources/metadata';
 import { withTimeout } from '@quorate/kit/abort';
 import { findPosition } from '../../../platform/resources/indexed-copy';
+import { getOpenChange, toConvergedCondition } from './change-state';
 import type { VmsDeps } from './deps';
 import { getQuota, trackUsedAmounts } from './quota';
 import { toReadyCondition } from './status';
@@ -48,7 +49,8 @@ export const fetchVmStatuses = async (
 };
 
 /**
- * Checks that a VM has no process. `to` names the action for the error message, such as "clone it".
+ * Checks that a VM has no process and no open start or stop. `to` names the action for the error message, such as
+ * "clone it".
  *
  * @throws AppError `VM_STATE` if the VM has a process, or `NODE_UNREACHABLE`.
  */
@@ -60,9 +62,11 @@ export const requireStopped = async (
   const { name, id } = record.spec;
   const { vms } = await deps.links.call({ node: record.node, call: vmCalls.list }, {}, { signal });
   const state = vms.find((status) => status.id === id)?.state ?? 'stopped';
-  if (hasProcess(state))
+  const requested = getOpenChange(record)?.power?.state;
+  const request = requested === undefined ? '' : `, with a pending ${requested === 'running' ? 'start' : 'stop'}`;
+  if (hasProcess(state) || requested !== undefined)
     throw new AppError('VM_STATE', {
-      message: `VM ${name} must be stopped before you can ${to} (current state: ${state})`,
+      message: `VM ${name} must be stopped before you can ${to} (current state: ${state}${request})`,
       hint: `Stop the VM with "quorate vm stop ${name}".`,
     });
 };
@@ -115,7 +119,10 @@ export const getConditions = (deps: StatusSources, vm: VmResource): Vm['conditio
   const silence = getSilence(deps, node);
   const silent = { status: 'unknown', reason: 'NodeNotReady', message: `Node ${node} is not responding.` } as const;
   const ready = { ...toReadyCondition(getReport(deps, vm)), ...(silence === null ? {} : silent) };
-  return withCondition(conditions, ready, silence?.sinceMs ?? reportedAtMs ?? (Date.parse(spec.createdAt) || 0));
+  const sinceMs = silence?.sinceMs ?? reportedAtMs ?? (Date.parse(spec.createdAt) || 0);
+  const withReady = withCondition(conditions, ready, sinceMs);
+  const converged = toConvergedCondition(vm.value, silence === null);
+  return converged === null ? withReady : withCondition(withReady, converged, sinceMs);
 };
 
 const toStatusFields = (deps: VmsDeps, vm: VmResource) => {

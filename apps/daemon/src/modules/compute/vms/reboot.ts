@@ -51,7 +51,7 @@ export const createRebootHandler = (deps: VmsDeps): TaskHandler =>
       }
       deps.failpoint('reboot.stopped');
       run.progress({ percent: null, words: 'starting the VM' });
-      await requireNotRunningElsewhere(deps, task);
+      await requireNotRunningElsewhere(deps, task.record, task.run.signal);
       await call(vmCalls.start, { ...fenced, spec: record.spec });
       deps.failpoint('reboot.started');
       deps.events.record({

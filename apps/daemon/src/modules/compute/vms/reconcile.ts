@@ -12,6 +12,7 @@ import { maxRevision } from '@quorate/core/restore/revision-bump';
 import { withTimeout } from '@quorate/kit/abort';
 import { startReconciler } from '../../../platform/resources/reconciler';
 import { commit, type Txn } from '../../../platform/store/txn';
+import { getOpenChange } from './change-state';
 import {
   confirmRecord,
   getLastFenceBefore,
@@ -247,7 +248,8 @@ export const handleStatusReport = async (
     if (found === undefined || found.value.heardSince === status.since) break;
     const { value: record, modRevision } = found;
     const { name, ha } = record.spec;
-    const isBusy = isJobActive(await getPendingJob(deps, record, signal));
+    const hasOpenPowerChange = (getOpenChange(record)?.power ?? null) !== null;
+    const isBusy = hasOpenPowerChange || isJobActive(await getPendingJob(deps, record, signal));
     const desiredState = isBusy || (ha && status.state === 'crashed') ? record.wanted : toDesiredState(status);
     const detail = `VM ${name} on node ${node} ${message}${status.detail === null ? '' : `: ${status.detail.slice(0, 300)}`}`;
     const then = [

@@ -3,6 +3,7 @@ import type { UnclaimedVm } from '@quorate/core/compute/claims';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { commit } from '../../../platform/store/txn';
 import { buildVmJob } from '../vm-job';
+import { withoutOpenChange } from './change-state';
 import type { VmsDeps } from './deps';
 import { getRequirements, type PlacementState, readPlacementState } from './placement-state';
 import type { StoredVm, VmRecord } from './store';
@@ -138,7 +139,7 @@ const commitRestarts = async (
     ops: (ids) => {
       const puts = placed.map(({ record }, index) => {
         const task = { jobId: ids[index] ?? '', kind: 'vm.start', isDone: false, asked: '', generation };
-        return store.put({ ...record, generation, task });
+        return store.put({ ...withoutOpenChange(record), generation, task });
       });
       return [...puts, ...allocationGuard.then, ...eventPuts];
     },

@@ -19,6 +19,8 @@ import {
   RebootVmInputSchema,
   ResizeVmInputSchema,
   StopVmInputSchema,
+  VmChangeProgressSchema,
+  VmChangeSchema,
   VmConsoleLogSchema,
   VmMetricsSchema,
   VmSchema,
@@ -27,6 +29,7 @@ import {
   type VmsMessage,
   VmsMessageSchema,
   VmTaskSchema,
+  WaitForVmInputSchema,
   WatchVmsInputSchema,
 } from '@quorate/core/api/vms';
 import { type TrackedEnvelope, tracked } from '@trpc/server';
@@ -53,6 +56,9 @@ const readMeta = (path: RestMeta['path'], summary: string) => ({
 /** Builds a route that responds with 202 as soon as its job is enqueued. */
 const taskProcedure = (method: RestMeta['method'], path: RestMeta['path'], summary: string) =>
   operatorProcedure.meta({ rest: { method, path, status: 202, tag: 'vms', summary } }).output(VmTaskSchema);
+/** Builds a route that responds with 202 as soon as the VM's spec is changed. */
+const changeProcedure = (method: RestMeta['method'], path: RestMeta['path'], summary: string) =>
+  operatorProcedure.meta({ rest: { method, path, status: 202, tag: 'vms', summary } }).output(VmChangeSchema);
 
 export const vmsRouter = t.router({
   list: viewerProcedure
@@ -83,6 +89,13 @@ export const vmsRouter = t.router({
     .input(VmNameInput)
     .output(VmSchema)
     .query(({ ctx, input, signal }) => ctx.services.vms.get(input.name, signal ?? ctx.closing)),
+  wait: viewerProcedure
+    .meta(readMeta(`${VM_PATH}/wait`, "Wait until a VM's node has applied a start, a stop or an edit"))
+    .input(WaitForVmInputSchema.strict())
+    .output(VmChangeProgressSchema)
+    .query(({ ctx: { closing, services }, input, signal }) =>
+      services.vms.wait(input, { signal: signal ?? closing, closing }),
+    ),
   metrics: viewerProcedure
     .meta(readMeta(`${VM_PATH}/metrics`, "Get a VM's CPU, memory, disk and network metrics"))
     .input(VmNameInput)
@@ -132,17 +145,17 @@ export const vmsRouter = t.router({
   )
     .input(MigrateVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.migrate(input, toMutationContext(ctx, signal))),
-  edit: taskProcedure(
+  edit: changeProcedure(
     'PATCH',
     VM_PATH,
     "Update a VM's configuration (changes to a running VM take effect at its next start)",
   )
     .input(EditVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.edit(input, toMutationContext(ctx, signal))),
-  start: taskProcedure('POST', `${VM_PATH}/start`, 'Start a VM')
+  start: changeProcedure('POST', `${VM_PATH}/start`, 'Start a VM')
     .input(VmNameInput)
     .mutation(({ ctx, input, signal }) => ctx.services.vms.start(input, toMutationContext(ctx, signal))),
-  stop: taskProcedure('POST', `${VM_PATH}/stop`, 'Shut down a VM gracefully (ACPI), or power it off with `force`')
+  stop: changeProcedure('POST', `${VM_PATH}/stop`, 'Shut down a VM gracefully (ACPI), or power it off with `force`')
     .input(StopVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.stop(input, toMutationContext(ctx, signal))),
   reboot: taskProcedure(

@@ -1,11 +1,11 @@
-/** A safety check that jobs run before they start, revert or delete a VM. */
+/** A safety check that precedes every start, revert and deletion of a VM. */
 import { AppError } from '@quorate/core/errors/app-error';
 import { raceAbort } from '@quorate/kit/abort';
 import { memoizeByObject } from '@quorate/kit/memoize';
 import type { VmsDeps } from './deps';
 import { createProcessSearch } from './process-search';
 import { QUERY_TIMEOUT_MS } from './queries';
-import type { TaskContext } from './tasks';
+import type { VmRecord } from './store';
 
 const getProcessSearch = memoizeByObject((deps: VmsDeps) => createProcessSearch(deps, QUERY_TIMEOUT_MS));
 
@@ -15,14 +15,18 @@ const getProcessSearch = memoizeByObject((deps: VmsDeps) => createProcessSearch(
  *
  * @throws AppError `VM_STATE` if another node runs the VM, or `VM_BUSY` if another node may hold its claim.
  */
-export const requireNotRunningElsewhere = async (deps: VmsDeps, { record, run }: TaskContext): Promise<void> => {
+export const requireNotRunningElsewhere = async (
+  deps: VmsDeps,
+  record: VmRecord,
+  signal: AbortSignal,
+): Promise<void> => {
   const { spec, node } = record;
   if (spec.disks.every(({ volume }) => volume.pool.path === null)) return;
-  if (spec.ha) await deps.claims.requireUnclaimed(record, { exceptNode: node, signal: run.signal });
+  if (spec.ha) await deps.claims.requireUnclaimed(record, { exceptNode: node, signal });
   // A lost node may still appear connected. The VM's claim has expired, so there is no need to wait for that node.
-  const lost = spec.ha ? (await deps.nodes(run.signal)).flatMap(({ name, isAlive }) => (isAlive ? [] : [name])) : [];
+  const lost = spec.ha ? (await deps.nodes(signal)).flatMap(({ name, isAlive }) => (isAlive ? [] : [name])) : [];
   const others = deps.links.connectedNodes().filter((name) => name !== node && !lost.includes(name));
-  const other = await raceAbort(getProcessSearch(deps)(spec.id, others), run.signal);
+  const other = await raceAbort(getProcessSearch(deps)(spec.id, others), signal);
   // A replica that is stopping gets no answers, which must not pass the check.
   deps.signal.throwIfAborted();
   if (other !== undefined)

@@ -3,7 +3,7 @@
  * status that each VM's node reports. See DESIGN.md.
  */
 
-import type { VmsMessage } from '@quorate/core/api/vms';
+import type { VmsMessage, WaitForVmInput } from '@quorate/core/api/vms';
 import { claimRequests } from '@quorate/core/compute/claims';
 import { migrationRequests } from '@quorate/core/compute/migration-calls';
 import { TASK_KINDS, type TaskKindName } from '@quorate/core/compute/task-kinds';
@@ -17,6 +17,7 @@ import { createNodesStore } from '../nodes/store';
 import { defineVmJobKind } from '../vm-job';
 import { createAllocations } from './allocations';
 import { createClaims } from './claims';
+import { startConverging } from './converge';
 import { createDeleteHandler, createDeleteOperation } from './delete';
 import type { VmsContext, VmsDeps, VmsServiceDeps } from './deps';
 import { createEditHandlers, createEditOperations } from './edit';
@@ -26,7 +27,7 @@ import { renderVmMetrics } from './metrics';
 import { createMigrationHandler, createMigrations } from './migrate';
 import { getMigrationVerdict } from './migration-verdict';
 import { createPlacementQueries } from './placement-queries';
-import { createPowerHandlers, createPowerOperations } from './power';
+import { createPowerHandlers, createPowerOperations, createStopJobOperation } from './power';
 import { createProvisioning, createProvisioningHandlers } from './provision';
 import { createVmQueries } from './queries';
 import { createRebootHandler } from './reboot';
@@ -36,6 +37,7 @@ import { startVmStatuses } from './status';
 import { createVmsStore } from './store';
 import { createVmSummary } from './summary';
 import { createUsageCache } from './usage';
+import { waitForChange } from './wait-for-change';
 import { type WatchOptions, watchVms } from './watch';
 
 /** Limits status reports per node, because each report writes a record and an event. */
@@ -58,8 +60,9 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
     nodeRecords: createNodesStore(context.etcd, context.resources),
   };
   const { scheduleReconcile, watch } = createReconciler(deps);
-  const { start, reboot, ...power } = createPowerOperations(deps);
-  const { drain, migrate } = createMigrations(deps, power.stop);
+  const hooks = { sendNow: startConverging(deps), watch };
+  const { reboot, ...power } = createPowerOperations(deps, hooks);
+  const { drain, migrate } = createMigrations(deps, createStopJobOperation(deps));
 
   // A cluster without nodes has no VMs to fail over, so it does not watch their claims.
   const startFailover = lazy(() => startFailoverLoop(deps));
@@ -99,15 +102,12 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
       ...createPlacementQueries(deps),
       ...createProvisioning(deps, watch),
       ...power,
-      ...createEditOperations(deps),
+      ...createEditOperations(deps, hooks),
       ...createSnapshotOperations(deps),
       ...createDeleteOperation(deps),
       migrate,
-      start: async (...request: Parameters<typeof start>) => {
-        const task = await start(...request);
-        watch(task);
-        return task;
-      },
+      wait: (input: WaitForVmInput, signals: Parameters<typeof waitForChange>[2]) =>
+        waitForChange(deps, input, signals),
       reboot: async (...request: Parameters<typeof reboot>) => {
         const task = await reboot(...request);
         // If the start fails, reconciliation releases the memory that is allocated to the VM.

@@ -67,7 +67,7 @@ export const createSnapshotHandlers = (deps: VmsDeps): readonly TaskHandler[] =>
       kind: 'vm.revert',
       shape: { snapshot, hasMemory: z.boolean() },
       work: async ({ snapshot: name, hasMemory }, task) => {
-        await requireNotRunningElsewhere(deps, task);
+        await requireNotRunningElsewhere(deps, task.record, task.run.signal);
         // Send the spec first, because a canceled edit may not have reached the node. If that edit enabled HA, the VM
         // would otherwise run without a claim.
         await defineOnNode(task, task.record.spec);

@@ -135,7 +135,10 @@ describe('the status of a VM', { timeout: 60_000 }, () => {
       isStale: true,
       reportedAt: SILENT_SINCE,
       usage: null,
-      conditions: [{ type: 'Ready', status: 'unknown', reason: 'NodeNotReady' }],
+      conditions: [
+        { type: 'Converged', status: 'true' },
+        { type: 'Ready', status: 'unknown', reason: 'NodeNotReady' },
+      ],
     });
     expect(await replica.metricsText()).toContain('quorate_vm_state_stale{vm="web",node="n1"} 1');
   });

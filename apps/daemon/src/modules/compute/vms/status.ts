@@ -16,6 +16,7 @@ import { createRateLimit } from '@quorate/kit/rate-limit';
 import type { ServiceContext } from '../../../platform/context';
 import { startReconciler } from '../../../platform/resources/reconciler';
 import type { ResourceStatus, StatusUpdate } from '../../../platform/resources/resource-status';
+import { getOpenChange } from './change-state';
 import type { VmRecord, VmReport, VmResource, VmsStore } from './store';
 
 type StatusDeps = Pick<ServiceContext, 'clock' | 'logger' | 'observer' | 'signal' | 'untilServing'> & {
@@ -102,6 +103,7 @@ export const startVmStatuses = (deps: StatusDeps) => {
   // A record can change without a change on the node, for example when a VM is adopted.
   store.subscribe(({ name, before, after }) => {
     if (after === undefined || before === after || after.value.task?.isDone === false) return;
+    if (getOpenChange(after.value) !== null) return;
     const { report, observedGeneration } = store.cache.status(name);
     if (report?.node !== after.value.node || observedGeneration !== after.metadata.generation)
       scheduleRefresh(after.value.node);
@@ -170,7 +172,10 @@ const tryRefresh = async (deps: StatusDeps, { node, ids, finishedJobId }: Refres
   for (const { vm, stored } of before) {
     const report = reports.get(vm.value.spec.id) ?? null;
     const { task } = vm.value;
-    const isApplied = report !== null && (task === null || task.isDone || task.jobId === finishedJobId);
+    const change = getOpenChange(vm.value);
+    const isChangeObserved = change === null || report?.change?.id === change.id;
+    const isApplied =
+      report !== null && isChangeObserved && (task === null || task.isDone || task.jobId === finishedJobId);
     const observedGeneration = isApplied ? vm.metadata.generation : stored.observedGeneration;
     const isCurrent = (status: StoredStatus): boolean =>
       status.observedGeneration >= observedGeneration && isDeepStrictEqual(status.report, report);

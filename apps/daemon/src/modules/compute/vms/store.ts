@@ -6,7 +6,7 @@
  * `allocationGuard`. The guard is an optimistic lock: one key that every such change compares and updates.
  */
 import { randomUUID } from 'node:crypto';
-import { VmSpecSchema } from '@quorate/core/compute/vm';
+import { ChangeResultSchema, DesiredPowerSchema, VmSpecSchema } from '@quorate/core/compute/vm';
 import { ListedVmStatusSchema } from '@quorate/core/compute/vm-calls';
 import type { Op } from '@quorate/etcd/api';
 import { z } from 'zod';
@@ -25,6 +25,16 @@ const DELETED = keysForKind('compute/deleted');
 /** The etcd key of the allocation guard, whose stored name is `compute/turn`. */
 const ALLOCATION_GUARD_KEY = keysForKind('compute/turn').getKey('all');
 
+/** A start, a stop or an edit, with its progress. See "Desired state" in DESIGN.md. */
+const SpecChangeSchema = ChangeResultSchema.extend({
+  /** The generation of the spec that first contained the change. */
+  generation: z.number().int(),
+  /** Null for an edit, which leaves the VM running or stopped as it is. */
+  power: DesiredPowerSchema.nullable(),
+  state: z.enum(['pending', ...ChangeResultSchema.shape.state.options]),
+});
+export type SpecChange = z.infer<typeof SpecChangeSchema>;
+
 const VmRecordSchema = z.object({
   v: z.literal(1),
   metadata: StoredMetadataSchema,
@@ -35,6 +45,8 @@ const VmRecordSchema = z.object({
    * lost, and is not the actual state.
    */
   wanted: z.enum(['running', 'stopped']),
+  /** The latest start, stop or edit that needed no job. Its ID is derived from the request's idempotency key. */
+  change: SpecChangeSchema.optional(),
   /**
    * The cluster generation in which the record was last known to be correct. A record of an earlier generation may be
    * outdated.
@@ -105,7 +117,12 @@ const vmResource: ResourceDefinition<VmRecord, VmReport, 'id' | 'node'> = {
   schema: VmRecordSchema,
   reportSchema: VmReportSchema,
   getName: ({ spec }) => spec.name,
-  getSpec: ({ spec: { snapshots: _, ...spec }, wanted }) => ({ ...spec, powerState: wanted }),
+  // The ID gives every request a new generation, even a start of a VM that should already be running.
+  getSpec: ({ spec: { snapshots: _, ...spec }, wanted, change }) => ({
+    ...spec,
+    powerState: wanted,
+    changeId: change?.id ?? null,
+  }),
   indexes: {
     id: ({ spec }) => [spec.id],
     // A migrating VM is also found under its target.

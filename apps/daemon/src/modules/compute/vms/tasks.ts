@@ -13,9 +13,10 @@ import { z } from 'zod';
 import { commit, type MutationContext, type Txn } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import { buildVmJob } from '../vm-job';
+import { getOpenChange, withoutOpenChange } from './change-state';
 import { confirmRecord, isConfirmed } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
-import type { StoredVm, VmRecord } from './store';
+import type { StoredVm, VmRecord, VmResource } from './store';
 
 /** The tasks whose plans use the allocation guard. They take turns, because only one concurrent plan could commit. */
 const GUARDED_KINDS: readonly TaskKindName[] = [
@@ -28,8 +29,11 @@ const GUARDED_KINDS: readonly TaskKindName[] = [
 ];
 
 /** Reads a VM's record. Throws `NOT_FOUND`. */
-export const findVm = async ({ store }: Pick<VmsDeps, 'store'>, name: string, signal: AbortSignal): Promise<StoredVm> =>
-  (await store.get(name, signal)) ?? throwVmNotFound(name);
+export const findVm = async (
+  { store }: Pick<VmsDeps, 'store'>,
+  name: string,
+  signal: AbortSignal,
+): Promise<VmResource> => (await store.get(name, signal)) ?? throwVmNotFound(name);
 
 /** Throws `NOT_FOUND` for a VM. */
 export const throwVmNotFound = (name: string): never => {
@@ -56,7 +60,7 @@ export const getPendingJob = (
 export const isJobActive = (job: Job | null): job is Job => job !== null && !isJobSettled(job.phase);
 
 /** Throws `VM_BUSY` if an active job is working on the VM. */
-export const requireIdle = async (
+export const requireNoActiveJob = async (
   deps: Pick<VmsDeps, 'queue'>,
   record: VmRecord,
   signal: AbortSignal,
@@ -67,6 +71,21 @@ export const requireIdle = async (
     message: `VM ${record.spec.name} is busy with job ${job.id} (${job.kind})`,
     hint: `Wait for the job with "quorate job wait ${job.id}", or cancel the job.`,
     data: { jobId: job.id },
+  });
+};
+
+/** Throws `VM_BUSY` if an active job is working on the VM, or if its node has not tried its latest change yet. */
+export const requireIdle = async (
+  deps: Pick<VmsDeps, 'queue'>,
+  record: VmRecord,
+  signal: AbortSignal,
+): Promise<void> => {
+  await requireNoActiveJob(deps, record, signal);
+  if (getOpenChange(record)?.state !== 'pending') return;
+  const { name } = record.spec;
+  throw new AppError('VM_BUSY', {
+    message: `VM ${name} is busy, because node ${record.node} has not applied its latest start, stop or edit yet`,
+    hint: `Check the progress with "quorate vm show ${name}", and retry when the change has been applied.`,
   });
 };
 
@@ -101,9 +120,20 @@ export type RequestContext = Pick<MutationContext, 'actor' | 'signal'> & Partial
  *
  * @throws The errors of `plan`, and those of an etcd write.
  */
-export const startTask = (deps: VmsDeps, request: TaskRequest, context: RequestContext): Promise<VmTask> => {
-  const write = () => writeTask(deps, request, context);
-  if (!GUARDED_KINDS.includes(request.kind)) return write();
+export const startTask = (deps: VmsDeps, request: TaskRequest, context: RequestContext): Promise<VmTask> =>
+  takeTurn(deps, { kind: request.kind, write: () => writeTask(deps, request, context) }, context);
+
+/** Returns the ID that all retries of a request share, or an empty string for a request of Quorate itself. */
+export const getRequestId = (name: string, { idempotency }: RequestContext): string =>
+  idempotency?.seed(`task of ${name}`).toString('hex', 0, 8) ?? '';
+
+/** Runs `write`, which plans and commits a request. A request that uses the allocation guard waits for its turn. */
+export const takeTurn = <T>(
+  deps: VmsDeps,
+  { kind, write }: { readonly kind: TaskKindName; readonly write: () => Promise<T> },
+  context: RequestContext,
+): Promise<T> => {
+  if (!GUARDED_KINDS.includes(kind)) return write();
   // Quorate's own requests do not wait for those of users.
   return deps.allocations.enqueue(write, { isUrgent: context.idempotency === undefined, signal: context.signal });
 };
@@ -111,10 +141,11 @@ export const startTask = (deps: VmsDeps, request: TaskRequest, context: RequestC
 const writeTask = async (
   deps: VmsDeps,
   { name, kind, plan }: TaskRequest,
-  { actor, idempotency, signal }: RequestContext,
+  context: RequestContext,
 ): Promise<VmTask> => {
+  const { actor, idempotency, signal } = context;
   const { generation, store } = deps;
-  const requestId = idempotency?.seed(`task of ${name}`).toString('hex', 0, 8) ?? '';
+  const requestId = getRequestId(name, context);
   for (;;) {
     const found = await store.get(name, signal);
     if (requestId !== '' && found?.value.task?.asked === requestId)
@@ -135,7 +166,9 @@ const writeTask = async (
       compares: [...unchanged, ...(allocationGuard?.compares ?? [])],
       ops: (id) => {
         const task = { jobId: id, kind, isDone: false, asked: requestId, generation };
-        const puts = records.map(({ value }) => store.put({ ...value, ...accepted, generation, task }));
+        const puts = records
+          .map(({ value }) => (hasTaskTrait(kind, 'setsPowerState') ? withoutOpenChange(value) : value))
+          .map((value) => store.put({ ...value, ...accepted, generation, task }));
         return [...puts, ...(allocationGuard?.then ?? [])];
       },
     });

@@ -7,10 +7,11 @@ import { setMaxListeners } from 'node:events';
 import { createLinks } from '@quorate/agent/client/links';
 import { linkInMemory } from '@quorate/agent/testing/link-in-memory';
 import { createStatusReporter } from '@quorate/agent/vms/status-reporter';
+import { toChangeError } from '@quorate/core/compute/change-result';
 import { claimRequests, type ProcessRef } from '@quorate/core/compute/claims';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
-import type { ProcessState, VmSpec } from '@quorate/core/compute/vm';
-import { vmCalls, vmRequests } from '@quorate/core/compute/vm-calls';
+import type { ChangeResult, ProcessState, VmSpec } from '@quorate/core/compute/vm';
+import { type DesiredVm, vmCalls, vmRequests } from '@quorate/core/compute/vm-calls';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EtcdClient } from '@quorate/etcd/api';
@@ -35,7 +36,7 @@ const SAMPLE = {
   ...{ diskReadBytes: 0, diskWrittenBytes: 0, networkReceivedBytes: 0, networkSentBytes: 0 },
 };
 
-type FakeVm = { readonly spec: VmSpec; readonly fence: string; state: ProcessState };
+type FakeVm = { readonly spec: VmSpec; readonly fence: string; state: ProcessState; change?: ChangeResult };
 export type FakeNode = {
   readonly name: string;
   isAlive: boolean;
@@ -46,6 +47,10 @@ export type FakeNode = {
   readonly vms: Map<string, FakeVm>;
   /** True if the node announces status changes. Otherwise it behaves like a 0.3.2 node. */
   readonly reportsChanges?: boolean;
+  /** The node's Quorate version. Default: 0.4.0. */
+  readonly version?: string;
+  /** Runs before the node applies a desired state. If it throws, the change fails. */
+  beforeApply?: ((desired: DesiredVm) => unknown) | undefined;
   /** Runs after the node has read its statuses, and before it responds with them. */
   afterList?: (() => Promise<void>) | undefined;
 };
@@ -124,12 +129,13 @@ export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOpt
   const stopWork = new AbortController();
   const working = engine.work(gate.pass(stopWork.signal));
   const agents = new Map(nodes.map((node) => [node.name, linkNode(node, replica)]));
+  const reconnected: ReturnType<typeof linkNode>[] = [];
 
   onTestFinished(async () => {
     stopWork.abort();
     await working;
     stopping.abort(new AppError('STOPPING', { message: 'the test is over' }));
-    await Promise.all([...agents.values()].map((agent) => agent.close()));
+    await Promise.all([...agents.values(), ...reconnected].map((agent) => agent.close()));
   });
   const getAgent = (node: string) => {
     const agent = agents.get(node);
@@ -139,6 +145,9 @@ export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOpt
   return {
     vms: service.vms,
     drain: service.drain,
+    jobs,
+    /** Connects a node again, as after an outage. */
+    reconnect: (node: FakeNode) => void reconnected.push(linkNode(node, replica)),
     metricsText: service.metricsText,
     checkStatuses: (node: string) => agents.get(node)?.reporter.check(),
     announce: (node: string, ids: string[]) => getAgent(node).callReplica(vmRequests.changed, { ids }, signal),
@@ -161,7 +170,8 @@ export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOpt
 /** Fakes the node, pool and network services. Every node has the shared pool. */
 const createFakeServices = (nodes: readonly FakeNode[]) => ({
   nodes: async () =>
-    nodes.map(({ name, isAlive, memoryBytes, labels = {} }) => ({
+    nodes.map(({ name, isAlive, memoryBytes, labels = {}, version = '0.4.0' }) => ({
+      quorateVersion: version,
       labels,
       cpus: 4,
       name,
@@ -190,8 +200,9 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
   const requireAlive = (): void => {
     if (!node.isAlive) throw new AppError('NODE_UNREACHABLE', { message: `${node.name} is down` });
   };
-  const toStatus = ({ spec, state }: FakeVm) => ({
+  const toStatus = ({ spec, state, change }: FakeVm) => ({
     id: spec.id,
+    change,
     state,
     since: '',
     pid: null,
@@ -228,5 +239,27 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
     node.vms.set(id, vm);
     return toStatus(vm);
   });
+  handle(vmCalls.converge, async ({ vms }, { signal }) => {
+    requireAlive();
+    const hold = (process: ProcessRef) => callReplica(claimRequests.hold, { ...process, isHeld: false }, signal);
+    for (const desired of vms) await converge(node, desired, hold);
+    return { staleIds: [] };
+  });
   return { ...agent, reporter };
+};
+
+/** Applies a desired state as an agent does. The claim of a stopped HA VM is left for the test to release. */
+const converge = async (node: FakeNode, desired: DesiredVm, hold: (process: ProcessRef) => Promise<unknown>) => {
+  const { id, spec, fence, changeId, power } = desired;
+  const { state = 'stopped', change } = node.vms.get(id) ?? {};
+  if (change?.id === changeId && change.state !== 'retrying') return;
+  try {
+    await node.beforeApply?.(desired);
+    if (spec.ha && power?.state === 'running' && state !== 'running') await hold({ id, run: `run-${fence}` });
+    const applied = { id: changeId, state: 'applied', error: null } as const;
+    node.vms.set(id, { spec, fence, state: power?.state ?? state, change: applied });
+  } catch (error) {
+    const result = spec.ha || power?.state === 'stopped' ? 'failed' : 'retrying';
+    node.vms.set(id, { spec, fence, state, change: { id: changeId, state: result, error: toChangeError(error) } });
+  }
 };
