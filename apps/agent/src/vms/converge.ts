@@ -34,7 +34,7 @@ const applyDesiredState = async (vm: ManagedVm, { spec, power }: DesiredVm, sign
   if (power?.state === 'running') await start(vm, spec, signal);
   if (power?.state === 'stopped') {
     await vm.trySave({ spec });
-    await stop(vm, power, signal);
+    await stop(vm, { waitMs: power.waitMs, isForced: power.isForced }, signal);
   }
 };
 
