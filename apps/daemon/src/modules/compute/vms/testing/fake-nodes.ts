@@ -51,6 +51,8 @@ export type FakeNode = {
   readonly version?: string;
   /** Runs before the node applies a desired state. If it throws, the change fails. */
   beforeApply?: ((desired: DesiredVm) => unknown) | undefined;
+  /** Runs before the node resizes a disk, with the fencing token of the job. */
+  beforeResize?: (fence: string) => unknown;
   /** Runs after the node has read its statuses, and before it responds with them. */
   afterList?: (() => Promise<void>) | undefined;
 };
@@ -145,7 +147,6 @@ export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOpt
   return {
     vms: service.vms,
     drain: service.drain,
-    jobs,
     /** Connects a node again, as after an outage. */
     reconnect: (node: FakeNode) => void reconnected.push(linkNode(node, replica)),
     metricsText: service.metricsText,
@@ -227,6 +228,10 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
     const vm: FakeVm = { spec, fence, state: node.vms.get(id)?.state ?? 'stopped' };
     node.vms.set(id, vm);
     return toStatus(vm);
+  });
+  handle(vmCalls.resizeDisk, async ({ id, fence }) => {
+    await node.beforeResize?.(fence);
+    return toStatus(node.vms.get(id) as FakeVm);
   });
   handle(vmCalls.undefine, async ({ id }) => {
     node.vms.delete(id);
