@@ -8,6 +8,7 @@ import { hasTaskTrait, type TaskKindName } from '@quorate/core/compute/task-kind
 import type { DesiredPower } from '@quorate/core/compute/vm';
 import { findMembersWithoutFeature } from '@quorate/core/versions/features';
 import { commit } from '../../../platform/store/txn';
+import { createReplicasStore } from '../../cluster/membership/replicas-store';
 import { getOpenChange } from './change-state';
 import { confirmRecord, isConfirmed } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
@@ -85,9 +86,18 @@ const writeChange = async <Input extends Named>(
   }
 };
 
-/** Returns true if all replicas and the node support changes without a job. */
-const canConverge = async ({ nodes, observer }: VmsDeps, node: string, signal: AbortSignal): Promise<boolean> => {
+/**
+ * Returns true if all replicas and the node support changes without a job. For a replica that does not respond, the
+ * version from its last start counts.
+ */
+const canConverge = async ({ etcd, nodes, observer }: VmsDeps, node: string, signal: AbortSignal): Promise<boolean> => {
+  const { members } = observer.feed.get();
+  const isAnyUnknown = members.some(({ quorateVersion }) => quorateVersion === null);
+  const records = isAnyUnknown ? await createReplicasStore(etcd).list({ signal }) : [];
+  const replicas = members.map((member) =>
+    member.quorateVersion === null ? records.find(({ memberId }) => memberId === member.id) : member,
+  );
   const info = (await nodes(signal)).find(({ name }) => name === node);
-  const versions = [...observer.feed.get().members, info].map((host) => ({ version: host?.quorateVersion ?? null }));
+  const versions = [...replicas, info].map((host) => ({ version: host?.quorateVersion ?? null }));
   return findMembersWithoutFeature('vm-convergence', versions).length === 0;
 };

@@ -8,9 +8,10 @@ import { createLatch } from '@quorate/kit/abort';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createEventsStore } from '../../../platform/events/store';
 import { createResources } from '../../../platform/resources/resource-store';
+import { createReplicasStore } from '../../cluster/membership/replicas-store';
 import { createClaimsStore } from './claims-store';
 import { createVmsStore, type VmRecord } from './store';
-import { type FakeNode, fakeNode, SHARED_POOL, startReplica } from './testing/fake-nodes';
+import { type FakeNode, fakeNode, MEMBER_ID, SHARED_POOL, startReplica } from './testing/fake-nodes';
 
 const { signal } = new AbortController();
 const POLL_OPTIONS = { timeout: 45_000, interval: 20 };
@@ -41,7 +42,7 @@ const readRecord = async () => (await store().get('web', signal))?.value;
 const writeRecord = (record: VmRecord) => server.client.txn({ compares: [], then: [store().put(record)] }, { signal });
 const readEventTypes = async () =>
   (await createEventsStore(server.client).page({ limit: 100 })).events.map(({ type }) => type).sort();
-const start = (options: { generation?: number; version?: string } = {}) =>
+const start = (options: { generation?: number; version?: string | null } = {}) =>
   startReplica(server.client, { nodes: [n1, n2], ...options });
 const waitFor = ({ vms }: Replica, { name, generation }: Pick<VmChange, 'name' | 'generation'>, waitMs = 45_000) =>
   vms.wait({ name, generation, waitMs }, { signal });
@@ -87,7 +88,7 @@ describe('a change of the spec', () => {
     await expect(waitFor(first, { ...WEB, generation: 99 })).rejects.toMatchObject({ code: 'INVALID_INPUT' });
   });
 
-  it('waits for an offline node, blocks jobs, and is applied together with a later edit when the node returns', async () => {
+  it('blocks jobs while the node is offline, and is applied with a later edit when the node returns', async () => {
     const { id } = await recordVm('stopped');
     n1.isAlive = false;
     const replica = start();
@@ -191,6 +192,19 @@ describe('a change of the spec', () => {
     expect(await waitFor(replica, started)).toMatchObject({ state: 'applied' });
     expect((await replica.vms.start(WEB, request('start'))).jobId).toBe(started.jobId);
     expect(n1.vms.get(id)?.state).toBe('running');
+  });
+
+  it.each([
+    ['0.4.0', false],
+    ['0.3.2', true],
+  ])('uses the recorded version %s of a replica that does not respond', async (quorateVersion, isJob) => {
+    await recordVm('stopped');
+    const identity = { memberId: MEMBER_ID, name: 'r1', replicaUrl: 'https://r1', publicUrl: null };
+    const versions = { quorateVersion, etcdVersion: '3.6.0' };
+    await createReplicasStore(server.client).save({ v: 1, ...identity, ...versions, generation: 1, updatedAtMs: 0 });
+    const replica = start({ version: null });
+    const started = await replica.vms.start(WEB, request());
+    expect([started.jobId !== null, (await waitFor(replica, started)).state]).toEqual([isJob, 'applied']);
   });
 });
 

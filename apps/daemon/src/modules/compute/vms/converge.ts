@@ -108,7 +108,7 @@ const sendChanges = async (deps: VmsDeps, { node, changeIds }: Batch, signal: Ab
   await Promise.all(findSelected().map((open) => stopIfNodeIsLost(deps, open, signal)));
   if (!links.connectedNodes().includes(node)) return;
 
-  // A token orders correctly against jobs and other replicas only with the offset that applied when its record was read.
+  // A token is ordered correctly only with the offset that applied when its record was read.
   const offset = await fencing.raiseAbove(0n);
   await store.read(signal);
   const selected = findSelected();

@@ -23,7 +23,7 @@ const SUPERSEDED: VmChangeProgress = {
 };
 
 /**
- * Returns the progress of a change as soon as the change is no longer pending, after `waitMs`, or when `closing` aborts.
+ * Returns the progress of a change once it is no longer pending, after `waitMs`, or when `closing` aborts.
  *
  * @throws AppError `NOT_FOUND`, `INVALID_INPUT` for a generation that the VM has not reached, or the errors of etcd.
  */

@@ -29,6 +29,7 @@ import type { VmsContext, VmsServiceDeps } from '../deps';
 import { startVmsService } from '../service';
 
 export const SHARED_POOL = { name: 'nas', type: 'dir', path: '/srv/nas' } as const;
+export const MEMBER_ID = '8e9e05c52164694d';
 /** The lease TTL. It is longer than any test, so a lease ends only when the test revokes it. */
 export const LEASE_SECONDS = 120;
 const SAMPLE = {
@@ -64,8 +65,8 @@ type ReplicaOptions = {
   readonly nodes: readonly FakeNode[];
   /** Above 1, the cluster has been restored or recovered. */
   readonly generation?: number;
-  /** The oldest Quorate version among the replicas. */
-  readonly version?: string;
+  /** The oldest Quorate version among the replicas, or null if the replica `MEMBER_ID` does not respond. */
+  readonly version?: string | null;
   /** Runs after a task has been planned and before its transaction. */
   readonly beforeCommit?: () => Promise<unknown>;
 };
@@ -101,7 +102,7 @@ export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOpt
     events: { toPut, record: () => undefined },
     failpoint: () => undefined,
     logger: silentLogger,
-    observer: { feed: { get: () => ({ members: [{ quorateVersion: version }] }) } },
+    observer: { feed: { get: () => ({ members: [{ id: MEMBER_ID, quorateVersion: version }] }) } },
     untilServing: async () => undefined,
   };
 
