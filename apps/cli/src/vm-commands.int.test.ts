@@ -181,13 +181,19 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
     await outputOf('vm snapshot delete web clean --yes');
   });
 
-  it('runs one job per VM at a time, but lets a forced stop interrupt a pending stop', async () => {
+  it('shows a failed and a pending shutdown, rejects a job during the shutdown, and lets a forced stop end it', async () => {
     await outputOf('vm create deaf --memory 16M --network none --disk 1M');
     expect(await errorOutput('vm stop deaf --timeout 100ms')).toContain('error VM_SHUTDOWN_TIMEOUT');
-    const waiting = (await outputOf('vm stop deaf --no-wait')).trim();
-    expect(await errorOutput('vm start deaf')).toContain('error VM_BUSY');
-    await outputOf('vm stop deaf --force');
-    await quorate(`job wait ${waiting}`);
+    expect(await outputOf('vm show deaf')).toMatch(/Failed change .*\(ShutdownTimeout\)/);
+    expect(await errorOutput('vm wait deaf')).toContain('error VM_SHUTDOWN_TIMEOUT');
+    await outputOf('vm stop deaf --no-wait');
+    expect(await outputOf('vm list --state running')).toMatch(/deaf +running \(shutting down\)/);
+    expect(await host.call('query', 'vms.summary', undefined)).toMatchObject({
+      tasks: [{ name: 'deaf', kind: 'vm.stop', jobId: null }],
+    });
+    expect(await errorOutput('vm reset deaf')).toContain('error VM_BUSY');
+    await outputOf('vm stop deaf --force --no-wait');
+    await outputOf('vm wait deaf');
     expect(await getVm('deaf')).toMatchObject({ state: 'stopped', task: null, failure: null });
   });
 

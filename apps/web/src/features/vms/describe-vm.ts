@@ -147,12 +147,10 @@ export const getBlockedReason = (
     return `The VM is busy (${describeRunningJob(vm.task.kind).toLowerCase()}). Wait for the job to finish, or cancel it.`;
   const changesSpec = SPEC_OPERATIONS.includes(operation);
   const unmet = findUnmetSpec(vm);
-  if (unmet !== null && !unmet.isFailed) {
-    // A power-off also withdraws a pending start.
-    if (operation === 'stop') return null;
-    if (!changesSpec && operation !== 'delete')
-      return `The VM is busy (${unmet.summary}). Wait until the change is applied.`;
-  }
+  // A power-off also withdraws a start that is pending, or that has failed and is retried.
+  if (unmet !== null && operation === 'stop') return null;
+  if (unmet !== null && !unmet.isFailed && !changesSpec && operation !== 'delete')
+    return `The VM is busy (${unmet.summary}). Wait until the change is applied.`;
   if (changesSpec ? vm.state === 'unknown' : isUnreported(vm))
     return operation === 'delete' || (operation === 'stop' && vm.ha)
       ? null

@@ -2,6 +2,7 @@
 import type { Pool } from '@quorate/core/api/pools';
 import type { VmSummary } from '@quorate/core/api/vms';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
+import { getOpenChange } from './change-state';
 import type { VmsDeps } from './deps';
 import { getSilence, getUsage, getVmState, readCaches, USAGE_WAIT_MS } from './queries';
 import type { VmResource } from './store';
@@ -12,6 +13,7 @@ const STORAGE_INTERVAL_MS = 30_000;
 const STORAGE_WAIT_MS = 500;
 const MAX_LISTED_TASKS = 100;
 const JOB_READS_PER_BATCH = 50;
+const POWER_KINDS = { running: 'vm.start', stopped: 'vm.stop' } as const;
 
 /** Creates the API method that returns the summary. */
 export const createVmSummary = (deps: VmsDeps) => {
@@ -56,7 +58,7 @@ const sum = (values: readonly number[]): number => values.reduce((total, value) 
 
 const findRunningTasks = async (deps: VmsDeps, vms: readonly VmResource[], signal: AbortSignal) => {
   const unfinished = vms.filter(({ value }) => value.task?.isDone === false);
-  const tasks: VmSummary['tasks'] = [];
+  const tasks: VmSummary['tasks'] = vms.flatMap(toPendingChange);
   for (let offset = 0; offset < unfinished.length; offset += JOB_READS_PER_BATCH) {
     const batch = unfinished.slice(offset, offset + JOB_READS_PER_BATCH).map(async ({ name, value }) => {
       const job = await getPendingJob(deps, value, signal);
@@ -64,7 +66,14 @@ const findRunningTasks = async (deps: VmsDeps, vms: readonly VmResource[], signa
     });
     tasks.push(...(await Promise.all(batch)).flat());
   }
-  return tasks;
+  return tasks.sort((a, b) => (a.name < b.name ? -1 : 1));
+};
+
+/** Returns a start, a stop or an edit that the node has not tried yet. A change that has failed is not running. */
+const toPendingChange = ({ name, value }: VmResource): VmSummary['tasks'] => {
+  const change = getOpenChange(value);
+  if (change?.state !== 'pending' || value.task?.isDone === false) return [];
+  return [{ name, node: value.node, jobId: null, kind: change.power ? POWER_KINDS[change.power.state] : 'vm.edit' }];
 };
 
 /** Returns a function that returns the last known size of all pools, and updates that size in the background. */
