@@ -72,12 +72,16 @@ describe('waiting for a change', () => {
     expect(await quorate('vm stop web1')).toMatchObject(failure);
     expect(await quorate('vm stop web1 --no-wait')).toMatchObject({ status: 0, out: expect.stringMatching(/vm wait/) });
     expect(await quorate('vm wait web1')).toMatchObject(failure);
-    expect(await quorate('vm wait db1')).toMatchObject({ status: 0 });
   });
 
   it('does not report success for a change that another request replaced', async () => {
     const quorate = await connect({ onWait: () => ({ ...APPLIED, state: 'superseded' }) });
     expect(await quorate('vm start old')).toMatchObject({ status: 75, out: '' });
+  });
+
+  it('returns from "vm wait" immediately if the VM has no open change', async () => {
+    const quorate = await connect({ onWait: () => ({ ...APPLIED, state: 'superseded' }) });
+    expect(await quorate('vm wait web1')).toMatchObject({ status: 0, err: '' });
   });
 
   it('says that the change stays requested after Ctrl-C', async () => {
