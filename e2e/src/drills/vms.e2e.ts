@@ -95,6 +95,10 @@ describe.skipIf(!hasQemu())('VMs', () => {
       ]);
     expect([qemuPids(), await pids(0)]).toEqual([before, before]);
     expect((await listVms(2)).at(-1)).toMatchObject({ placement: { requiredNodeSelectors: ['!retired'] } });
+    // The deletion asks every node for the VM. A node reports its free memory once it has connected to this replica.
+    await expect
+      .poll(() => replicaAt(0).query('nodes.list', {}), POLL)
+      .toMatchObject({ nodes: Array(3).fill({ freeMemoryBytes: expect.any(Number) }) });
     await runTask(0, 'vms.delete', { name: 'b', confirm: 'b' });
     await runTask(0, 'vms.stop', { name: 'late' });
     expect(await runCli(0, 'cluster events --json')).toContain('vm.adopted');
