@@ -96,7 +96,7 @@ export const useVmActions = (vms: readonly Vm[]) => {
   const disabledReason = usePageContext().disabledReasonFor('operator');
   const [open, setOpen] = useState<{ readonly action: ConfirmedAction; readonly vm: Vm } | null>(null);
   const mutation = useComputeMutation({
-    run: ({ action, name }: { action: ImmediateAction; name: string }, idempotency) =>
+    run: ({ action, name }: { action: ImmediateAction; name: string }, idempotency): Promise<unknown> =>
       api.vms[action].mutate({ name }, idempotency),
   });
   const getAction = (vm: Vm, action: VmAction): MenuAction & { readonly isBusy: boolean } => ({
