@@ -58,7 +58,8 @@ export const getVmSettings = (source: SomeVmSettings): VmSettings =>
 
 /** Returns true if a process that was started with `before` must be restarted for `after` to take effect. */
 export const haveBootSettingsChanged = (before: SomeVmSettings, after: SomeVmSettings): boolean => {
-  const [old, current] = [getVmSettings(before), getVmSettings(after)];
+  const old = getVmSettings(before);
+  const current = getVmSettings(after);
   return VM_SETTING_ENTRIES.some(
     ([name, { needsRestart }]) => needsRestart && formatVmSetting(old[name]) !== formatVmSetting(current[name]),
   );

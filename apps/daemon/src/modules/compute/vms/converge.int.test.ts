@@ -109,7 +109,10 @@ describe('a change of the spec', () => {
     n1.beforeApply = failWith('QEMU_FAILED', 'port 2222 is taken');
     const replica = start();
     const started = await replica.vms.start(WEB, request());
-    expect(await waitFor(replica, started)).toMatchObject({ state: 'failed', error: { code: 'QEMU_FAILED' } });
+    expect(await waitFor(replica, started)).toMatchObject({
+      state: 'failed',
+      error: { code: 'QEMU_FAILED', hint: expect.stringContaining('keeps trying to start the VM') },
+    });
     const condition = { status: 'false', reason: 'StartFailed', message: 'port 2222 is taken' };
     expect(await readConverged(replica)).toMatchObject(condition);
     expect((await readRecord())?.wanted).toBe('running');

@@ -67,7 +67,12 @@ const readProgress = async (deps: VmsDeps, input: WaitForVmInput, signal: AbortS
     });
   if (change === undefined) return task === null ? APPLIED : SUPERSEDED;
   if (change.state === 'applied') return APPLIED;
-  if (change.error !== null) return { state: 'failed', message: change.error.message, error: change.error };
+  if (change.error !== null) {
+    const isStartRetried = getOpenChange(record)?.power?.state === 'running';
+    const retryHint = `Quorate keeps trying to start the VM. To cancel the start, run "quorate vm stop ${name}".`;
+    const hint = isStartRetried ? [change.error.hint, retryHint].filter(Boolean).join(' ') : change.error.hint;
+    return { state: 'failed', message: change.error.message, error: { ...change.error, hint } };
+  }
   if (getOpenChange(record) === null) return SUPERSEDED;
   const { message } = describeChange(record, change, getSilence(deps, node) === null);
   return { state: 'pending', message, error: null };
