@@ -71,7 +71,7 @@ export const vmWaitCommand: CommandFactory = (run) =>
   defineCommand(
     'wait',
     'Wait until the last start, stop or configuration change of a VM is applied. If the change failed, exit with its error.',
-    ['quorate vm start web1 --no-wait && quorate vm wait web1'],
+    ['quorate vm wait web1', 'quorate vm start web1 --no-wait && quorate vm wait web1'],
   )
     .argument(...VM_ARGUMENT)
     .action(

@@ -64,7 +64,8 @@ describe('a VM as a resource', () => {
     const { nodes, registry, write } = open();
     await write(nodes.put(buildNode(true)));
     const events = registry.vm.watch('app=web', signal)[Symbol.asyncIterator]();
-    const readConditions = async () => (await events.next()).value.changed[0].status.conditions;
+    const readConditions = async () =>
+      (await events.next()).value.changed[0].status.conditions.filter(({ type }: { type: string }) => type === 'Ready');
     expect(await readConditions()).toMatchObject([{ type: 'Ready', status: 'true' }]);
     await write(nodes.put(buildNode(false)));
     await nodes.read(signal);
