@@ -61,6 +61,13 @@ export const ForwardSchema = z.object({
 });
 export type Forward = z.infer<typeof ForwardSchema>;
 
+/** The MTU of a network in bytes. IPv4 hosts must accept 576 bytes (RFC 791), and a TAP device allows at most 65521. */
+export const MtuSchema = z.number().int().min(576).max(65_521);
+export const SearchDomainSchema = z
+  .string()
+  .max(253)
+  .regex(/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?(\.[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?)*$/i, 'must be a DNS domain name');
+
 /**
  * The information that a node needs to connect a VM to a network. `cidr` is null if Quorate does not assign the
  * addresses.
@@ -74,8 +81,12 @@ export const NetworkConfigSchema = z.object({
     .nullable(),
   cidr: z.cidrv4().nullable(),
   gateway: z.ipv4().nullable(),
-  /** The DNS servers of a bridge network that has a `cidr`. */
+  /** The name servers of the guests. If absent, the guests of a NAT network use the node's resolver. */
   dns: z.array(z.ipv4()).max(8).optional(),
+  /** If absent, the guests use the Ethernet default of 1500 bytes. */
+  mtu: MtuSchema.optional(),
+  /** The DNS search domains of the guests. */
+  searchDomains: z.array(SearchDomainSchema).max(6).optional(),
 });
 export type NetworkConfig = z.infer<typeof NetworkConfigSchema>;
 
