@@ -18,6 +18,22 @@ export const ImageNameSchema = z
   );
 export const ImageFormatSchema = z.enum(['qcow2', 'raw', 'iso']);
 export type ImageFormat = z.infer<typeof ImageFormatSchema>;
+export const Sha512Schema = z.string().regex(/^[0-9a-f]{128}$/, 'must be a SHA-512 checksum in lowercase hexadecimal');
+
+/** The settings that a VM gets from its image, unless the request for the VM specifies them. */
+export const ImageDefaultsSchema = z.object({
+  arch: z.enum(['x86_64', 'aarch64']).optional().describe('CPU architecture of the guest.'),
+  firmware: z.enum(['bios', 'uefi']).optional().describe('Firmware. Default: detected from the content of the image.'),
+  profile: z.enum(['linux', 'windows', 'emulated']).optional().describe('Hardware profile.'),
+  user: z
+    .string()
+    .regex(/^[a-z_][a-z0-9_.-]{0,31}$/, 'must be a user name such as "debian"')
+    .optional()
+    .describe('The user that cloud-init creates in this image.'),
+  memoryBytes: z.number().int().positive().optional().describe('Memory size.'),
+  diskBytes: z.number().int().positive().optional().describe('Disk size.'),
+});
+export type ImageDefaults = z.infer<typeof ImageDefaultsSchema>;
 
 /**
  * Returns the name under which to upload a file that belongs only to this image. Such a file is deleted with the image,
@@ -67,6 +83,15 @@ export const AddImageInputSchema = NamedImageSchema.extend({
     .optional()
     .meta({ secret: true, description: 'URL to download the image from. Use either `url` or `file`.' }),
   sha256: Sha256Schema.optional().describe('Expected SHA-256 checksum of the image. Required with `url`.'),
+  sha512: Sha512Schema.optional().describe('Expected SHA-512 checksum. It can be used instead of `sha256`.'),
+  offset: z.number().int().min(0).optional().describe('Position of the image within `file`, in bytes. Default: 0.'),
+  length: z
+    .number()
+    .int()
+    .positive()
+    .optional()
+    .describe('Size of the image within `file`, in bytes. The checksums then apply to this range.'),
+  defaults: ImageDefaultsSchema.optional().describe('Default settings for VMs that are created from the image.'),
   format: ImageFormatSchema.optional().describe(
     'Image format. Default: detected from the file header. Required for a raw disk without a boot sector.',
   ),

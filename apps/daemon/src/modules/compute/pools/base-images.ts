@@ -3,7 +3,7 @@
  * checksum, and it never changes.
  */
 import { createHash } from 'node:crypto';
-import { type ImageFormat, TINY_IMAGE } from '@quorate/core/api/images';
+import { type ImageDefaults, type ImageFormat, TINY_IMAGE } from '@quorate/core/api/images';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -22,6 +22,7 @@ export type ReadyImage = {
   readonly format: ImageFormat;
   readonly sizeBytes: number;
   readonly virtualBytes: number | null;
+  readonly defaults?: ImageDefaults | undefined;
 };
 type ProvideRequest = { readonly image: string; readonly node: string; readonly pool: PoolLocation };
 type ImageRef = Pick<ReadyImage, 'format' | 'name' | 'sha256'>;
@@ -82,8 +83,9 @@ export const createImageProvider = (deps: PoolsDeps) => {
   return {
     /** Describes a ready image. Throws `NOT_FOUND`, or `CONFLICT` during its import. */
     image: async (name: string, signal: AbortSignal) => {
-      const { format, virtualBytes, sizeBytes } = await findReady(deps, name, signal);
-      return { name, kind: format === 'iso' ? ('iso' as const) : ('disk' as const), virtualBytes, sizeBytes };
+      const { format, virtualBytes, sizeBytes, defaults = {} } = await findReady(deps, name, signal);
+      const kind = format === 'iso' ? ('iso' as const) : ('disk' as const);
+      return { name, kind, virtualBytes, sizeBytes, defaults };
     },
     /**
      * Copies the image to the pool unless it is already there, and returns its volume. Throws the errors of `image` and

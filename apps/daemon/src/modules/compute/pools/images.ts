@@ -13,11 +13,13 @@ import {
 } from '@quorate/core/api/images';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getLabelFields } from '@quorate/core/resources/metadata';
-import type { AuditedMutationContext } from '../../../platform/store/txn';
+import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
+import type { JobRun } from '../../jobs/job-kind';
 import { buildVmJob } from '../vm-job';
 import type { StoredVm } from '../vms/store';
 import { imageNotFoundError, tinyImage } from './base-images';
 import { formatNames, type PoolsDeps } from './deps';
+import { importImage } from './image-jobs';
 import type { ImageRecord } from './store';
 
 const MAX_IMAGES = 500;
@@ -144,6 +146,7 @@ const add = async (
       phase: 'importing',
       ...source,
       content: null,
+      defaults: input.defaults,
       createdAt: new Date(deps.clock.now()).toISOString(),
       createdBy: actor.name,
     } as const;
@@ -193,5 +196,40 @@ const remove = async (
       ops: (id) => [images.put({ ...record, phase: 'deleting', jobId: id }), ...allocationGuard.then],
     });
     if (jobId !== null) return { name, jobId };
+  }
+};
+
+/** An import that another job needs. `by` is the name of the user. `node` and `pool` say where the image is needed. */
+export type EnsureImageRequest = AddImageInput & {
+  readonly by: string;
+  readonly node?: string;
+  readonly pool?: string;
+};
+
+/**
+ * Imports an image as part of the calling job, and returns when the image is ready. Progress is reported through `run`.
+ * The function is idempotent, and waits if another job is importing the same image. It starts no second job, because
+ * jobs that wait for queued jobs could occupy all workers.
+ *
+ * @throws AppError `CONFLICT` if the name belongs to an image with another checksum, and the errors of an import.
+ */
+export const ensureImage = async (deps: PoolsDeps, request: EnsureImageRequest, run: JobRun): Promise<void> => {
+  const { images } = deps.store;
+  const { name, url = null, format = null, defaults, by } = request;
+  const { signal } = run;
+  for (;;) {
+    const found = await images.get(name, signal);
+    if (found?.value.phase === 'ready') return;
+    if (found?.value.jobId === run.id) return void (await importImage(deps, { name, url, format }, run));
+    if (found !== null && !(await deps.queue.jobFactory.isOver(found.value.jobId, signal))) {
+      run.progress({ percent: null, words: `waiting for the import of image ${name}` });
+      await deps.clock.sleep(500, signal);
+      continue;
+    }
+    const source = await resolveSource(deps, request, signal);
+    const createdAt = new Date(deps.clock.now()).toISOString();
+    const record = { v: 1, name, phase: 'importing', ...source, content: null, defaults, createdAt } as const;
+    const then = [images.put({ ...record, metadata: found?.value.metadata, createdBy: by, jobId: run.id })];
+    await commit(deps, { compares: [images.unchanged(name, found?.modRevision ?? 0n)], then }, { signal });
   }
 };

@@ -5,13 +5,14 @@
 import { ImageFormatSchema, ImageNameSchema } from '@quorate/core/api/images';
 import { ComputeNameSchema } from '@quorate/core/compute/vm';
 import { z } from 'zod';
+import type { JobRun } from '../../jobs/job-kind';
 import { createVmBackupsStore } from '../backups/store';
 import { defineVmJobKind } from '../vm-job';
 import { createVmsStore } from '../vms/store';
 import { createImageProvider } from './base-images';
 import { listPools, type PoolsContext, type PoolsServiceDeps } from './deps';
 import { deleteImage, importImage } from './image-jobs';
-import { createImagesApi } from './images';
+import { createImagesApi, type EnsureImageRequest, ensureImage } from './images';
 import { createPools } from './pools';
 import { scanPool } from './scan';
 import { createPoolsStore } from './store';
@@ -32,6 +33,8 @@ export const createPoolsService = (context: PoolsContext, services: PoolsService
   const { usable, getFreeBytes, ...pools } = createPools(deps);
   return {
     ...createImageProvider(deps),
+    /** Imports an image within the calling job. See `ensureImage`. */
+    ensureImage: (request: EnsureImageRequest, run: JobRun) => ensureImage(deps, request, run),
     usable,
     getFreeBytes,
     /** Lists the pools and their nodes without calling a node. */

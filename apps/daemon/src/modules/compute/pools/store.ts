@@ -3,7 +3,7 @@
  * record.
  */
 import { Sha256Schema } from '@quorate/core/api/files';
-import { ImageFormatSchema } from '@quorate/core/api/images';
+import { ImageDefaultsSchema, ImageFormatSchema } from '@quorate/core/api/images';
 import { PoolLocationSchema } from '@quorate/core/compute/vm';
 import type { Compare, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
@@ -74,6 +74,7 @@ const ImageRecordSchema = z.object({
   content: z
     .object({ format: ImageFormatSchema, sizeBytes: z.number(), virtualBytes: z.number().nullable() })
     .nullable(),
+  defaults: ImageDefaultsSchema.optional(),
   jobId: z.string(),
   createdAt: z.string(),
   createdBy: z.string(),
