@@ -6,6 +6,7 @@
 
 import type { NodeFacts } from '@quorate/core/compute/node';
 import type { Config } from '@quorate/core/config/schema';
+import { watchQemuCapabilities } from '@quorate/qemu/machine/emulators';
 import { probeQemu } from '@quorate/qemu/probe';
 import { chooseLauncher } from '@quorate/qemu/unit-launcher';
 import { startBackupService } from './backups';
@@ -24,7 +25,9 @@ import { startVmService } from './vms/service';
 export const startServices = async (
   context: AgentContext,
   config: Config['node'],
-): Promise<() => Pick<NodeFacts, 'accel' | 'qemuVersion' | 'hasUnexpectedSharedUser' | 'watchdogFailure'>> => {
+): Promise<
+  () => Pick<NodeFacts, 'accel' | 'qemuVersion' | 'capabilities' | 'hasUnexpectedSharedUser' | 'watchdogFailure'>
+> => {
   const qemu = await probeQemu(
     { searchPath: context.searchPath, accel: config.accel, dir: context.dir },
     context.signal,
@@ -52,7 +55,9 @@ export const startServices = async (
   });
   await startBackupService(context, { qemu, launcher, pools, vms });
   const hasUnexpectedSharedUser = qemu !== null && launcher.users === null && !config.allow_shared_user;
+  const getQemuCapabilities = watchQemuCapabilities(qemu);
   return () => ({
+    capabilities: getQemuCapabilities(),
     accel: qemu?.accel ?? null,
     qemuVersion: qemu?.version ?? null,
     hasUnexpectedSharedUser,

@@ -10,9 +10,11 @@ import { stripVTControlCharacters } from 'node:util';
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
-import { buildQemuArguments, FILES } from './arguments';
+import { FILES } from './arguments';
 import { describeExit } from './exit-report';
 import type { Launcher } from './launcher';
+import { buildQemuArguments } from './machine/command-line';
+import { selectEmulator } from './machine/emulators';
 import type { Qemu } from './probe';
 import { connectMonitor, isAlive, launchQemu, waitForProcessExit } from './process';
 import type { Qmp } from './qmp';
@@ -53,9 +55,10 @@ export const runBootTest = async (
   signal: AbortSignal,
 ): Promise<BootTestResult> => {
   const name = bootTestRunName(spec.id);
+  const { system, accel } = selectEmulator(qemu, spec);
   const command = [
-    qemu.system,
-    ...buildQemuArguments({ spec, accel: qemu.accel, getPath, network: [], board: null, isIncoming: false }),
+    system,
+    ...buildQemuArguments({ spec, accel, getPath, network: [], board: null, isIncoming: false }),
     ...BOOT_TEST_ARGUMENTS,
   ];
   const process = await launchQemu(launcher, { spec, name, dir, command, disks: [], others: [], signal });

@@ -5,8 +5,12 @@ import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { exec } from '@quorate/kit/exec';
 import { TINY_GREETING, tinyGuestImage } from './tiny-guest';
 
+/** The guest architecture that this host runs natively. */
+export const HOST_ARCHITECTURE = process.arch === 'arm64' ? 'aarch64' : 'x86_64';
+
 /**
- * The installed QEMU. `system` and `img` are the paths of qemu-system-x86_64 and qemu-img. `version` is like "7.2.22".
+ * The installed QEMU. `system` and `img` are the paths of a qemu-system program and of qemu-img. `version` is like
+ * "7.2.22". `accel` applies to guests of the host's architecture; use `selectEmulator` to start a VM.
  */
 export type Qemu = {
   readonly system: string;
@@ -31,7 +35,9 @@ export const probeQemu = async (
   signal: AbortSignal,
 ): Promise<Qemu | null> => {
   const [system, img] = await Promise.all([
-    findExecutable('qemu-system-x86_64', searchPath),
+    findExecutable(`qemu-system-${HOST_ARCHITECTURE}`, searchPath).then(
+      (native) => native ?? findExecutable('qemu-system-x86_64', searchPath),
+    ),
     findExecutable('qemu-img', searchPath),
   ]);
   if (system === null || img === null) return null;
@@ -64,7 +70,9 @@ const chooseAccel = async (
   { system, version, dir }: { system: string; version: string; dir: string },
   signal: AbortSignal,
 ): Promise<Qemu['accel']> => {
-  if (process.arch !== 'x64' || !(await canAccess('/dev/kvm', constants.R_OK | constants.W_OK))) return 'tcg';
+  if (!(await canAccess('/dev/kvm', constants.R_OK | constants.W_OK))) return 'tcg';
+  // The test guest is x86 code, so an ARM host relies on the device alone.
+  if (process.arch !== 'x64') return process.arch === 'arm64' ? 'kvm' : 'tcg';
   const file = join(dir, 'accel');
   const cacheKey = `${(await readFileIfExists('/proc/sys/kernel/random/boot_id'))?.trim()} ${version}`;
   const cached = await readFileIfExists(file);

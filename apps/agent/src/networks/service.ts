@@ -14,6 +14,7 @@ import { withTimeout } from '@quorate/kit/abort';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { createMutex } from '@quorate/kit/mutex';
 import type { Launcher } from '@quorate/qemu/launcher';
+import { nicDeviceOption } from '@quorate/qemu/machine/command-line';
 import { z } from 'zod';
 import type { AgentContext } from '../context';
 import { openFilter } from './filter';
@@ -64,7 +65,7 @@ type PlanOptions = {
 /** Builds the QEMU arguments of each NIC, together with the switch plug or the TAP device that the NIC needs. */
 const planNics = (spec: VmSpec, { dir, forwardAddress, tapName }: PlanOptions) =>
   spec.nics.map((nic, index) => {
-    const device = ['-device', `virtio-net-pci,netdev=net${index},mac=${nic.mac},romfile=`];
+    const device = nicDeviceOption(spec, nic, index);
     const { bridge } = nic.network;
     if (bridge === null) return { ...planNatNic(spec, nic, { index, dir, forwardAddress }), device, tap: null };
     const name = tapName(spec.id, index);

@@ -73,7 +73,15 @@ export const releaseRunResources = async (
     () => spec.ha && claims?.release(spec),
     // A killed QEMU leaves these files behind.
     () => {
-      for (const file of [FILES.monitor, FILES.spareMonitor, FILES.serial, FILES.vnc, FILES.incoming, FILES.pid])
+      for (const file of [
+        FILES.monitor,
+        FILES.spareMonitor,
+        FILES.serial,
+        FILES.vnc,
+        FILES.guestAgent,
+        FILES.incoming,
+        FILES.pid,
+      ])
         rmSync(join(dir, file), { force: true });
     },
   ];

@@ -9,10 +9,12 @@ import { bootMemoryBytes } from '@quorate/core/compute/guest-memory';
 import type { ProcessState, VmSpec } from '@quorate/core/compute/vm';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { isTimeout, raceAbort, withTimeout } from '@quorate/kit/abort';
-import { buildQemuArguments, FILES } from '@quorate/qemu/arguments';
+import { FILES } from '@quorate/qemu/arguments';
 import { resolveBackingVolumes } from '@quorate/qemu/disk-chain';
 import { findFailedDisk } from '@quorate/qemu/disks';
 import { describeExit, lastOutput } from '@quorate/qemu/exit-report';
+import { buildQemuArguments } from '@quorate/qemu/machine/command-line';
+import { selectEmulator } from '@quorate/qemu/machine/emulators';
 import { resumeGuest } from '@quorate/qemu/migration';
 import type { Qemu } from '@quorate/qemu/probe';
 import { findQemu, launchQemu, waitForProcessExit } from '@quorate/qemu/process';
@@ -69,7 +71,7 @@ export const launch = async (
   { signal, board = null, memoryBytes, isIncoming = false, onStarted }: LaunchOptions,
 ): Promise<void> => {
   const { context, dir } = vm;
-  const { system, accel, version } = requireQemu(context);
+  const { system, accel, version } = selectEmulator(requireQemu(context), spec);
   if (spec.ha && context.claims === undefined)
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `this node cannot hold the HA lease that VM ${spec.name} requires`,

@@ -3,6 +3,7 @@
  * the scheduler does not have to visit every VM.
  */
 import type { Labels } from '../resources/metadata';
+import { type Capability, getRequiredCapabilities } from './capabilities';
 import { type CompiledRules, compileRules, hasAntiAffinity } from './placement-rules';
 import type { VmNic, VmSpec } from './vm';
 
@@ -18,6 +19,8 @@ export type PlacementVm = {
   /** The names of the storage pools that a node must have. */
   readonly pools: readonly string[];
   readonly nics: readonly VmNic[];
+  /** The capabilities that a node must have. Default: none. */
+  readonly capabilities?: readonly Capability[] | undefined;
 };
 
 /** The VMs of one node, by name, with their totals. */
@@ -39,7 +42,7 @@ export type ClusterLoad = {
 
 /** Converts a VM's spec. `isRunning` means that the VM is running or about to start. */
 export const toPlacementVm = (
-  { name, memoryBytes, cpus, placement, disks, nics }: VmSpec,
+  { name, memoryBytes, cpus, placement, disks, nics, ...settings }: VmSpec,
   { labels, isRunning }: { readonly labels: Labels; readonly isRunning: boolean },
 ): PlacementVm => ({
   name,
@@ -49,6 +52,7 @@ export const toPlacementVm = (
   rules: compileRules(placement),
   pools: disks.map(({ volume }) => volume.pool.name),
   nics,
+  capabilities: getRequiredCapabilities(settings),
 });
 
 const copyLoad = (load?: NodeLoad): NodeLoad => ({

@@ -4,6 +4,7 @@
 import { compareNatural } from '../cluster/natural-order';
 import type { MigrationHost } from './migration-calls';
 import type { PoolLocation, VmSpec, Volume } from './vm';
+import { getVmSettings } from './vm-settings';
 
 /** A volume to copy. `disk` is the disk's index in the spec, or null for the cloud-init seed. */
 type Copy = { readonly disk: number | null; readonly from: Volume; readonly to: Volume };
@@ -60,20 +61,27 @@ export const findLiveMigrationBlocker = ({
 }: LiveMigrationInput): string | null => {
   if (isSameNode) return 'live migration between storage pools on the same node is not supported';
   if (spec.snapshots.length > 0 && copies.length > 0) return 'live migration cannot copy disks that have snapshots';
-  return findMemoryMigrationBlocker({ hosts, isRestartNeeded });
+  return findMemoryMigrationBlocker({ spec, hosts, isRestartNeeded });
 };
 
 /** Returns why a new process on the target cannot load the memory of the source's process, or null if it can. */
 export const findMemoryMigrationBlocker = ({
-  hosts: [from, to],
+  spec,
+  hosts,
   isRestartNeeded,
-}: Pick<LiveMigrationInput, 'hosts' | 'isRestartNeeded'>): string | null => {
+}: Pick<LiveMigrationInput, 'spec' | 'hosts' | 'isRestartNeeded'>): string | null => {
   if (isRestartNeeded) return 'the VM has configuration changes that require a restart';
-  if (from.accel !== to.accel) return 'only one of the two nodes has KVM';
-  if (from.accel === 'kvm' && from.processor !== to.processor) return 'the two nodes have different CPU models';
+  const { cpuModel, emulate } = getVmSettings(spec);
+  const [from, to] = hosts;
+  const usesKvm = !emulate && from.accel === 'kvm';
+  if (!emulate && from.accel !== to.accel) return 'only one of the two nodes has KVM';
+  if (usesKvm && cpuModel === 'host' && from.processor !== to.processor)
+    return 'the two nodes have different CPU models';
+  if (usesKvm && from.processor.includes('AMD') !== to.processor.includes('AMD'))
+    return 'the two nodes have CPUs from different vendors';
   // The features of an emulated CPU differ between QEMU versions, so TCG requires the same minor version.
   const order = compareNatural(...([from, to].map(({ version }) => version.replace(/\.\d+$/, '')) as [string, string]));
-  return order > 0 || (order < 0 && from.accel === 'tcg')
+  return order > 0 || (order < 0 && !usesKvm)
     ? `live migration from QEMU ${from.version} to QEMU ${to.version} is not supported`
     : null;
 };

@@ -18,6 +18,8 @@ export const NodeFactsSchema = z.object({
   accel: z.enum(['kvm', 'tcg']).nullable(),
   qemuVersion: ShortTextSchema.nullable(),
   quorateVersion: ShortTextSchema,
+  /** What the node can run; see `capabilities.ts`. Nodes older than 0.4.0 do not report this. */
+  capabilities: z.array(ShortTextSchema).max(64).optional(),
   /** The host's IPv4 addresses, each with a prefix length. Nodes older than 0.4.0 do not report them. */
   addresses: z.array(ShortTextSchema).max(MAX_NODE_ADDRESSES).optional(),
   /**

@@ -6,6 +6,7 @@ import { compareNatural } from '../cluster/natural-order';
 import { AppError } from '../errors/app-error';
 import type { ErrorCode } from '../errors/codes';
 import type { Labels } from '../resources/metadata';
+import { type CapableNode, findMissingCapabilities } from './capabilities';
 import type { ClusterLoad, NodeLoad, PlacementVm } from './cluster-load';
 import { findForwardConflict } from './network';
 import type { NodeState } from './node';
@@ -13,7 +14,7 @@ import { hasAntiAffinity } from './placement-rules';
 import { getOwnedVolumes, type NetworkConfig, type PoolLocation, type VmSpec } from './vm';
 
 /** A node as the scheduler sees it. */
-export type PlacementNode = {
+export type PlacementNode = CapableNode & {
   readonly name: string;
   readonly state: NodeState;
   readonly memoryBytes: number;
@@ -82,6 +83,7 @@ export const evaluateNode = (vm: PlacementVm, node: PlacementNode, cluster: Plac
   // A cordoned node still starts the VMs that it already has.
   if (node.state === 'cordoned' && existing === undefined) reject(`${name} is cordoned`);
   if (node.qemuVersion === null) reject(`${name} does not have QEMU installed`, 'QEMU_MISSING');
+  else reject(findMissingCapabilities(node, vm.capabilities ?? []));
   for (const pool of new Set(vm.pools))
     if (!cluster.poolNodes.get(pool)?.has(name)) reject(`${name} does not have storage pool ${pool}`);
   reject(cluster.checkNode?.(vm, name) ?? null);

@@ -20,8 +20,93 @@ export type VmSetting<Schema extends z.ZodType = z.ZodType> = {
 
 const defineSetting = <Schema extends z.ZodType>(setting: VmSetting<Schema>): VmSetting<Schema> => setting;
 
+/** The CPU architectures of guests, as QEMU names them. */
+export const GUEST_ARCHITECTURES = ['x86_64', 'aarch64'] as const;
+export type GuestArchitecture = (typeof GUEST_ARCHITECTURES)[number];
+/** The microarchitecture levels of the x86-64 psABI, lowest first. */
+export const CPU_LEVELS = ['x86-64-v1', 'x86-64-v2', 'x86-64-v3', 'x86-64-v4'] as const;
+export type CpuLevel = (typeof CPU_LEVELS)[number];
+
 /** The settings, by field name. The CLI option is the field name in kebab case. */
 export const VM_SETTINGS = {
+  profile: defineSetting({
+    schema: z.enum(['linux', 'windows', 'emulated']),
+    fallback: 'linux',
+    label: 'Profile',
+    description:
+      'The set of virtual devices. `linux` uses virtio. `emulated` uses SATA and e1000e, which need no extra drivers. `windows` adds Hyper-V enlightenments and a local-time clock to those. Default: from the image, or `linux`.',
+    needsRestart: true,
+  }),
+  firmware: defineSetting({
+    schema: z.enum(['bios', 'uefi']),
+    fallback: 'bios',
+    label: 'Firmware',
+    description: 'The boot firmware. Default: from the image, or `uefi` if another setting requires it.',
+    needsRestart: true,
+  }),
+  secureBoot: defineSetting({
+    schema: z.boolean(),
+    fallback: false,
+    label: 'Secure Boot',
+    description: 'Boot only signed boot loaders. Requires UEFI. Default: off.',
+    needsRestart: true,
+  }),
+  tpm: defineSetting({
+    schema: z.boolean(),
+    fallback: false,
+    label: 'TPM',
+    description: 'Add a TPM 2.0 device. Default: off.',
+    needsRestart: true,
+  }),
+  bootOrder: defineSetting({
+    schema: z
+      .array(z.enum(['disk', 'cdrom', 'network']))
+      .min(1)
+      .max(3),
+    fallback: ['disk', 'cdrom'],
+    label: 'Boot order',
+    description: 'The devices to boot from, in order: `disk`, `cdrom` and `network`. Default: `disk,cdrom`.',
+    needsRestart: true,
+  }),
+  arch: defineSetting({
+    schema: z.enum(GUEST_ARCHITECTURES),
+    fallback: 'x86_64',
+    label: 'Architecture',
+    description: 'The CPU architecture of the guest. Default: from the image, or that of the nodes.',
+    needsRestart: true,
+  }),
+  emulate: defineSetting({
+    schema: z.boolean(),
+    fallback: false,
+    label: 'CPU emulation',
+    description:
+      'Emulate the CPU in software. This is slow, but lets the VM run on nodes of another architecture. Default: off.',
+    needsRestart: true,
+  }),
+  cpuModel: defineSetting({
+    schema: z.enum([...CPU_LEVELS, 'host']),
+    fallback: 'host',
+    label: 'CPU model',
+    description:
+      'The CPU features that the guest sees. `host` passes on all features of the node, and allows live migration only between identical CPUs. Default: the highest level up to `x86-64-v3` that all nodes support.',
+    needsRestart: true,
+  }),
+  onPanic: defineSetting({
+    schema: z.enum(['restart', 'pause']),
+    fallback: 'pause',
+    label: 'After a panic',
+    description:
+      'What happens after a kernel panic in the guest. `pause` keeps the VM for debugging. Default: `restart`.',
+    needsRestart: false,
+  }),
+  hardwareVersion: defineSetting({
+    schema: z.number().int().min(1).max(2),
+    fallback: 1,
+    label: 'Hardware version',
+    description:
+      'Version 1 is the fixed PC of Quorate 0.3. Version 2 is required for hot-plug, UEFI, the guest agent and most other settings. Default: 2.',
+    needsRestart: true,
+  }),
   startOrder: defineSetting({
     schema: z.number().int().min(0).max(1_000),
     fallback: 100,

@@ -44,11 +44,25 @@ export const VolumeSchema = z.object({
 });
 export type Volume = z.infer<typeof VolumeSchema>;
 
+export const MAX_DISKS = 16;
+export const MAX_NICS = 8;
+export const DiskBusSchema = z.enum(['virtio', 'sata']);
+export const NicModelSchema = z.enum(['virtio', 'e1000e', 'e1000', 'vmxnet3']);
+
 /** A VM disk. `image` names the image that backs the disk, or is null for a standalone disk. */
 export const VmDiskSchema = z.object({
   volume: VolumeSchema,
   sizeBytes: z.number().int().positive(),
   image: BoundedTextSchema.nullable(),
+  /** Determines the disk's address in the guest. Read it with `getSlot`. */
+  slot: z.number().int().min(0).lt(MAX_DISKS).optional(),
+  /** Default: that of the VM's profile. */
+  bus: DiskBusSchema.optional(),
+  /** The serial number that the guest sees. virtio and SATA both allow 20 characters. Default: from the slot. */
+  serial: z
+    .string()
+    .regex(/^[\w-]{1,20}$/)
+    .optional(),
 });
 export type VmDisk = z.infer<typeof VmDiskSchema>;
 
@@ -95,8 +109,15 @@ export const VmNicSchema = z.object({
   mac: z.string().regex(/^[0-9a-f]{2}(:[0-9a-f]{2}){5}$/),
   address: z.ipv4().nullable(),
   forwards: z.array(ForwardSchema).max(32),
+  /** Determines the NIC's address in the guest. Read it with `getSlot`. */
+  slot: z.number().int().min(0).lt(MAX_NICS).optional(),
+  /** Default: that of the VM's profile. */
+  model: NicModelSchema.optional(),
 });
 export type VmNic = z.infer<typeof VmNicSchema>;
+
+/** Returns the slot of a disk or NIC. A device without a stored slot uses its index in the spec. */
+export const getSlot = ({ slot }: { readonly slot?: number | undefined }, index: number): number => slot ?? index;
 
 /** A versioned QEMU machine type, such as "pc-i440fx-7.2". Stored fields call it `board`. */
 export const MachineTypeSchema = z.string().regex(/^[\w.-]{1,64}$/);
@@ -106,6 +127,8 @@ export const VmSnapshotSchema = z.object({
   hasMemory: z.boolean(),
   /** The hardware that the saved memory requires. `hardware` is the result of `encodeHardware`. */
   fits: z.object({ hardware: z.string().max(256), board: MachineTypeSchema }).optional(),
+  /** The settings of the process whose memory was saved. 0.3.2 did not record them. */
+  settings: z.object(VM_SETTING_FIELDS).optional(),
   /** The NICs that the guest in the saved memory has configured. 0.3.2 did not record them. */
   nics: z
     .array(VmNicSchema.pick({ mac: true, address: true }))
@@ -123,12 +146,19 @@ export const VmSpecSchema = z.object({
   name: ComputeNameSchema,
   cpus: z.number().int().positive(),
   memoryBytes: z.number().int().positive(),
-  /** The VM boots from the first disk, or from the ISO if that disk is not bootable. */
-  disks: z.array(VmDiskSchema).max(16),
+  disks: z.array(VmDiskSchema).max(MAX_DISKS),
   iso: z.object({ image: BoundedTextSchema, volume: VolumeSchema }).nullable(),
+  /** The image in the second CD drive, which hardware version 1 does not have. */
+  secondIso: z.object({ image: BoundedTextSchema, volume: VolumeSchema }).optional(),
+  /** The UEFI variable store. */
+  firmwareVars: VolumeSchema.optional(),
+  /** The persistent state of the TPM. */
+  tpmState: VolumeSchema.optional(),
+  /** The job that last reverted the VM. It is an input of the generation ID, which tells the guest about a revert. */
+  revertedBy: BoundedTextSchema.optional(),
   /** The cloud-init seed. The node rewrites it before a start if the NICs have changed. */
   seed: VolumeSchema.nullable(),
-  nics: z.array(VmNicSchema).max(8),
+  nics: z.array(VmNicSchema).max(MAX_NICS),
   /**
    * High availability: the VM runs only while it holds an HA claim, and restarts on another node if its node is lost.
    */

@@ -39,6 +39,8 @@ export const features = {
   'vm-health-checks': '0.4.0',
   /** Starts, stops and edits without a job: an older replica would drop a pending change from the VM's record. */
   'vm-convergence': '0.4.0',
+  /** Hardware version 2: an older replica would drop the VM's settings from the spec that it sends to a node. */
+  'vm-hardware-2': '0.4.0',
 } as const satisfies Record<string, string>;
 export type Feature = keyof typeof features;
 

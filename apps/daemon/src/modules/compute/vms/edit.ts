@@ -2,12 +2,12 @@
 import type { EditVmInput, ResizeVmInput } from '@quorate/core/api/vms';
 import { getNicAddresses, type VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
-import { pickVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { z } from 'zod';
 import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
 import type { VmsDeps } from './deps';
+import { planEditedSettings } from './hardware';
 import { createOperationFactory, defineOnNode } from './operation';
 import { getRequirements, planPlacementRules, readPlacementState } from './placement-state';
 import { requireImage } from './provision';
@@ -56,7 +56,7 @@ const planEdit = async (
 ): Promise<ChangePlan> => {
   const { node, spec: current } = record;
   const { cpus = current.cpus, memoryBytes = current.memoryBytes, ha = current.ha } = input;
-  const { inventory, planNics, place, pool, requireSizeFits } = await readPlacementState(deps, signal);
+  const { inventory, nodes, planNics, place, pool, requireSizeFits } = await readPlacementState(deps, signal);
   if (ha !== current.ha) await requireStopped(deps, { record, to: 'change its high availability setting' }, signal);
   const unsharedDisk = current.disks.find(({ volume }) => !pool(volume.pool.name).isShared);
   if (ha && unsharedDisk !== undefined)
@@ -78,7 +78,7 @@ const planEdit = async (
     cpus,
     memoryBytes,
     ha,
-    ...pickVmSettings(input),
+    ...planEditedSettings(deps, { record, input, nodes }),
     placement: planPlacementRules(deps, current.placement, input),
     nics,
     snapshots,

@@ -252,7 +252,7 @@ const planSavedMemory = (
     return reject('its disks would stay in the same shared pool', `Choose another pool with --pool, or ${resume}.`);
   if (hosts.some(({ protocol }) => protocol < MIGRATION_PROTOCOL))
     return reject('both nodes must run Quorate 0.4.0 or later', `Upgrade the nodes, or ${resume}.`);
-  const blocker = findMemoryMigrationBlocker({ hosts, isRestartNeeded: status.isRestartNeeded });
+  const blocker = findMemoryMigrationBlocker({ spec, hosts, isRestartNeeded: status.isRestartNeeded });
   const remedy = status.isRestartNeeded
     ? 'Revert the pending changes with "quorate vm set"'
     : "Specify the VM's current node with --node and another pool with --pool";

@@ -3,6 +3,7 @@
  * Free space and bridges are known only to the nodes, so they are checked last, starting with the best node.
  */
 import type { NicRequest } from '@quorate/core/api/vms';
+import { getRequiredCapabilities } from '@quorate/core/compute/capabilities';
 import { createClusterLoad, type PlacementVm } from '@quorate/core/compute/cluster-load';
 import {
   checkFreeSpace,
@@ -32,6 +33,7 @@ import type { KnownPool } from '../pools/deps';
 import type { VmsDeps } from './deps';
 
 type VmRequirements = Omit<PlacementRequest, 'vm'> &
+  Pick<PlacementVm, 'capabilities'> &
   Pick<VmSpec, 'name' | 'cpus' | 'placement'> & {
     /** The memory to allocate, or 0 if the VM will not be started. In that case, no vCPUs are allocated either. */
     readonly memoryBytes: number;
@@ -134,13 +136,22 @@ export const readPlacementState = async (deps: VmsDeps, signal: AbortSignal) => 
 export type PlacementState = Awaited<ReturnType<typeof readPlacementState>>;
 
 /** Returns what an existing VM requires of a node to run there. */
-export const getRequirements = ({ name, cpus, memoryBytes, disks, nics, placement }: VmSpec): VmRequirements => ({
+export const getRequirements = ({
+  name,
+  cpus,
+  memoryBytes,
+  disks,
+  nics,
+  placement,
+  ...settings
+}: VmSpec): VmRequirements => ({
   name,
   cpus,
   memoryBytes,
   pools: disks.map(({ volume }) => ({ name: volume.pool.name, bytes: null })),
   nics,
   placement,
+  capabilities: getRequiredCapabilities(settings),
 });
 
 /** Returns a VM's rules after a request. Throws `CONFLICT` if the request has selectors and a replica runs 0.3.2. */
@@ -166,6 +177,7 @@ const toVm = ({ store }: VmsDeps, requirements: VmRequirements): PlacementVm => 
     labels: requirements.labels ?? store.cache.get(name)?.metadata.labels ?? {},
     rules: compileRules(placement),
     pools: pools.map((pool) => pool.name),
+    capabilities: requirements.capabilities,
     nics,
   };
 };

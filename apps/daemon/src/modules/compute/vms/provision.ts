@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { TINY_IMAGE } from '@quorate/core/api/images';
 import type { RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
 import type { CloneVmInput, CreateVmInput, VmTask } from '@quorate/core/api/vms';
+import { getRequiredCapabilities } from '@quorate/core/compute/capabilities';
 import { type Seed, SeedUserSchema, seedCalls } from '@quorate/core/compute/network-calls';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
@@ -23,6 +24,7 @@ import { z } from 'zod';
 import { confirmRecord, isConfirmed } from './confirm-restored-records';
 import { createOrRollBack } from './delete';
 import type { UsableImage, VmsDeps } from './deps';
+import { planNewSettings } from './hardware';
 import { getRequirements, type PlacementState, planPlacementRules, readPlacementState } from './placement-state';
 import { requireStopped } from './queries';
 import { requireQuota } from './quota';
@@ -152,6 +154,7 @@ const planCreate = async (deps: VmsDeps, input: CreateVmInput, context: RequestC
     cloudInit && deps.networks.toSeedUser(cloudInit),
   ]);
   if (!start) cluster.requireSizeFits(input);
+  const settings = planNewSettings(deps, { input, image: (image ?? iso)?.defaults, nodes: cluster.nodes });
   const pool = await choosePool(input, cluster);
   const pools = [{ name: pool.name, bytes: 0 }];
   const node = await cluster.place({
@@ -163,13 +166,14 @@ const planCreate = async (deps: VmsDeps, input: CreateVmInput, context: RequestC
     node: input.node,
     placement,
     labels: input.labels,
+    capabilities: getRequiredCapabilities(settings),
   });
   const { fields, volume } = newVmIdentity(deps, name, context);
   const disks = [
     { volume: volume(pool, 'disk0', 'qcow2'), sizeBytes: chooseDiskBytes(input, image), image: image?.name ?? null },
   ];
   const seed = cloudInit !== null || needsSeed(image) ? volume(pool, 'seed', 'raw') : null;
-  const spec = { ...fields, ...getVmSettings(input), cpus, memoryBytes, disks, iso: null, seed, nics, ha, placement };
+  const spec = { ...fields, ...settings, cpus, memoryBytes, disks, iso: null, seed, nics, ha, placement };
   requireQuota(deps.config, cluster.inventory, spec);
   return {
     records: [withMetadata(newStoredVm(spec, node, start), { labels: input.labels, description: input.description })],
@@ -245,7 +249,9 @@ const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, context: 
   const pools = [{ name: pool.name, bytes: backupDisks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) }];
   // The rules must not prevent a restore, for example in a rebuilt cluster whose nodes have no labels yet.
   const requirements = { name, cpus, pools, nics, placement, labels, node: input.node, ignoresRules: !start };
-  const node = await cluster.place({ ...requirements, memoryBytes: start ? memoryBytes : 0 });
+  const settings = getVmSettings(template.settings ?? {});
+  const capabilities = getRequiredCapabilities(settings);
+  const node = await cluster.place({ ...requirements, capabilities, memoryBytes: start ? memoryBytes : 0 });
   const { fields, volume } = newVmIdentity(deps, name, context);
   const disks = backupDisks.map(({ virtualBytes }, index) => ({
     volume: volume(pool, `disk${index}`, 'qcow2'),
@@ -253,7 +259,6 @@ const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, context: 
     image: null,
   }));
   const seed = hasSeed ? volume(pool, 'seed', includesSeed ? 'qcow2' : 'raw') : null;
-  const settings = getVmSettings(template.settings ?? {});
   const spec = { ...fields, ...settings, cpus, memoryBytes, disks, iso: null, seed, nics, ha: false, placement };
   requireQuota(deps.config, cluster.inventory, spec);
   return {

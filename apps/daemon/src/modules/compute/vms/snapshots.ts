@@ -70,9 +70,9 @@ export const createSnapshotHandlers = (deps: VmsDeps): readonly TaskHandler[] =>
         await requireNotRunningElsewhere(deps, task.record, task.run.signal);
         // Send the spec first, because a canceled edit may not have reached the node. If that edit enabled HA, the VM
         // would otherwise run without a claim.
-        await defineOnNode(task, task.record.spec);
+        const withSpec = await defineOnNode(task, { ...task.record.spec, revertedBy: task.run.id });
         const status = await task.call(vmCalls.revert, { ...task.fenced, name, hasMemory }, 'revert');
-        return (record) => ({ ...record, wanted: toDesiredState(status) });
+        return (record) => ({ ...withSpec(record), wanted: toDesiredState(status) });
       },
     }),
     defineTaskHandler(deps, {

@@ -1,0 +1,75 @@
+/** Plans the hardware settings of a new or edited VM. The rules are in `@quorate/core/compute/hardware-rules`. */
+import {
+  type CapableNode,
+  findMissingCapabilities,
+  getRequiredCapabilities,
+  hasCapability,
+} from '@quorate/core/compute/capabilities';
+import { chooseVmSettings, validateVmSettings } from '@quorate/core/compute/hardware-rules';
+import { getVmSettings, pickVmSettings, type SomeVmSettings, type VmSettings } from '@quorate/core/compute/vm-settings';
+import { AppError } from '@quorate/core/errors/app-error';
+import { findMembersWithoutFeature, requireFeature } from '@quorate/core/versions/features';
+import type { VmsDeps } from './deps';
+import type { VmRecord } from './store';
+
+type Deps = Pick<VmsDeps, 'observer'>;
+type Nodes = readonly (CapableNode & { readonly name: string })[];
+type NewVm = {
+  readonly input: SomeVmSettings & { readonly name: string; readonly node?: string | undefined };
+  /** The settings that the VM's image needs. */
+  readonly image?: SomeVmSettings | undefined;
+  readonly nodes: Nodes;
+};
+
+/**
+ * Returns the settings of a new VM. During an upgrade from 0.3.2, the VM gets hardware version 1 if that is enough.
+ *
+ * @throws AppError `INVALID_INPUT`, or `CONFLICT` if the VM needs version 2 and a replica runs 0.3.2.
+ */
+export const planNewSettings = ({ observer }: Deps, { input, image = {}, nodes }: NewVm): VmSettings => {
+  const { members } = observer.feed.get();
+  const versions = members.flatMap(({ quorateVersion: version }) => (version === null ? [] : [{ version }]));
+  const supportsVersion2 =
+    findMembersWithoutFeature('vm-hardware-2', versions).length === 0 &&
+    nodes.some((node) => (input.node ?? node.name) === node.name && hasCapability(node, 'hardware-2'));
+  const settings = chooseVmSettings({ requested: input, image, nodes, supportsVersion2 });
+  if (settings.hardwareVersion > 1) requireFeature('vm-hardware-2', members);
+  validateVmSettings({ ...settings, name: input.name });
+  return settings;
+};
+
+/**
+ * Returns the settings that an edit changes.
+ *
+ * @throws AppError `INVALID_INPUT`, `CONFLICT` if a replica runs 0.3.2, or `NODE_UNSCHEDULABLE` if the VM's node lacks a
+ *   capability that the change requires.
+ */
+export const planEditedSettings = (
+  { observer }: Deps,
+  {
+    record: { spec, node },
+    input,
+    nodes,
+  }: { readonly record: VmRecord; readonly input: SomeVmSettings; readonly nodes: Nodes },
+): Partial<VmSettings> => {
+  const changes = pickVmSettings(input);
+  const current = getVmSettings(spec);
+  const edited = { ...current, ...changes, name: spec.name };
+  if (edited.hardwareVersion < current.hardwareVersion)
+    throw new AppError('INVALID_INPUT', {
+      message: `the hardware version of VM ${spec.name} cannot be lowered`,
+      hint: 'To return to version 1, restore a backup from before the hardware upgrade.',
+    });
+  validateVmSettings(edited);
+  if (edited.hardwareVersion > current.hardwareVersion || edited.onPanic !== current.onPanic)
+    requireFeature('vm-hardware-2', observer.feed.get().members);
+  const before = getRequiredCapabilities(current);
+  const added = getRequiredCapabilities(edited).filter((capability) => !before.includes(capability));
+  const missing = findMissingCapabilities(nodes.find(({ name }) => name === node) ?? { name: node }, added);
+  if (missing !== null)
+    throw new AppError('NODE_UNSCHEDULABLE', {
+      message: `cannot change VM ${spec.name}, because its node ${missing}`,
+      hint: 'Prepare the node, or migrate the VM to a suitable node first.',
+    });
+  return changes;
+};

@@ -1,0 +1,67 @@
+/**
+ * The capabilities that nodes report and that VMs require. The scheduler places a VM only on a node that has all of
+ * them, so a missing package is reported before anything is created.
+ */
+import { type CpuLevel, type GuestArchitecture, getVmSettings, type SomeVmSettings } from './vm-settings';
+
+/**
+ * `native-ARCH` means that the host has this architecture and its QEMU. `emulate-ARCH` means only that the QEMU for
+ * the architecture is installed.
+ */
+export type Capability =
+  | 'hardware-2'
+  | `${'native' | 'emulate' | 'uefi'}-${GuestArchitecture}`
+  | CpuLevel
+  | 'secure-boot'
+  | 'tpm';
+
+/** A node's reported capabilities. Nodes older than 0.4.0 report none. */
+export type CapableNode = { readonly capabilities?: readonly string[] | undefined };
+
+const describePackage = (what: string, packages: string): string =>
+  `does not have ${what} (install it with "apt install ${packages}")`;
+
+/** The predicate of the sentence that says that a node lacks a capability. */
+const DESCRIPTIONS: Readonly<Record<Capability, string>> = {
+  'hardware-2': 'must be upgraded to Quorate 0.4.0 for hardware version 2',
+  'native-x86_64': 'cannot run x86_64 guests natively (specify --emulate to emulate the CPU)',
+  'native-aarch64': 'cannot run aarch64 guests natively (specify --emulate to emulate the CPU)',
+  'emulate-x86_64': describePackage('QEMU for x86_64', 'qemu-system-x86'),
+  'emulate-aarch64': describePackage('QEMU for aarch64', 'qemu-system-arm'),
+  'uefi-x86_64': describePackage('the UEFI firmware OVMF', 'ovmf'),
+  'uefi-aarch64': describePackage('the UEFI firmware for aarch64', 'qemu-efi-aarch64'),
+  'secure-boot': describePackage('UEFI firmware with Secure Boot', 'ovmf'),
+  tpm: describePackage('the TPM emulator swtpm', 'swtpm'),
+  'x86-64-v1': 'does not support the CPU model x86-64-v1',
+  'x86-64-v2': 'does not support the CPU model x86-64-v2',
+  'x86-64-v3': 'does not support the CPU model x86-64-v3',
+  'x86-64-v4': 'does not support the CPU model x86-64-v4',
+};
+
+/** Returns true if the node reports the capability. */
+export const hasCapability = ({ capabilities }: CapableNode, capability: Capability): boolean =>
+  capabilities?.includes(capability) ?? false;
+
+/** Returns the capabilities that a node needs to run a VM. Every node with QEMU can run hardware version 1. */
+export const getRequiredCapabilities = (vm: SomeVmSettings): readonly Capability[] => {
+  const { hardwareVersion, arch, emulate, cpuModel, firmware, secureBoot, tpm } = getVmSettings(vm);
+  if (hardwareVersion < 2) return [];
+  const required: Capability[] = ['hardware-2', emulate ? `emulate-${arch}` : `native-${arch}`];
+  if (!emulate && cpuModel !== 'host') required.push(cpuModel);
+  if (firmware === 'uefi') required.push(`uefi-${arch}`);
+  if (secureBoot) required.push('secure-boot');
+  if (tpm) required.push('tpm');
+  return required;
+};
+
+/** Returns a sentence that names what the node lacks, or null if it has all required capabilities. */
+export const findMissingCapabilities = (
+  node: CapableNode & { readonly name: string },
+  required: readonly Capability[],
+): string | null => {
+  const missing = required.filter((capability) => !hasCapability(node, capability));
+  if (missing.length === 0) return null;
+  // An old node reports nothing, so it is unknown what else the node lacks.
+  const known = missing.includes('hardware-2') ? missing.slice(0, 1) : missing;
+  return `${node.name} ${known.map((capability) => DESCRIPTIONS[capability]).join(' and ')}`;
+};

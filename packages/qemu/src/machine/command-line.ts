@@ -1,0 +1,48 @@
+/** Builds the QEMU command line of a VM. The devices depend on the VM's hardware version. */
+import type { VmNic } from '@quorate/core/compute/vm';
+import { getVmSettings, type SomeVmSettings } from '@quorate/core/compute/vm-settings';
+import { FILES } from '../arguments';
+import { buildNicDevice } from './devices';
+import { jsonOption, type MachineInput } from './options';
+import { buildVersion1 } from './version-1';
+import { buildVersion2 } from './version-2';
+
+type QemuArgumentOptions = MachineInput & {
+  /** The QEMU arguments for the NICs. */
+  readonly network: readonly string[];
+  /** The QEMU arguments for the UEFI firmware and the TPM. */
+  readonly firmware?: readonly string[];
+  /** Makes QEMU wait for an incoming migration. */
+  readonly isIncoming: boolean;
+  /** Starts the guest immediately instead of paused. */
+  readonly startsImmediately?: boolean;
+};
+
+/**
+ * Returns the QEMU arguments for a VM. QEMU opens the disks and, unless `startsImmediately` is set, waits for `cont`.
+ */
+export const buildQemuArguments = (options: QemuArgumentOptions): string[] => {
+  const { spec, accel, network, firmware = [], isIncoming, startsImmediately } = options;
+  return [
+    ...['-name', spec.name, '-uuid', spec.id, ...(startsImmediately ? [] : ['-S']), '-nodefaults', '-no-user-config'],
+    ...['-m', `${spec.memoryBytes}B`, '-accel', accel === 'kvm' ? 'kvm' : 'tcg,tb-size=64'],
+    // QEMU's exit status does not distinguish a shutdown from a panic, so QEMU pauses until the agent has queried it.
+    ...['-action', 'shutdown=pause,panic=pause'],
+    ...[FILES.monitor, FILES.spareMonitor].flatMap((file) => ['-qmp', `unix:${file},server=on,wait=off`]),
+    ...[
+      '-chardev',
+      `socket,id=serial,path=${FILES.serial},server=on,wait=off,logfile=${FILES.consoleLog},logappend=on`,
+    ],
+    ...['-serial', 'chardev:serial', '-display', 'none', '-vnc', `unix:${FILES.vnc},share=force-shared`],
+    ...(getVmSettings(spec).hardwareVersion === 1 ? buildVersion1(options) : buildVersion2(options)),
+    ...firmware,
+    ...(isIncoming ? ['-incoming', `unix:${FILES.incoming}`] : []),
+    ...network,
+  ];
+};
+
+/** Returns the `-device` option of a NIC whose network backend is `net<slot>`. */
+export const nicDeviceOption = (vm: SomeVmSettings, nic: VmNic, slot: number): string[] =>
+  getVmSettings(vm).hardwareVersion === 1
+    ? ['-device', `virtio-net-pci,netdev=net${slot},mac=${nic.mac},romfile=`]
+    : jsonOption('-device', buildNicDevice(vm, nic, slot));

@@ -1,0 +1,55 @@
+/** Maps a VM's CPU model to QEMU's `-cpu` option, and finds the models that a host supports. */
+import { compareNatural } from '@quorate/core/cluster/natural-order';
+import { CPU_LEVELS, type CpuLevel, getVmSettings, type SomeVmSettings } from '@quorate/core/compute/vm-settings';
+
+/**
+ * The features that each level adds, by their names in /proc/cpuinfo, which QEMU also accepts. Source: x86-64 psABI,
+ * table 3.1. Level 2 also has AES and PCLMULQDQ here, because encryption in the guest is many times slower without them.
+ */
+const LEVEL_FEATURES: Readonly<Record<CpuLevel, readonly string[]>> = {
+  'x86-64-v1': [],
+  'x86-64-v2': ['cx16', 'lahf_lm', 'popcnt', 'pni', 'sse4_1', 'sse4_2', 'ssse3', 'aes', 'pclmulqdq'],
+  'x86-64-v3': ['avx', 'avx2', 'bmi1', 'bmi2', 'f16c', 'fma', 'abm', 'movbe', 'xsave'],
+  'x86-64-v4': ['avx512f', 'avx512bw', 'avx512cd', 'avx512dq', 'avx512vl'],
+};
+/** The first QEMU version that emulates AVX2. */
+const FIRST_VERSION_WITH_AVX = '7.2.0';
+
+/** The enlightenments that need no particular host CPU and allow migration. Source: QEMU, "Hyper-V Enlightenments". */
+const HYPER_V_FEATURES = [
+  'hv-relaxed',
+  'hv-vapic',
+  'hv-time',
+  'hv-vpindex',
+  'hv-runtime',
+  'hv-synic',
+  'hv-stimer',
+  'hv-ipi',
+  'hv-tlbflush',
+];
+const HYPER_V_SPINLOCKS = 'hv-spinlocks=0x1fff';
+
+const listFeatures = (level: CpuLevel): string[] =>
+  CPU_LEVELS.slice(0, CPU_LEVELS.indexOf(level) + 1).flatMap((entry) => LEVEL_FEATURES[entry]);
+
+/** Returns the value of `-cpu` for hardware version 2. `enforce` makes QEMU fail instead of hiding a missing feature. */
+export const buildCpuOption = (vm: SomeVmSettings, accel: 'kvm' | 'tcg'): string => {
+  const { arch, cpuModel, profile } = getVmSettings(vm);
+  // The default CPU of the `virt` board has 32 bits.
+  if (arch === 'aarch64') return accel === 'kvm' ? 'host' : 'neoverse-n1';
+  const enable = (features: readonly string[]) => features.map((feature) => `${feature}=on`);
+  const hostModel = accel === 'kvm' ? 'host' : 'max';
+  const model = cpuModel === 'host' ? [hostModel] : ['qemu64', ...enable([...listFeatures(cpuModel), 'enforce'])];
+  const hyperV = profile === 'windows' && accel === 'kvm' ? [...enable(HYPER_V_FEATURES), HYPER_V_SPINLOCKS] : [];
+  return [...model, ...hyperV].join(',');
+};
+
+/** Returns the CPU levels that an x86-64 host can give its guests. `cpuInfo` is the content of /proc/cpuinfo. */
+export const findCpuLevels = (
+  { accel, version }: { readonly accel: 'kvm' | 'tcg'; readonly version: string },
+  cpuInfo: string,
+): CpuLevel[] => {
+  if (accel === 'tcg') return CPU_LEVELS.slice(0, compareNatural(version, FIRST_VERSION_WITH_AVX) >= 0 ? 3 : 2);
+  const flags = new Set(/^flags\s*:(.*)$/m.exec(cpuInfo)?.[1]?.split(' '));
+  return CPU_LEVELS.filter((level) => listFeatures(level).every((feature) => flags.has(feature)));
+};
