@@ -54,6 +54,12 @@ export const computeErrors = {
     exit: 65,
     remedy: 'Use a qcow2, raw or ISO image that has no backing file or external data file.',
   },
+  OVA_INVALID: {
+    http: 422,
+    trpc: 'BAD_REQUEST',
+    exit: 65,
+    remedy: 'Export a single VM as an OVA file, or import its disk with "quorate image create".',
+  },
   BACKUP_VERIFICATION_FAILED: {
     ...conflict,
     remedy:
