@@ -75,7 +75,7 @@ const setUp = async (writtenSize: string) => {
 describe.skipIf(installedQemu === null)('backup of a running VM', () => {
   it('copies all disks to compact standalone files, and the boot test accepts only a bootable, intact copy', async () => {
     const { node, path, verifyBackup, takeBackup, terminal, volumes } = await setUp('1M');
-    expect(await takeBackup()).toEqual({ wasRunning: true, virtualBytes: [MIB, 64 * 2 ** 30] });
+    expect(await takeBackup()).toEqual({ wasRunning: true, wasFrozen: false, virtualBytes: [MIB, 64 * 2 ** 30] });
     await terminal.type('C', 'count 1');
 
     execFileSync('qemu-io', ['-f', 'qcow2', '-r', '-c', 'read -P 5 1M 1M', join(path, 'b.qcow2')]);

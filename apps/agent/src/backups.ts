@@ -93,6 +93,11 @@ const takeBackup = async (
   if (volumes.length !== spec.disks.length)
     throw new AppError('CONFLICT', { message: `the disks of VM ${spec.name} changed while the backup was starting` });
   const onPercent = (percent: number) => call.progress({ percent, words: `copying the disks of ${spec.name}` });
+  let wasFrozen = false;
+  const aroundStart = async (start: () => Promise<unknown>): Promise<void> => {
+    if (vm.guestAgent === undefined) await start();
+    else wasFrozen = await vm.guestAgent.whileFrozen(start, signal);
+  };
   const copy = async (targets: readonly string[]): Promise<void> => {
     const sizes = qmp && (await onlineDisks(qmp, targets.length).query()).map((image) => image['virtual-size']);
     for (const [index, { volume }] of spec.disks.entries()) {
@@ -108,7 +113,10 @@ const takeBackup = async (
     }
     if (qmp === null || runName === null) return;
     if (qemu === null) throw new AppError('QEMU_MISSING', { message: 'QEMU is not installed on this node' });
-    await copyRunningDisks({ ...vm, qmp, runName, launcher, targets, program: qemu.system }, { signal, onPercent });
+    await copyRunningDisks(
+      { ...vm, qmp, runName, launcher, targets, program: qemu.system, aroundStart },
+      { signal, onPercent },
+    );
   };
   /** Creates the volumes with nested calls, so that no volume gets its final name before all copies are complete. */
   const createVolumes = async (paths: readonly string[]): Promise<void> => {
@@ -121,7 +129,7 @@ const takeBackup = async (
   };
   await createVolumes([]);
   const created = await Promise.all(volumes.map(({ pool, name }) => pools.getDriver(pool).describe(name)));
-  return { wasRunning: qmp !== null, virtualBytes: created.map((info) => info?.virtualBytes ?? 0) };
+  return { wasRunning: qmp !== null, wasFrozen, virtualBytes: created.map((info) => info?.virtualBytes ?? 0) };
 };
 
 /** Returns what is wrong with a backup volume, such as "is missing", or null if the volume is intact. */

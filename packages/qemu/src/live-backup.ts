@@ -19,6 +19,8 @@ type LiveBackupOptions = BackupSource & {
   readonly targets: readonly string[];
   readonly program: string;
   readonly runName: string;
+  /** Must call `start`, which fixes the backup's point in time and returns before the disks are copied. */
+  readonly aroundStart: (start: () => Promise<unknown>) => Promise<void>;
 };
 type ProgressOptions = { readonly signal: AbortSignal; readonly onPercent: (percent: number) => void };
 
@@ -60,7 +62,9 @@ export const copyRunningDisks = async (
       type: 'blockdev-backup',
       data: { 'job-id': backupName(index), device, target: backupName(index), sync: 'full', 'auto-dismiss': false },
     }));
-    await qmp.run('transaction', { actions, properties: { 'completion-mode': 'grouped' } }, { timeoutMs: null });
+    await options.aroundStart(() =>
+      qmp.run('transaction', { actions, properties: { 'completion-mode': 'grouped' } }, { timeoutMs: null }),
+    );
     await qmp.until(() => pollJobs(qmp, { names, onPercent }), { signal, everyMs: 1_000 });
     // A failed job also has the status "concluded", so its error must be checked.
     const jobError = await stopJobs(qmp, names);

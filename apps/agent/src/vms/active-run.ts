@@ -2,6 +2,7 @@
  * Describes the running QEMU process of a VM (its "run") for `ManagedVm`: what the agent tracks about the process, how
  * QEMU's states map to VM states, and what is cleaned up when the process exits.
  */
+
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ProcessState, VmSpec } from '@quorate/core/compute/vm';
@@ -10,6 +11,7 @@ import { findFailedDisk } from '@quorate/qemu/disks';
 import type { QemuProcess } from '@quorate/qemu/process';
 import type { Qmp } from '@quorate/qemu/qmp';
 import type { VmContext } from './deps';
+import type { GuestAgent } from './guest-agent';
 import type { LocalVmRecord } from './record';
 import type { SampleBuffer } from './samples';
 
@@ -41,6 +43,8 @@ export type ActiveRun = {
   readonly tracking: AbortController;
   /** The monitor connection, or null until it is connected. */
   qmp: Qmp | null;
+  /** Absent until the process has started. */
+  guestAgent?: GuestAgent;
   /** The size of QEMU's log when QEMU last responded. Null until then. */
   aliveAtBytes: number | null;
   /** The state to record when the process exits, or null if no stop was requested. */

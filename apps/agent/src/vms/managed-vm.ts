@@ -81,6 +81,7 @@ export class ManagedVm {
       detail: reportedState === state ? detail : null,
       isRestartNeeded,
       change: this.record.change,
+      guestAgent: this.activeRun?.guestAgent?.getReport(),
     };
   }
 

@@ -1,8 +1,14 @@
-/** Runs a VM's periodic work: collecting metrics, trimming the console log and detecting a frozen QEMU. */
+/**
+ * Runs a VM's periodic work: collecting metrics, trimming the console log, detecting a frozen QEMU and polling the guest
+ * agent.
+ */
+import { join } from 'node:path';
+import { FILES } from '@quorate/qemu/arguments';
 import { readDiskCounters } from '@quorate/qemu/disks';
 import { readProcessUsage } from '@quorate/qemu/process';
 import type { ActiveRun } from './active-run';
 import { reserveSpace } from './full-pool';
+import { startGuestAgent } from './guest-agent';
 import type { ManagedVm } from './managed-vm';
 import { SAMPLE_EVERY_MS } from './samples';
 
@@ -14,6 +20,16 @@ export const startSampling = (vm: ManagedVm): void => {
   const { activeRun } = vm;
   if (activeRun === null) return;
   const { clock, logger } = vm.context;
+  activeRun.guestAgent = startGuestAgent({
+    clock,
+    logger: logger.child({ vm: vm.record.spec.name }),
+    signal: activeRun.tracking.signal,
+    socketPath: join(vm.dir, FILES.guestAgent),
+    isNewProcess: vm.transientState === 'starting',
+    getMonitor: () => activeRun.qmp,
+    getMacs: () => activeRun.run.spec.nics.map(({ mac }) => mac),
+    onReportChange: vm.context.onStatusChange,
+  });
   const logFailure = (err: unknown): void =>
     logger.debug({ vm: vm.record.spec.name, err }, 'failed to collect VM metrics');
   let sampling: Promise<void> | null = null;

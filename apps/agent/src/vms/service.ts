@@ -2,6 +2,7 @@
  * The agent's VM service. It manages the processes, consoles and metrics of this node's VMs, and handles the replicas'
  * VM calls. It leaves every decision that the cluster can make to the cluster. See DESIGN.md.
  */
+
 import { join } from 'node:path';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls, vmStreams } from '@quorate/core/compute/vm-calls';
@@ -15,6 +16,7 @@ import type { AgentContext, CallContext } from '../context';
 import { createConverger } from './converge';
 import type { VmContext, VmDeps } from './deps';
 import { createSnapshot, deleteSnapshot, resizeDisk, revertToSnapshot } from './disk-operations';
+import type { GuestAgent } from './guest-agent';
 import { ManagedVm } from './managed-vm';
 import { pollMigrationVerdict, registerMigrationCalls, settleMigration } from './migration';
 import { interruptForForcedStop, pause, reattach, reset, restartAfterReboot, resume, start, stop } from './power';
@@ -36,6 +38,7 @@ export type LockedVm = {
   readonly spec: VmSpec;
   readonly runName: string | null;
   readonly qmp: Qmp | null;
+  readonly guestAgent: GuestAgent | undefined;
   readonly diskNodes: readonly string[];
   readonly dir: string;
 };
@@ -106,6 +109,7 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
             spec,
             runName: activeRun?.run.name ?? null,
             qmp: activeRun?.qmp ?? null,
+            guestAgent: activeRun?.guestAgent,
             diskNodes: spec.disks.map((_, index) => diskNode(index)),
             dir,
           },

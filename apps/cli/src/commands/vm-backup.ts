@@ -45,11 +45,15 @@ const formatLocation = ({ place }: VmBackup): string =>
 const getBackup = (client: QuorateClient, id: string) =>
   client.request(VmBackupSchema, (api, callOptions) => api.vmBackups.get.query({ id }, callOptions));
 
+const describeFreeze = (wasFrozen: boolean): string =>
+  wasFrozen ? 'frozen by the guest agent' : 'not frozen (the backup is crash-consistent)';
+
 const formatBackup = (backup: VmBackup, { terminal }: Session): string => {
-  const { id, vm, takenAt, takenBy, wasRunning, sizeBytes, verification } = backup;
+  const { id, vm, takenAt, takenBy, wasRunning, wasFrozen, sizeBytes, verification } = backup;
   return formatKeyValues([
     ['ID', id],
     ['VM', `${vm} (${wasRunning ? 'running' : 'stopped'} during the backup)`],
+    ['File systems', wasRunning ? describeFreeze(wasFrozen) : null],
     ['Created', `${formatTimeAgo(takenAt, terminal.now())} by ${sanitizeLine(takenBy)}`],
     ['Location', formatLocation(backup)],
     ['Authenticated', backup.isAuthenticated ? 'yes' : 'NO (the manifest has no valid signature from this cluster)'],
@@ -138,6 +142,7 @@ const listCommand: CommandFactory = (run) =>
                   verification === null ? 'not verified' : verification.passed ? 'passed' : 'FAILED',
               },
               { title: 'VM STATE', cell: ({ wasRunning }) => (wasRunning ? 'running' : 'stopped'), isWideOnly: true },
+              { title: 'FROZEN', cell: ({ wasFrozen }) => (wasFrozen ? 'yes' : 'no'), isWideOnly: true },
               { title: 'CREATED BY', cell: ({ takenBy }) => takenBy, isWideOnly: true },
             ],
             backups,

@@ -1,5 +1,7 @@
 /** Formats the text output of `quorate vm list`, `quorate vm show` and `quorate vm snapshot list`. */
+
 import type { ListVmsInput, ListVmsOutput, Vm } from '@quorate/core/api/vms';
+import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
 import { listPlacementRules } from '@quorate/core/compute/placement-rules';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import { findUnmetSpec } from '@quorate/core/compute/unmet-spec';
@@ -69,7 +71,7 @@ export const formatVms = (
         align: 'right',
         extra: 1,
       },
-      { title: 'ADDRESS', cell: ({ nics }) => nics.flatMap(({ address }) => address ?? []).join(' ') || '-' },
+      { title: 'ADDRESS', cell: ({ nics }) => nics.flatMap((nic) => listNicAddresses(nic)[0] ?? []).join(' ') || '-' },
       { title: 'HA', cell: ({ ha }) => (ha ? 'yes' : 'no'), extra: 3 },
       {
         title: 'IMAGE',
@@ -118,10 +120,10 @@ export const formatVmSnapshots = (
   );
 };
 
-const formatNicLine = ({ network, mac, address, forwards }: Vm['nics'][number]): string =>
+const formatNicLine = ({ network, mac, address, guestAddresses, forwards }: Vm['nics'][number]): string =>
   [
     `network ${network}`,
-    address ?? 'IP address not managed by Quorate',
+    listNicAddresses({ address, guestAddresses }).join(' ') || 'IP address not managed by Quorate',
     `MAC ${mac}`,
     ...forwards.map(
       ({ protocol, hostPort, guestPort }) => `node port ${hostPort}/${protocol} → guest port ${guestPort}`,
@@ -141,6 +143,8 @@ const formatStateLine = (vm: Vm, nowMs: number): string => {
 
 const formatUsage = ({ cpuPercent, memoryBytes }: NonNullable<Vm['usage']>): string =>
   `${cpuPercent === null ? '' : `${cpuPercent}% CPU, `}${formatBytes(memoryBytes)} of host memory`;
+
+const formatGuestAgent = ({ hasGuestAgent }: Vm): string => (hasGuestAgent ? 'connected' : 'not connected');
 
 const getUnmetSpecLines = (vm: Vm) => {
   const unmet = findUnmetSpec(vm);
@@ -164,6 +168,7 @@ export const formatVm = (vm: Vm, nowMs: number): string =>
     ],
     ['To fix', vm.failure?.hint ?? null],
     ['Node', `${vm.node}${vm.pid === null ? '' : ` (QEMU PID ${vm.pid})`}`],
+    ['Guest agent', vm.state === 'running' ? formatGuestAgent(vm) : null],
     ['High availability', vm.ha ? 'enabled' : 'disabled'],
     ['vCPUs', String(vm.cpus)],
     ['Memory', formatBytes(vm.memoryBytes)],

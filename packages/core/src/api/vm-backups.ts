@@ -35,8 +35,10 @@ export const VmBackupSchema = z.object({
   vm: z.string(),
   takenAt: z.string(),
   takenBy: z.string(),
-  /** True if the VM was running, so that the disks are only crash-consistent. */
+  /** True if the VM was running. The disks are then only crash-consistent, unless `wasFrozen` is true. */
   wasRunning: z.boolean(),
+  /** True if the QEMU guest agent froze the guest's file systems for the backup. */
+  wasFrozen: z.boolean().default(false),
   /** The backup's location: a storage pool on a node, or the object store for cluster backups. */
   place: z.discriminatedUnion('kind', [
     z.object({ kind: z.literal('node'), node: z.string(), pool: z.string() }),

@@ -57,6 +57,8 @@ export const VmSchema = z.object({
   detail: z.string().nullable(),
   pid: z.number().int().nullable(),
   isRestartNeeded: z.boolean(),
+  /** True if the QEMU guest agent in the VM responds. */
+  hasGuestAgent: z.boolean().optional(),
   cpus: z.number().int(),
   memoryBytes: z.number(),
   disks: z.array(
@@ -68,6 +70,8 @@ export const VmSchema = z.object({
       network: z.string(),
       mac: z.string(),
       address: z.string().nullable(),
+      /** The addresses that the guest agent reports for this NIC. The guest can report any address. */
+      guestAddresses: z.array(z.string()).optional(),
       forwards: z.array(ForwardSchema),
     }),
   ),

@@ -17,7 +17,12 @@ export const backupCalls = {
   take: nodeCall(
     'backup.take',
     z.object({ id: VmIdSchema, volumes: z.array(VolumeSchema) }),
-    z.object({ wasRunning: z.boolean(), virtualBytes: z.array(z.number().int().positive()) }),
+    z.object({
+      wasRunning: z.boolean(),
+      /** True if the guest agent froze the file systems. Absent on 0.3.2 nodes. */
+      wasFrozen: z.boolean().optional(),
+      virtualBytes: z.array(z.number().int().positive()),
+    }),
   ),
   /**
    * Verifies the checksums and the structure of the volumes, then boots a temporary VM from them. A bad backup is not

@@ -2,7 +2,9 @@
  * The schemas of a VM: its spec, which both the cluster and its node store, and the states and metrics of its QEMU
  * process.
  */
+
 import { z } from 'zod';
+import { GuestAgentReportSchema } from './guest-addresses';
 import { PlacementRulesSchema } from './placement-rules';
 import { VM_SETTING_FIELDS } from './vm-settings';
 
@@ -256,6 +258,8 @@ export const VmStatusSchema = z.object({
   isRestartNeeded: z.boolean(),
   /** Absent if the node has not tried to apply a change to this VM. */
   change: ChangeResultSchema.optional(),
+  /** Absent unless the QEMU guest agent in the VM responds. */
+  guestAgent: GuestAgentReportSchema.optional(),
 });
 export type VmStatus = z.infer<typeof VmStatusSchema>;
 

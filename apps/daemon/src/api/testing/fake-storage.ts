@@ -190,6 +190,7 @@ export const fakeVmBackups = (hasSampleData = false, job = defaultJob): ApiServi
       takenAt: new Date().toISOString(),
       takenBy: 'ada',
       wasRunning: true,
+      wasFrozen: false,
       sizeBytes: GIB / 2,
       cpus: 1,
       memoryBytes: GIB / 4,

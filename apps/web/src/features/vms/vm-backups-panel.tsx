@@ -200,6 +200,7 @@ const BackupRow = ({ backup, showVmName, onAction }: RowProps) => {
         <TimeText at={takenAt} />
         <span className="block text-xs whitespace-nowrap text-soft">
           {backup.wasRunning ? 'VM was running' : 'VM was stopped'}
+          {backup.wasFrozen && ', file systems frozen'}
         </span>
       </RowHead>
       {showVmName && (

@@ -1,6 +1,7 @@
 'use client';
 
 import type { Vm } from '@quorate/core/api/vms';
+import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
 import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
 import { useNow } from '../../components/clock';
 import { Code, LINK_CLASSES, vmPagePath } from '../../components/compute-components';
@@ -73,12 +74,13 @@ const StatusFacts = ({ vm }: { readonly vm: Vm }) => {
       </Fact>
       <Fact name="IP addresses">
         {vm.nics.length === 0 && 'None (no NICs)'}
-        {vm.nics.map(({ mac, address, network }) => (
+        {vm.nics.map(({ mac, network, ...nic }) => (
           <span key={mac} className="block">
-            {address ?? 'External DHCP'} <span className="text-soft">({network})</span>
+            {listNicAddresses(nic).join(', ') || 'External DHCP'} <span className="text-soft">({network})</span>
           </span>
         ))}
       </Fact>
+      <Fact name="Guest agent">{vm.hasGuestAgent ? 'Connected' : 'Not connected'}</Fact>
       <Fact name="Uptime">
         {vm.state === 'running' && !vm.isStale && vm.since !== null ? formatSpan(nowMs - Date.parse(vm.since)) : '–'}
         <span className="block text-xs text-soft">since the last start, resume or migration</span>

@@ -1,6 +1,7 @@
 'use client';
 
 import type { Vm } from '@quorate/core/api/vms';
+import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
 import { SquareTerminal } from 'lucide-react';
 import { memo } from 'react';
 import { type Selection, SelectionCheckbox } from '../../components/bulk/selection';
@@ -67,8 +68,8 @@ const VmCells = ({ vm }: { readonly vm: Vm }) => (
       ))}
     </Cell>
     <Cell>
-      {vm.nics.map(({ mac, address, network }) => (
-        <TwoLines key={mac} first={address ?? 'External DHCP'} second={`on ${network}`} />
+      {vm.nics.map((nic) => (
+        <TwoLines key={nic.mac} first={listNicAddresses(nic)[0] ?? 'External DHCP'} second={`on ${nic.network}`} />
       ))}
     </Cell>
     <Cell>{Object.keys(vm.labels).length > 0 && <VmLabels labels={vm.labels} limit={MAX_LABELS_PER_ROW} />}</Cell>

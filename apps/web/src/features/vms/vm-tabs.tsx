@@ -1,7 +1,8 @@
 'use client';
 
-/** The Hardware, Snapshots and Events tabs on the page of a VM. */
 import type { Vm } from '@quorate/core/api/vms';
+/** The Hardware, Snapshots and Events tabs on the page of a VM. */
+import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
 import type { VmSnapshot } from '@quorate/core/compute/vm';
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { Camera, History, Network, Trash2, Undo2 } from 'lucide-react';
@@ -75,7 +76,7 @@ const NicsPanel = ({ vm: { nics, node } }: { readonly vm: Vm }) => (
       <Empty icon={Network} title="The VM has no NICs" />
     ) : (
       <Table label="NICs" head={<ColumnHeads names={['Network', 'IP address', 'MAC', 'Port forwarding']} />}>
-        {nics.map(({ network, address, mac, forwards }) => (
+        {nics.map(({ network, mac, forwards, ...nic }) => (
           <tr key={mac}>
             <RowHead>
               <PageLink href="/networks" className={LINK_CLASSES}>
@@ -83,11 +84,12 @@ const NicsPanel = ({ vm: { nics, node } }: { readonly vm: Vm }) => (
               </PageLink>
             </RowHead>
             <Cell>
-              {address ? (
-                <span className="font-mono text-xs">{address}</span>
-              ) : (
-                <span className="text-soft">assigned by external DHCP</span>
-              )}
+              {listNicAddresses(nic).length === 0 && <span className="text-soft">assigned by external DHCP</span>}
+              {listNicAddresses(nic).map((address) => (
+                <span key={address} className="block font-mono text-xs">
+                  {address}
+                </span>
+              ))}
             </Cell>
             <Cell>
               <span className="font-mono text-xs">{mac}</span>

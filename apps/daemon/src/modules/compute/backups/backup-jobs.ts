@@ -197,7 +197,7 @@ const createBackup = async (deps: BackupsDeps, request: TakeVmBackupInput, run: 
   const { signal, progress: onProgress } = run;
   const { record, node, volumes, seed } = await recordNewBackup(deps, request, run);
   try {
-    const { wasRunning, virtualBytes } = await deps.links.call(
+    const { wasRunning, wasFrozen, virtualBytes } = await deps.links.call(
       { node, call: backupCalls.take },
       { id: record.vm.id, volumes: [...withoutSeed(record, volumes)] },
       { signal, onProgress },
@@ -217,7 +217,7 @@ const createBackup = async (deps: BackupsDeps, request: TakeVmBackupInput, run: 
       });
     }
     const manifest = Buffer.from(
-      writeManifest({ ...record, wasRunning, disks }, { key: requireClusterKey(deps), place: record.place }),
+      writeManifest({ ...record, wasRunning, wasFrozen, disks }, { key: requireClusterKey(deps), place: record.place }),
     );
     const sha256 = () => createHash('sha256').update(manifest).digest('hex');
     await getBackupStorage(deps, record.place).put(
@@ -226,7 +226,7 @@ const createBackup = async (deps: BackupsDeps, request: TakeVmBackupInput, run: 
       run,
     );
     const change = (current: VmBackupRecord) =>
-      current.phase === 'taking' ? ({ ...current, phase: 'kept', wasRunning, disks } as const) : undefined;
+      current.phase === 'taking' ? ({ ...current, phase: 'kept', wasRunning, wasFrozen, disks } as const) : undefined;
     const completed = await updateBackupRecord(deps, { record, change }, signal);
     if (completed === undefined) throw supersededError();
     deps.events.record({

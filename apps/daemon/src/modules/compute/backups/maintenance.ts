@@ -113,11 +113,11 @@ export const completeFromManifest = async (
   const parsed = readManifest(text, { key: requireClusterKey(deps), place: record.place });
   // The signed manifest of another backup may have been copied to this name.
   if (parsed === null || manifestFileName(parsed.manifest) !== manifestFileName(record)) return record;
-  const { wasRunning, disks } = parsed.manifest;
+  const { wasRunning, wasFrozen, disks } = parsed.manifest;
   const isUnauthenticated = !parsed.isAuthenticated;
   const change = (current: VmBackupRecord) =>
     current.phase === 'taking'
-      ? ({ ...current, phase: 'kept', wasRunning, disks, isUnauthenticated } as const)
+      ? ({ ...current, phase: 'kept', wasRunning, wasFrozen, disks, isUnauthenticated } as const)
       : current;
   return (await updateBackupRecord(deps, { record, change }, signal)) ?? record;
 };

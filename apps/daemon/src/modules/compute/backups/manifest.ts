@@ -32,11 +32,11 @@ const toSortedEntries = (object: object = {}) => Object.entries(object).sort(([a
  * in the object store.
  */
 const computeSignature = (
-  { v, id, fence, vm, takenAtMs, takenBy, wasRunning, disks }: VmBackupManifest,
+  { v, id, fence, vm, takenAtMs, takenBy, wasRunning, wasFrozen, disks }: VmBackupManifest,
   { key, place }: Signing,
 ): Buffer => {
   const signed = [
-    [v, place.kind, id, fence, takenAtMs, takenBy, wasRunning],
+    [v, place.kind, id, fence, takenAtMs, takenBy, wasRunning, wasFrozen ?? false],
     [vm.id, vm.name, vm.cpus, vm.memoryBytes, vm.networks, vm.hasSeed, vm.includesSeed ?? false],
     [toSortedEntries(vm.labels), vm.description ?? '', toSortedEntries(vm.placement), toSortedEntries(vm.settings)],
     disks.map((disk) => [

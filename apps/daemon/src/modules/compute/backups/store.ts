@@ -48,6 +48,8 @@ export const VmBackupManifestSchema = z.object({
     .max(2 ** 47),
   takenBy: z.string().max(256),
   wasRunning: z.boolean(),
+  /** True if the guest's file systems were frozen. Absent in backups of 0.3.2. */
+  wasFrozen: z.boolean().optional(),
   /**
    * `sizeBytes` and `sha256` refer to the unencrypted disk. `key` is the disk's encryption key, wrapped with the
    * cluster key, or null if the disk is not encrypted.

@@ -97,6 +97,9 @@ const getReport = ({ store }: StatusSources, { name, value }: VmResource): VmRep
   return isMigrating ? { ...report, state: 'migrating', pid: null, detail: null } : null;
 };
 
+const getGuestAddresses = (deps: StatusSources, vm: VmResource, mac: string): string[] =>
+  getReport(deps, vm)?.guestAgent?.nics.find((nic) => nic.mac === mac)?.addresses ?? [];
+
 /** Returns the last reported state of a cached VM. */
 export const getVmState = (deps: VmsDeps, vm: VmResource): VmState => getReport(deps, vm)?.state ?? 'unknown';
 
@@ -141,6 +144,7 @@ const toStatusFields = (deps: VmsDeps, vm: VmResource) => {
     detail: report === null ? unknownDetail : report.detail,
     pid: report?.pid ?? null,
     isRestartNeeded: report?.isRestartNeeded ?? false,
+    hasGuestAgent: report?.guestAgent !== undefined,
     isStale: silence !== null,
     reportedAt: atMs === null ? null : new Date(atMs).toISOString(),
     conditions: getConditions(deps, vm),
@@ -187,17 +191,26 @@ export const toVm = async (deps: VmsDeps, vm: VmResource, signal: AbortSignal): 
       image,
     })),
     iso: spec.iso?.image ?? null,
-    nics: spec.nics.map((nic) => ({ ...nic, network: nic.network.name })),
+    nics: spec.nics.map((nic) => ({
+      ...nic,
+      network: nic.network.name,
+      guestAddresses: getGuestAddresses(deps, vm, nic.mac),
+    })),
     task,
     failure: failed?.error ? { jobId: failed.id, kind: failed.kind, ...failed.error } : null,
   };
 };
 
-const getSearchTerms = ({ value: { spec, node } }: VmResource) => [
-  spec.name,
-  node,
-  ...spec.disks.flatMap(({ image, volume }) => [image, volume.pool.name]),
-  ...spec.nics.flatMap(({ network, mac, address }) => [network.name, mac, address]),
+const getSearchTerms = (deps: StatusSources, vm: VmResource) => [
+  vm.value.spec.name,
+  vm.value.node,
+  ...vm.value.spec.disks.flatMap(({ image, volume }) => [image, volume.pool.name]),
+  ...vm.value.spec.nics.flatMap(({ network, mac, address }) => [
+    network.name,
+    mac,
+    address,
+    ...getGuestAddresses(deps, vm, mac),
+  ]),
 ];
 
 /** Returns the cached VMs that match a request's filters, sorted by name. Without filters, no VM is examined. */
@@ -214,7 +227,7 @@ const findMatching = (deps: VmsDeps, { node, selector, state, search }: ListVmsI
     vms = vms.filter(({ metadata }) => matches(metadata.labels));
   }
   if (state !== undefined) vms = vms.filter((vm) => getVmState(deps, vm) === state);
-  return filterBySearch(vms, search, getSearchTerms);
+  return filterBySearch(vms, search, (vm) => getSearchTerms(deps, vm));
 };
 
 /**
