@@ -9,6 +9,7 @@ import { parseArgs } from 'node:util';
 import { etcdVersions } from './lib/etcd-versions.mjs';
 import { switchToPinnedNode } from './lib/node.mjs';
 import { etcdVersionsDir, root } from './lib/paths.mjs';
+import { qemu10BinDir } from './lib/qemu-10.mjs';
 import { printProblem, setup } from './lib/setup.mjs';
 import { checks, projects } from './lib/steps.mjs';
 import { runTasks } from './lib/turbo.mjs';
@@ -87,8 +88,8 @@ async function runProject(project, { env }) {
   const extended = all || project.isLong === true || filters.length > 0;
   const counts = await runVitestProject({
     project: project.project ?? project.name,
-    filters,
-    env: projectEnv,
+    filters: filters.length > 0 ? filters : (project.files ?? []),
+    env: project.needs.qemu10 ? { ...projectEnv, PATH: `${qemu10BinDir}:${env.PATH}` } : projectEnv,
     extended,
     repeats: project.repeats,
   });

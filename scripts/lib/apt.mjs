@@ -10,10 +10,11 @@ const keyringDir = '/usr/share/keyrings';
 /**
  * Downloads packages of a Debian suite into `dir` and unpacks them into `target`.
  *
- * @param {{ suite: string, packages: string[], dir: string, target: string }} options `dir` is a scratch directory.
+ * @param {{ suite: string, packages: string[], dir: string, target: string, withDependencies?: boolean }} options `dir`
+ *   is a scratch directory.
  * @throws {SetupProblem} if a tool, the keyring or a mirror is missing, or if the download fails
  */
-export async function unpackDebianPackages({ suite, packages, dir, target }) {
+export async function unpackDebianPackages({ suite, packages, dir, target, withDependencies = false }) {
   for (const tool of ['apt-get', 'dpkg-deb']) {
     if (which(tool) === undefined) throw new SetupProblem(`${tool} was not found on this system`);
   }
@@ -31,7 +32,8 @@ export async function unpackDebianPackages({ suite, packages, dir, target }) {
     }
     const debs = join(dir, 'debs');
     mkdirSync(debs, { recursive: true });
-    const download = await capture('apt-get', ['-c', config, '-q', 'download', ...packages], { cwd: debs });
+    const names = withDependencies ? await addDependencies(config, packages) : packages;
+    const download = await capture('apt-get', ['-c', config, '-q', 'download', ...names], { cwd: debs });
     if (download.status !== 0) {
       lastError = tail(download.stderr || download.stdout);
       continue;
@@ -43,6 +45,13 @@ export async function unpackDebianPackages({ suite, packages, dir, target }) {
     `apt failed to download ${packages.join(' and ')} (suite ${suite}) from the configured mirror`,
     { detail: lastError },
   );
+}
+
+/** Returns the packages with everything that they need. In the private apt state, no package is installed. */
+async function addDependencies(config, packages) {
+  const args = ['-c', config, '--simulate', '--no-install-recommends', 'install', ...packages];
+  const { stdout } = await capture('apt-get', args);
+  return [...new Set([...packages, ...[...stdout.matchAll(/^Inst (\S+)/gm)].map(([, name]) => name)])];
 }
 
 /** Returns the complete archive keyring, because an unreleased suite is signed with the keys of earlier releases. */

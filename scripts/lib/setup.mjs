@@ -11,6 +11,7 @@ import { ensureNodeModules } from './node-modules.mjs';
 import { canInstallPackages, provideTool } from './optional-tools.mjs';
 import { SetupProblem } from './problem.mjs';
 import { ensureQemu } from './qemu.mjs';
+import { ensureQemu10 } from './qemu-10.mjs';
 import { ensureTinyLinux } from './tiny-linux.mjs';
 import { quietEnv } from './turbo.mjs';
 
@@ -20,8 +21,9 @@ const minimumNode = [20, 19];
 /**
  * Installs the dependencies, builds the workspaces and provides the requested tools.
  *
- * @param {{ etcd?: boolean, etcdVersions?: boolean, chromium?: boolean, qemu?: boolean, debianGuest?: boolean, build?:
- *   boolean, dashboard?: boolean }} needs `dashboard` selects whether the build includes the dashboard.
+ * @param {{ etcd?: boolean, etcdVersions?: boolean, chromium?: boolean, qemu?: boolean, qemu10?: boolean,
+ *   debianGuest?: boolean, build?: boolean,
+ *   dashboard?: boolean }} needs `dashboard` selects whether the build includes the dashboard.
  * @param {{ require?: 'none' | 'installable' | 'all' }} [options] Which of Chromium, QEMU and the Linux guest fail the
  *   setup when they are needed and missing. `installable` means Chromium and QEMU, and only if setup could have
  *   installed them.
@@ -36,6 +38,7 @@ export async function setup(
     etcdVersions = false,
     chromium = false,
     qemu = false,
+    qemu10 = false,
     debianGuest = false,
     build = true,
     dashboard = true,
@@ -56,6 +59,7 @@ export async function setup(
         ),
         etcd ? ensureEtcd({ log }).then((found) => Object.assign(tools, { etcd: found })) : undefined,
         etcdVersions ? ensureEtcdVersions({ log }) : undefined,
+        qemu10 ? ensureQemu10({ log }) : undefined,
         provideTestTools({ chromium, qemu, debianGuest, require, log }).then((found) => Object.assign(tools, found)),
       ]);
       const problems = outcomes.filter((outcome) => outcome.status === 'rejected').map((outcome) => outcome.reason);

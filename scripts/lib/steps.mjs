@@ -9,6 +9,7 @@ export const checks = ['typecheck:node', 'typecheck', 'lint', 'lint:imports', 'l
  * - `repeats`: failed files are run once more (see `runVitestProject`). Projects that run whole clusters never set it,
  *   because a retry would hide a race that breaks a guarantee only now and then.
  * - `isLong`: only `npm run test:all` runs the project.
+ * - `files`: the default file filters.
  * - `etcd`: runs `project` with that minor version of etcd, unless setup chose the same version.
  */
 export const projects = [
@@ -23,6 +24,13 @@ export const projects = [
     needs: { etcd: true, etcdVersions: true, build: true },
     isLong: true,
   })),
+  {
+    name: 'qemu-10',
+    project: 'int',
+    files: ['apps/agent/', 'packages/qemu/', 'main/migration', 'main/vm-', 'apps/cli/src/vm-'],
+    needs: { etcd: true, build: true, qemu: true, qemu10: true },
+    isLong: true,
+  },
   {
     name: 'drills',
     needs: { etcd: true, etcdVersions: true, build: true, chromium: true, qemu: true, debianGuest: true },

@@ -29,6 +29,7 @@ const MigrationSchema = z.object({
 });
 const NodesSchema = z.array(z.object({ 'node-name': z.string() }));
 const VersionSchema = z.object({ qemu: z.object({ major: z.number(), minor: z.number(), micro: z.number() }) });
+const StatusSchema = z.object({ status: z.string() });
 const KvmSchema = z.object({ enabled: z.boolean() });
 /** Five announcements within about a second. These are the defaults of QEMU's migration parameters `announce-*`. */
 const ANNOUNCEMENTS = { rounds: 5, initial: 50, step: 100, max: 550 };
@@ -66,6 +67,9 @@ export const announceGuest = async (qmp: Qmp): Promise<void> => void (await qmp.
 /** Resumes the guest and announces it, because this can be the first time that the guest runs on this node. */
 export const resumeGuest = async (qmp: Qmp, signal?: AbortSignal): Promise<void> => {
   await qmp.run('cont', {}, { signal });
+  // `cont` has no effect on a guest that has suspended itself.
+  const { status } = StatusSchema.parse(await qmp.run('query-status', {}, { signal }));
+  if (status === 'suspended') await qmp.run('system_wakeup', {}, { signal });
   await announceGuest(qmp);
 };
 

@@ -15,16 +15,23 @@ import type { GuestAgent } from './guest-agent';
 import type { LocalVmRecord } from './record';
 import type { SampleBuffer } from './samples';
 
-/** Maps QEMU's run states to VM states. Apart from `io-error` and `shutdown`, a state not listed here is transient. */
-export const QEMU_STATES: Readonly<Record<string, ProcessState>> = {
-  running: 'running',
-  suspended: 'running',
-  paused: 'paused',
-  'guest-panicked': 'panicked',
-  'internal-error': 'panicked',
-  inmigrate: 'migrating',
-  'finish-migrate': 'migrating',
-  postmigrate: 'migrating',
+/**
+ * Maps QEMU's run states (`RunState` in the QMP reference) to VM states. `io-error` and `shutdown` are handled
+ * separately. `save-vm` and `restore-vm` are not listed, because QEMU answers no query while they last.
+ */
+export const QEMU_STATES: Readonly<Record<string, ObservedState>> = {
+  running: { state: 'running' },
+  paused: { state: 'paused' },
+  prelaunch: { state: 'paused', detail: 'the guest was reset and has not run since' },
+  suspended: { state: 'paused', detail: 'the guest has suspended itself to RAM' },
+  debug: { state: 'paused', detail: 'a debugger has stopped the guest' },
+  colo: { state: 'paused' },
+  'guest-panicked': { state: 'panicked', isNews: true },
+  watchdog: { state: 'panicked', detail: "the guest's watchdog expired", isNews: true },
+  'internal-error': { state: 'panicked', detail: 'the hypervisor could not continue the guest', isNews: true },
+  inmigrate: { state: 'migrating' },
+  'finish-migrate': { state: 'migrating' },
+  postmigrate: { state: 'migrating' },
 };
 
 /** A state to record. `isNews` marks a change that nobody requested, which must be reported to a replica. */

@@ -61,6 +61,8 @@ export type VmContext = VmDeps &
     readonly boot: string;
     /** Called whenever the status of a VM may have changed. */
     readonly onStatusChange: () => void;
+    /** Called with a VM's ID whenever its guest is found to have panicked. */
+    readonly onPanic: (id: string) => void;
     /** Returns the current runs (QEMU processes) of all VMs. */
     readonly runs: () => readonly { readonly name: string; readonly startOrder: number }[];
   };

@@ -12,6 +12,7 @@ import {
   getHardware,
   isSameHardware,
 } from '@quorate/core/compute/vm-hardware';
+import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { resolveBackingVolumes } from '@quorate/qemu/disk-chain';
@@ -97,6 +98,7 @@ export const createSnapshot = async (vm: ManagedVm, name: string, signal: AbortS
           board: await queryMachineType(activeRun.qmp),
         },
         nics: getNicAddresses(activeRun.run.spec.nics),
+        settings: getVmSettings(activeRun.run.spec),
       }
     : {};
   try {
@@ -193,5 +195,11 @@ export const revertToSnapshot = async (
     await revertDisks(onlineDisks(qmp, spec.disks.length));
     await resumeGuest(qmp, signal);
   };
-  await launch(vm, spec, { signal, board: memory?.board ?? null, memoryBytes, onStarted });
+  // The memory needs the hardware version and the settings that it was saved with. The VM then shows a pending change.
+  const savedSpec = { ...spec, ...getVmSettings(saved?.settings ?? {}), startOrder: spec.startOrder };
+  try {
+    await launch(vm, savedSpec, { signal, board: memory?.board ?? null, memoryBytes, onStarted });
+  } finally {
+    await vm.trySave({ spec });
+  }
 };

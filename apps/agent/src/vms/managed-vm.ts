@@ -297,15 +297,12 @@ export class ManagedVm {
     const { status } = StatusSchema.parse(
       await qmp.run('query-status', {}, { timeoutMs: null, ...(signal === NEVER_ABORTED ? {} : { signal }) }),
     );
-    const observed =
-      status === 'io-error'
-        ? await describeDiskError(qmp, activeRun?.run.spec)
-        : { state: QEMU_STATES[status], isNews: QEMU_STATES[status] === 'panicked' };
+    const observed = status === 'io-error' ? await describeDiskError(qmp, activeRun?.run.spec) : QEMU_STATES[status];
     if (activeRun === null || this.activeRun !== activeRun || activeRun.exitHandled !== null) return status;
     if (this.transientState === 'unresponsive') this.setTransientState(null);
     if (status === 'shutdown') await this.terminate(activeRun.requestedExit ?? { state: 'powered-off', isNews: true });
-    else if (observed.state !== undefined && observed.state !== this.record.state)
-      await this.setState({ ...observed, state: observed.state });
+    else if (observed !== undefined && observed.state !== this.record.state) await this.setState(observed);
+    if (observed?.state === 'panicked') this.context.onPanic(this.record.spec.id);
     return status;
   }
 

@@ -19,6 +19,7 @@ import { createSnapshot, deleteSnapshot, resizeDisk, revertToSnapshot } from './
 import type { GuestAgent } from './guest-agent';
 import { ManagedVm } from './managed-vm';
 import { pollMigrationVerdict, registerMigrationCalls, settleMigration } from './migration';
+import { restartAfterPanic } from './panic';
 import { interruptForForcedStop, pause, reattach, reset, restartAfterReboot, resume, start, stop } from './power';
 import { openRecordStore } from './record';
 import { getBusyCpus } from './samples';
@@ -70,6 +71,7 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
   );
   const context: VmContext = {
     onStatusChange: reporter.check,
+    onPanic: (id) => restartAfterPanic(vms.get(id)),
     ...deps,
     ...{ logger, clock, signal, callReplica, records },
     // The start time of PID 1 is part of the boot ID, because a container restarts without a kernel boot. A simulated

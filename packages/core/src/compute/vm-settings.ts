@@ -96,7 +96,7 @@ export const VM_SETTINGS = {
     fallback: 'pause',
     label: 'After a panic',
     description:
-      'What happens after a kernel panic in the guest. `pause` keeps the VM for debugging. Default: `restart`.',
+      'What happens after a kernel panic in the guest, or when its watchdog expires. `pause` keeps the VM for debugging. Default: `restart`.',
     needsRestart: false,
   }),
   hardwareVersion: defineSetting({

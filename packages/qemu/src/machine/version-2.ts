@@ -20,7 +20,8 @@ export const buildVersion2 = (input: MachineInput): string[] => {
     ...(getVmSettings(spec).arch === 'x86_64' ? buildPcBoard(input) : buildArmBoard(input)),
     // Desktop editions of Windows use at most two sockets.
     ...['-smp', `${spec.cpus},sockets=1,cores=${spec.cpus},threads=1`, '-cpu', buildCpuOption(spec, accel)],
-    ...['-boot', 'strict=on', '-action', 'watchdog=reset'],
+    // The agent handles an expired watchdog like a panic.
+    ...['-boot', 'strict=on', '-action', 'watchdog=pause'],
     ...onRootBus('2', { driver: 'qemu-xhci', id: 'usb' }),
     ...device({ driver: 'usb-tablet', bus: 'usb.0', port: '1' }),
     ...(getVmSettings(spec).arch === 'x86_64' ? [] : device({ driver: 'usb-kbd', bus: 'usb.0', port: '2' })),
