@@ -8,6 +8,7 @@ import type { Config } from '@quorate/core/config/schema';
 import { toAppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { freeBytes } from '@quorate/host/disk';
+import { getForwardingFacts } from './networks/forward-ports';
 import { localIpv4Networks } from '@quorate/host/local-addresses';
 import { acquireLock } from '@quorate/kit/file-lock';
 import { runLoop } from '@quorate/kit/loop';
@@ -69,7 +70,7 @@ export const startAgent = async (
   let everyMs = config.heartbeat;
   const sendHeartbeat = async (loopSignal: AbortSignal): Promise<void> => {
     const addresses = (await localIpv4Networks()).slice(0, MAX_NODE_ADDRESSES);
-    const facts = { ...hostFacts, ...getServiceFacts(), addresses };
+    const facts = { ...hostFacts, ...getServiceFacts(), addresses, ...(await getForwardingFacts(config)) };
     try {
       ({ everyMs } = await callReplica(nodeRequests.heartbeat, { facts }, loopSignal));
     } catch (error) {

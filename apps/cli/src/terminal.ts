@@ -18,6 +18,8 @@ export type Terminal = {
   readonly isOutTty: boolean;
   /** True if the terminal is interactive, so that the command can prompt the user. */
   readonly isInteractive: boolean;
+  /** True if standard error is a terminal that can overwrite its last line, as a progress bar requires. */
+  readonly canRedraw?: boolean;
   readonly hasColor: boolean;
   /** The width of standard output in characters, or null if it is unlimited. */
   readonly columns: number | null;
@@ -56,6 +58,7 @@ export const processTerminal = (env: Environment): Terminal => ({
   err: (text) => void process.stderr.write(text),
   isOutTty: process.stdout.isTTY === true,
   isInteractive: process.stdin.isTTY === true && process.stderr.isTTY === true,
+  canRedraw: process.stderr.isTTY === true && env.TERM !== 'dumb',
   hasColor: process.stdout.isTTY === true && (env.NO_COLOR ?? '') === '' && env.TERM !== 'dumb',
   columns: process.stdout.isTTY === true && process.stdout.columns > 0 ? process.stdout.columns : null,
   prompt: (question, signal) => promptUser(PROCESS_STREAMS, question, { signal, echo: true }),

@@ -35,6 +35,8 @@ export type OutgoingResponse = {
   readonly body: string;
   /** The delay that the Retry-After header asks for, bounded by `parseRetryAfter`. */
   readonly retryAfterMs?: number;
+  /** The target of a redirect, which can be a relative URL. */
+  readonly location?: string;
 };
 
 type Destination = Pick<OutgoingRequest, 'allowLocal' | 'proxySettings' | 'signal'>;
@@ -73,8 +75,11 @@ export const sendOutgoing = async (request: OutgoingRequest): Promise<OutgoingRe
       if (size < maxBytes) chunks.push(chunk.subarray(0, maxBytes - size));
       size += chunk.length;
     }
+    const { statusCode: status = 0 } = response;
+    const { location } = response.headers;
     return {
-      status: response.statusCode ?? 0,
+      status,
+      ...(status >= 300 && status < 400 && location !== undefined ? { location } : {}),
       body: Buffer.concat(chunks).toString('utf8'),
       ...parseRetryAfter(response.headers),
     };

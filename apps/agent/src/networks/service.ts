@@ -18,6 +18,7 @@ import { nicDeviceOption } from '@quorate/qemu/machine/command-line';
 import { z } from 'zod';
 import type { AgentContext } from '../context';
 import { openFilter } from './filter';
+import { findFreePort } from './forward-ports';
 import { createSwitchSupervisor, type Forwarding, planNatNic, requireFreePort } from './nat';
 import { SWITCH_FILES } from './switch';
 import { linkSockets, prepareSwitchDir, writeForSwitch } from './switch-dir';
@@ -126,6 +127,7 @@ export const startNetworkService = async (
   let lastReading = { atMs: clock.monotonic(), result: reconcile() };
 
   context.handle(networkCalls.bridges, async (_, call) => ({ bridges: await taps.bridges(call.signal) }));
+  context.handle(networkCalls.findFreePort, async ({ ports }) => ({ port: await findFreePort(ports, forwarding) }));
   context.handle(networkCalls.filter, async (update, call) => {
     await filter.update(update, call.signal);
     if (nicFiles.hasPlugs()) await supervisor.reload(call.signal);

@@ -21,6 +21,7 @@ import { formatSelected, getLabelLines, LABELS_COLUMN } from '../view/labels';
 import { formatKeyValues, formatTable, sanitizeLine } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { uploadFile } from './file';
+import { imageCatalogCommand, imageFetchCommand } from './image-catalog';
 import { defineLabelCommand, SELECTOR_OPTION, type SelectorOptions } from './labels';
 import { followTask, NO_WAIT_OPTION, type TaskOptions, YES_OPTION } from './vm-task';
 
@@ -28,6 +29,8 @@ type CreateOptions = TaskOptions &
   Partial<Record<'file' | 'clusterFile' | 'url' | 'sha256', string>> & { readonly format?: ImageFormat };
 
 const NAME_ARGUMENT = ['<image>', 'name of the image'] as const;
+
+const CATALOG_HINT = 'Debian, Ubuntu and other images are downloaded on first use. See "quorate image catalog list".\n';
 
 const formatSize = (amount: number | null): string => (amount === null ? '-' : formatBytes(amount));
 const listImages = (client: QuorateClient, selector?: string) =>
@@ -74,6 +77,7 @@ const listCommand: CommandFactory = (run) =>
             session.terminal,
           );
         printResult(session, list, () => formatSelected(view(), list.images.length, selector));
+        if (session.terminal.isOutTty && !session.isJson) session.terminal.err(CATALOG_HINT);
       }),
     );
 
@@ -196,6 +200,8 @@ export const imageCommand = defineCommandGroup('image', 'Manage disk images and 
   listCommand,
   showCommand,
   createCommand,
+  imageFetchCommand,
+  imageCatalogCommand,
   defineLabelCommand('image', 'debian-13'),
   deleteCommand,
 ]);

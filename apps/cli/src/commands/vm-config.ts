@@ -10,6 +10,7 @@ import {
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Command } from 'commander';
 import type { Session } from '../session';
+import { formatCreatedVm } from '../view/created-vm';
 import { type CommandFactory, defineCommand, parseWholeNumber, readSecretLines, validateInput } from './command';
 import { parseLabels } from './labels';
 import { type PlacementOptions, parsePlacementOptions, withPlacementOptions } from './placement';
@@ -42,7 +43,7 @@ const withHardwareOptions = (command: Command): Command =>
     )
     .option(
       '--forward <[udp:]host:guest>',
-      "forward a port on the node to a port on the VM's first NIC; can be repeated",
+      'forward a port on the node to a port on the VM\'s first NIC; can be repeated, or "none"',
       collect,
     )
     .option(
@@ -110,11 +111,6 @@ type CloudInitOptions = {
 
 const readCloudInit = async (session: Session, { user, passwordStdin, sshKey = [] }: CloudInitOptions) => {
   if (user === undefined && !passwordStdin && sshKey.length === 0) return undefined;
-  if (user === undefined)
-    throw new AppError('INVALID_INPUT', {
-      message: '--password-stdin and --ssh-key require --user',
-      hint: 'Specify the guest user with --user NAME.',
-    });
   const read = (file: string) =>
     readFile(file, 'utf8').catch((cause: unknown) =>
       Promise.reject(new AppError('INVALID_INPUT', { message: `cannot read the SSH key file ${file}`, cause })),
@@ -148,18 +144,19 @@ export const vmCreateCommand: CommandFactory = (run) =>
   withSharedOptions(
     defineCommand(
       'create',
-      'Create a VM and start it. The VM boots from a disk image or an ISO image. By default, it has 1 vCPU, 256 MiB of memory and one NIC on the network "default".',
+      'Create a VM and start it. The VM boots from a disk image or an ISO image. Its default size depends on the image, and it has one NIC on the network "default". With SSH keys and without --forward, a free port on the node is forwarded to port 22.',
       [
+        'quorate vm create web --image debian/13 --ssh-key ~/.ssh/id_ed25519.pub',
         'quorate vm create first --image tiny',
-        'quorate vm create web1 --image debian-13 --cpus 2 --memory 2G --disk 20G',
-        'quorate vm create web2 --image debian-13 --memory 2G --user ada --ssh-key ~/.ssh/id_ed25519.pub --forward 2222:22',
+        'quorate vm create web1 --image ubuntu/24.04 --cpus 2 --memory 2G --disk 20G',
+        'quorate vm create web2 --image debian/13 --memory 2G --user ada --ssh-key ~/.ssh/id_ed25519.pub --forward 2222:22',
         'quorate vm create db1 --iso installer --memory 4G --disk 40G --pool nas --ha',
       ],
     )
       .argument('<name>', 'name of the new VM')
-      .option('--image <image>', 'disk image to create the disk from (default: an empty disk)')
+      .option('--image <image>', 'catalog image such as debian/13, or an imported disk image (default: an empty disk)')
       .option('--iso <image>', 'ISO image to insert into the CD-ROM drive')
-      .option('--disk <size>', 'size of the disk, such as 20G (default: the size of the image, or 1G)'),
+      .option('--disk <size>', 'size of the disk, such as 20G (the default depends on the image)'),
   )
     .option(
       '--node <node>',
@@ -169,7 +166,7 @@ export const vmCreateCommand: CommandFactory = (run) =>
       '--pool <pool>',
       'storage pool for the disk (default: "local"; with --ha, the shared pool that has the most free space)',
     )
-    .option('--user <name>', 'name of the guest user account to create with cloud-init')
+    .option('--user <name>', "name of the guest user account (default: the image's user)")
     .option('--password-stdin', "read the guest user's password from standard input")
     .option('--ssh-key <file>', 'file with SSH public keys for the guest user; can be repeated', collect)
     .option('--label <key=value>', 'label of the VM; can be repeated', collect)
@@ -192,19 +189,19 @@ export const vmCreateCommand: CommandFactory = (run) =>
           ...parsePlacementOptions(options),
           start,
           nics,
+          forwardSsh: options.forward === undefined ? undefined : false,
           labels: options.label && parseLabels(options.label),
           description: options.description,
           cloudInit: await readCloudInit(session, options),
         };
         const input = validateInput(CreateVmInputSchema, request, 'vm create');
-        const formatSuccess = (task: { node: string }) =>
-          start
-            ? `VM ${name} is running on node ${task.node}. To open its console, run "quorate vm console ${name}".`
-            : `Created VM ${name} on node ${task.node}. The VM is stopped.`;
         await runTask(session, {
           wait,
           request: (api, callOptions) => api.vms.create.mutate(input, callOptions),
-          formatSuccess,
+          formatSuccess: async (_task, client) => {
+            const vm = await client.request(VmSchema, (api, callOptions) => api.vms.get.query({ name }, callOptions));
+            return formatCreatedVm(vm, { start, hasKeys: options.sshKey !== undefined });
+          },
         });
         warnAboutHa(session, options);
       }),

@@ -9,7 +9,7 @@ import { isErrorCode } from '@quorate/core/errors/codes';
 import type { Command } from 'commander';
 import type { Api, QuorateClient } from '../client';
 import type { Session } from '../session';
-import { sanitizeLine } from '../view/table';
+import { createProgressDisplay, type Progress } from '../view/progress';
 import { defineCommand, printResult } from './command';
 import { followJob } from './job-wait';
 
@@ -32,7 +32,7 @@ export const defineVmTaskCommand = (name: string, description: string, examples:
 type RunTaskOptions = TaskOptions & {
   readonly request: (api: Api, callOptions: { readonly signal: AbortSignal }) => Promise<unknown>;
   /** Formats the message that is printed after the job succeeds. */
-  readonly formatSuccess: (task: VmTask) => string;
+  readonly formatSuccess: (task: VmTask, client: QuorateClient) => Promise<string> | string;
 };
 
 /**
@@ -44,7 +44,8 @@ export const runTask = async (session: Session, { request, formatSuccess, wait }
   const task = await client.request(VmTaskSchema, request);
   if (!wait) return printResult(session, task, () => `${task.jobId}\n`);
   await followTask(session, client, task.jobId);
-  printResult(session, task, () => `${formatSuccess(task)}\n`);
+  const message = session.isJson ? '' : await formatSuccess(task, client);
+  printResult(session, task, () => `${message}\n`);
 };
 
 /**
@@ -59,13 +60,15 @@ export const followTask = async (
 ): Promise<Job> => {
   const { jobId, prefix } = typeof task === 'string' ? { jobId: task, prefix: '' } : task;
   let last: Job | null = null;
-  let lastMessage: string = '';
-  for await (const job of followJob(session, { client, id: jobId, deadline: null })) {
-    last = job;
-    const message = describeProgress(job);
-    if (message !== '' && message !== lastMessage && !session.isJson)
-      session.terminal.err(`${prefix}${sanitizeLine(message)}\n`);
-    lastMessage = message || lastMessage;
+  const display = createProgressDisplay(session.terminal, prefix);
+  try {
+    for await (const job of followJob(session, { client, id: jobId, deadline: null })) {
+      last = job;
+      const progress = describeProgress(job);
+      if (progress !== null && !session.isJson) display.update(progress);
+    }
+  } finally {
+    display.end();
   }
   if (last?.phase === 'succeeded') return last;
   const code = last?.phase === 'cancelled' ? 'JOB_CANCELLED' : (last?.error?.code ?? '');
@@ -77,12 +80,10 @@ export const followTask = async (
   });
 };
 
-const describeProgress = ({ phase, progress, error, waitsFor }: Job): string => {
-  if (phase === 'retrying') return `retrying after an error: ${error?.message}`;
-  if (phase !== 'running') return waitsFor === null ? '' : `waiting for ${waitsFor}`;
-  return progress === null
-    ? ''
-    : `${progress.message}${progress.percent === null ? '' : ` (${Math.floor(progress.percent / 10) * 10}%)`}`;
+const describeProgress = ({ phase, progress, error, waitsFor }: Job): Progress | null => {
+  if (phase === 'retrying') return { message: `retrying after an error: ${error?.message}`, percent: null };
+  if (phase === 'running') return progress?.message ? progress : null;
+  return waitsFor === null ? null : { message: `waiting for ${waitsFor}`, percent: null };
 };
 
 /**

@@ -169,6 +169,7 @@ export const formatVm = (vm: Vm, nowMs: number): string =>
     ['To fix', vm.failure?.hint ?? null],
     ['Node', `${vm.node}${vm.pid === null ? '' : ` (QEMU PID ${vm.pid})`}`],
     ['Guest agent', vm.state === 'running' ? formatGuestAgent(vm) : null],
+    ['SSH', vm.ssh?.command ?? null],
     ['High availability', vm.ha ? 'enabled' : 'disabled'],
     ['vCPUs', String(vm.cpus)],
     ['Memory', formatBytes(vm.memoryBytes)],

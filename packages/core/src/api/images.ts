@@ -30,6 +30,7 @@ export const ImageDefaultsSchema = z.object({
     .regex(/^[a-z_][a-z0-9_.-]{0,31}$/, 'must be a user name such as "debian"')
     .optional()
     .describe('The user that cloud-init creates in this image.'),
+  cpus: z.number().int().min(1).max(255).optional().describe('Number of vCPUs.'),
   memoryBytes: z.number().int().positive().optional().describe('Memory size.'),
   diskBytes: z.number().int().positive().optional().describe('Disk size.'),
 });

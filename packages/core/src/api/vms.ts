@@ -75,6 +75,11 @@ export const VmSchema = z.object({
       forwards: z.array(ForwardSchema),
     }),
   ),
+  /** How to log in, or null if the VM has no forward to port 22 and no known address on a bridge. */
+  ssh: z
+    .object({ user: z.string().nullable(), host: z.string(), port: z.number(), command: z.string() })
+    .nullable()
+    .default(null),
   ha: z.boolean(),
   ...VM_SETTING_FIELDS,
   startOrder: z.number().int(),
@@ -216,7 +221,9 @@ const AUTHORIZED_KEY =
 export const CloudInitSchema = z.strictObject({
   user: z
     .string()
-    .regex(/^[a-z_][a-z0-9_-]{0,31}$/, 'must be a username of 1 to 32 lowercase letters, digits, "_" or "-"'),
+    .regex(/^[a-z_][a-z0-9_-]{0,31}$/, 'must be a username of 1 to 32 lowercase letters, digits, "_" or "-"')
+    .optional()
+    .describe("The guest's user. Default: the image's user, or `quorate` if the image has none."),
   password: z.string().min(1).max(128).optional().meta({
     secret: true,
     description: 'Password for signing in on the console. Only its hash is passed to the guest.',
@@ -230,15 +237,21 @@ export type CloudInit = z.output<typeof CloudInitSchema>;
 
 export const CreateVmInputSchema = z.object({
   name: ComputeNameSchema,
-  cpus: Cpus.default(1),
-  memoryBytes: MemoryBytes.default(256 * MIB),
-  image: ImageName.optional().describe('Image to create the disk from. If omitted, the disk is empty.'),
+  cpus: Cpus.optional().describe('Number of vCPUs. The default depends on the image.'),
+  memoryBytes: MemoryBytes.optional().describe('Memory size in bytes. The default depends on the image.'),
+  image: ImageName.optional().describe(
+    'Image to create the disk from. A catalog image such as `debian/13` is downloaded on first use. If omitted, the disk is empty.',
+  ),
   iso: ImageName.optional().describe('ISO image to attach to the CD-ROM drive.'),
   diskBytes: DiskBytes.optional().describe(
-    'Disk size in bytes. Default: the size of the image, or 1 GiB without an image.',
+    'Disk size in bytes. The default depends on the image, and is 1 GiB without an image.',
   ),
   cloudInit: CloudInitSchema.optional(),
   nics: Nics.optional().describe('NICs of the VM. Default: one NIC on the `default` network.'),
+  forwardSsh: z
+    .boolean()
+    .optional()
+    .describe('Forward a free node port to port 22 if the VM has SSH keys and no other forwards. Default: true.'),
   node: MemberNameSchema.optional().describe(
     'Target node. Default: the node with the smallest share of its memory allocated.',
   ),

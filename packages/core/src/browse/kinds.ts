@@ -147,6 +147,9 @@ const KINDS = {
   'compute/images': {
     refusal: 'refers to an image file that backups do not include; use "quorate image create" instead',
   },
+  'compute/catalogs': {
+    refusal: 'names a server that new VMs trust; check its URL, and use "quorate image catalog set" instead',
+  },
   'compute/deleted': { is: 'own' },
   'compute/turn': { is: 'own' },
   'compute/nodes': {

@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { nodeCall } from './link';
 import { ProtectionSchema, RuleSetSchema } from './network-rules';
-import { ComputeNameSchema, VmNicSchema, VmSpecSchema, VolumeSchema } from './vm';
+import { ComputeNameSchema, ForwardSchema, VmNicSchema, VmSpecSchema, VolumeSchema } from './vm';
 
 /** The virtual size of a seed volume: a 1.44 MB floppy disk. */
 export const SEED_BYTES = 1_474_560;
@@ -62,6 +62,12 @@ export type FilterUpdate = z.infer<typeof FilterUpdateSchema>;
 export const networkCalls = {
   /** Each replica sends this when a link starts and after every change. Resolves when the node enforces the update. */
   filter: nodeCall('network.filter', FilterUpdateSchema, z.object({})),
+  /** Returns the first of the TCP ports that the node can forward now. Nodes before 0.4.0 reject the call. */
+  findFreePort: nodeCall(
+    'network.find-free-port',
+    z.object({ ports: z.array(ForwardSchema.shape.hostPort).max(64) }),
+    z.object({ port: ForwardSchema.shape.hostPort.nullable() }),
+  ),
   /** Lists the network bridges that currently exist on the host. */
   bridges: nodeCall('network.bridges', z.object({}), z.object({ bridges: z.array(z.string()) })),
 };

@@ -6,6 +6,7 @@ import { LABEL_FIELDS } from '../resources/metadata';
 
 const ShortTextSchema = z.string().max(64);
 export const MAX_NODE_ADDRESSES = 256;
+export const MAX_FORWARD_PORTS_LENGTH = 1_024;
 export const MAX_WATCHDOG_FAILURE_LENGTH = 300;
 
 /** The static properties of a node's host. `qemuVersion` and `accel` are null if QEMU is not installed. */
@@ -27,6 +28,10 @@ export const NodeFactsSchema = z.object({
    * this.
    */
   hasUnexpectedSharedUser: z.boolean().optional(),
+  /** The address at which users reach forwarded ports. Nodes older than 0.4.0 do not report it. */
+  forwardHost: z.ipv4().optional(),
+  /** The setting `node.forward_ports`. Nodes older than 0.4.0 do not report it. */
+  forwardPorts: z.string().max(MAX_FORWARD_PORTS_LENGTH).optional(),
   /** Why `node.watchdog_device` is not armed although HA VMs run, or null. Nodes older than 0.4.0 omit this. */
   watchdogFailure: z.string().max(MAX_WATCHDOG_FAILURE_LENGTH).nullable().optional(),
 });

@@ -171,6 +171,11 @@ export const VmSpecSchema = z.object({
   startOrder: z.number().int(),
   /** Absent if the VM has never had a rule. A 0.3.2 node drops this field from its copy. */
   placement: PlacementRulesSchema.optional(),
+  /** The guest's user, for the SSH command that Quorate shows. Absent if it is not known. */
+  loginUser: z
+    .string()
+    .regex(/^\w[\w.-]{0,31}$/)
+    .optional(),
   snapshots: z.array(VmSnapshotSchema).max(64),
   createdAt: BoundedTextSchema,
   createdBy: BoundedTextSchema,

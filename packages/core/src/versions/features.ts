@@ -19,6 +19,8 @@ export const features = {
   'fence-offset': '0.4.0',
   /** Scans for VM backups: an older replica would trust a forged manifest, restore it and count it for retention. */
   'authenticated-vm-backups': '0.4.0',
+  /** Image catalogs: an older replica cannot download an image while it creates a VM. */
+  'image-catalogs': '0.4.0',
   /** Reboot jobs: an older replica has no handler for them and cannot read their event. */
   'vm-reboot': '0.4.0',
   /** One HA lease per node: an older replica would revoke the whole lease when one VM stops. */

@@ -13,6 +13,7 @@ import { emptyServices } from './empty-services';
 import { type FakeAccess, fakeAccess } from './fake-access';
 import { fakeAlerts } from './fake-alerts';
 import { fakeKeys } from './fake-ca';
+import { fakeImageCatalogs } from './fake-catalogs';
 import { fakeConsoles } from './fake-consoles';
 import { fakeDuties } from './fake-duties';
 import { fakeFiles } from './fake-files';
@@ -171,6 +172,7 @@ const fakeFeatureServices = (record: RecordCall) =>
     vms: fakeVms(),
     consoles: fakeConsoles(),
     ...fakeStorage(),
+    imageCatalogs: fakeImageCatalogs(),
     nodes: fakeNodes(),
     resources: fakeResources(),
     maxAgeMs: () => 42_000,

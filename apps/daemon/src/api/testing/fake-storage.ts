@@ -11,7 +11,8 @@ const NODES = ['quorate-0', 'quorate-1', 'quorate-2'];
 
 /** Simulates a job that finishes immediately, and resolves to its ID. */
 export type FakeJob = (kind: string, payload: Record<string, string>) => Promise<string>;
-const defaultJob: FakeJob = async () => 'job000000001';
+/** Returns the same job ID for every job. */
+export const defaultJob: FakeJob = async () => 'job000000001';
 
 const creationFields = () => ({ createdAt: new Date().toISOString(), createdBy: 'ada' });
 const readyOnNodes = (nodes: readonly string[]): Pool['nodes'] =>

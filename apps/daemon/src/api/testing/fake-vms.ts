@@ -15,6 +15,7 @@ const buildVm = (name: string, index: number, overrides: Partial<Vm> = {}): Vm =
   node: `quorate-${index % 3}`,
   labels: {},
   description: '',
+  ssh: null,
   state: 'running',
   isStale: false,
   reportedAt: new Date(Date.now() - 3_600_000).toISOString(),
@@ -155,7 +156,7 @@ export const fakeVms = (hasSampleData = false): ApiServices['vms'] => {
     }),
     wait: async () => ({ state: 'applied', message: 'The node has applied the spec.', error: null }),
     consoleLog: async (name) => ({ text: `${get(name).name} login: ` }),
-    create: async ({ name, cpus, memoryBytes, ha, start, placement, spread }) =>
+    create: async ({ name, cpus = 1, memoryBytes = 2 ** 28, ha, start, placement, spread }) =>
       add(name, {
         cpus,
         memoryBytes,

@@ -7,6 +7,7 @@ import type { ClusterModule } from '../cluster/module';
 import type { DataModule } from '../data/module';
 import type { JobsModule } from '../jobs/module';
 import { createVmBackupsService } from './backups/service';
+import { createCatalogsService } from './catalogs/service';
 import { createConsolesService } from './consoles/service';
 import { startComputeHealth } from './health/service';
 import { startNetworksService } from './networks/service';
@@ -22,6 +23,7 @@ import { startVmsService } from './vms/service';
 type ComputeContext = ContextOf<
   | typeof startNodesService
   | typeof createPoolsService
+  | typeof createCatalogsService
   | typeof startNetworksService
   | typeof createVmBackupsService
   | typeof startVmsService
@@ -47,6 +49,7 @@ export const startComputeModule = (
   });
   const { links, store } = nodes;
   const pools = createPoolsService(context, { links, nodes: nodes.all, files: data.files.internalApi, queue });
+  const catalogs = createCatalogsService(context, { nodes: nodes.all, pools, queue });
   const networks = startNetworksService(context, {
     links,
     nodes: async (signal) => nodes.last() ?? nodes.all(signal),
@@ -64,6 +67,7 @@ export const startComputeModule = (
     nodes: nodes.all,
     fencing,
     pools,
+    catalogs,
     networks,
     backups: backups.forVms,
     queue,
@@ -97,9 +101,10 @@ export const startComputeModule = (
     nodeApi: nodes.endpoints,
     // A cluster that is known to have no nodes has no VMs, and does not need to load the VM cache.
     metricsText: async () => (nodes.last()?.length === 0 ? '' : vms.metricsText()),
-    jobKinds: withDirectoryScans([directoryScan, ...pools.kinds, ...backups.kinds, ...vms.kinds]),
+    jobKinds: withDirectoryScans([directoryScan, ...pools.kinds, ...catalogs.kinds, ...backups.kinds, ...vms.kinds]),
     services: {
       consoles: createConsolesService(context, links),
+      imageCatalogs: catalogs.api,
       images: pools.images,
       networks,
       nodes: nodesApi,

@@ -1,5 +1,6 @@
 import type { RecordDecoders } from '../../platform/store/record-decoders';
 import { vmBackupCodec } from './backups/store';
+import { catalogCodec } from './catalogs/store';
 import { networkRulesCodec } from './networks/rules-store';
 import { networkCodec } from './networks/store';
 import { nodeCodec } from './nodes/store';
@@ -12,6 +13,7 @@ export const computeRecords = {
   'compute/network-rules': networkRulesCodec.decode,
   'compute/pools': poolCodec.decode,
   'compute/vm-backups': vmBackupCodec.decode,
+  'compute/catalogs': catalogCodec.decode,
   'compute/images': imageCodec.decode,
   'compute/nodes': nodeCodec.decode,
   'compute/vms': vmCodec.decode,

@@ -1,4 +1,5 @@
 import { vmBackupsRouter } from './backups/router';
+import { imageCatalogsRouter } from './catalogs/router';
 import { networksRouter } from './networks/router';
 import { nodesRouter } from './nodes/router';
 import { imagesRouter } from './pools/images-router';
@@ -10,6 +11,7 @@ import { vmsRouter } from './vms/router';
 export const computeRoutes = {
   pools: poolsRouter,
   images: imagesRouter,
+  imageCatalogs: imageCatalogsRouter,
   vms: vmsRouter,
   vmBackups: vmBackupsRouter,
   nodes: nodesRouter,

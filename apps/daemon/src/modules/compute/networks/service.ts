@@ -96,7 +96,7 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
       ...(await store.all(signal)).records,
     ],
     /** Converts cloud-init settings to the user of a seed, with the password hashed. Throws `INVALID_INPUT`. */
-    toSeedUser: async ({ user, password, sshKeys }: CloudInit): Promise<SeedUser> => ({
+    toSeedUser: async ({ user, password, sshKeys }: CloudInit & { readonly user: string }): Promise<SeedUser> => ({
       user,
       sshKeys,
       passwordHash: password === undefined ? null : await hashPassword(password),

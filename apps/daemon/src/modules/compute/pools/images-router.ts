@@ -10,6 +10,7 @@ import {
   NamedImageSchema,
 } from '@quorate/core/api/images';
 import { filterBySelector, SelectorInputSchema } from '@quorate/core/api/resources';
+import { isBuildName } from '@quorate/core/catalog/catalogs';
 import { AppError } from '@quorate/core/errors/app-error';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
@@ -53,6 +54,11 @@ export const imagesRouter = t.router({
     .output(ImageTaskSchema)
     .mutation(({ ctx, input, signal }) => {
       const mutation = toMutationContext(ctx, signal);
+      if (isBuildName(input.name))
+        throw new AppError('INVALID_INPUT', {
+          message: `the name ${input.name} is reserved for a download from the image catalog`,
+          hint: 'Choose a name that does not end with an architecture and eight hexadecimal digits.',
+        });
       // A guest can read any file that is imported as an image, so the token also needs the files scope.
       if (input.file !== undefined && !scopeAllows(mutation.actor.scopes, 'files'))
         throw new AppError('FORBIDDEN', {

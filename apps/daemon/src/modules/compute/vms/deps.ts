@@ -5,6 +5,7 @@ import type { ServiceContext } from '../../../platform/context';
 import type { Fencing } from '../../jobs/fencing/service';
 import type { JobQueue } from '../../jobs/queue/service';
 import type { VmBackupsService } from '../backups/service';
+import type { CatalogsService } from '../catalogs/service';
 import type { NetworksService } from '../networks/service';
 import type { NodesService } from '../nodes/service';
 import type { NodesStore } from '../nodes/store';
@@ -42,6 +43,7 @@ export type VmsServiceDeps = {
   readonly fencing: Pick<Fencing, 'raiseAbove'>;
   readonly pools: Pick<PoolsService, 'transferVolume' | 'image' | 'pools' | 'provideImage' | 'known' | 'getFreeBytes'>;
   readonly networks: Pick<NetworksService, 'getBridges' | 'getNetworksByNode' | 'places' | 'planNics' | 'toSeedUser'>;
+  readonly catalogs: Pick<CatalogsService, 'find' | 'provideBuild' | 'suggest'>;
   readonly backups: VmBackupsService['forVms'];
   readonly queue: Pick<JobQueue, 'jobs' | 'jobFactory'>;
 };

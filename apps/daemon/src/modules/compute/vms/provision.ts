@@ -23,11 +23,13 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { confirmRecord, isConfirmed } from './confirm-restored-records';
 import { createOrRollBack } from './delete';
-import type { UsableImage, VmsDeps } from './deps';
+import type { VmsDeps } from './deps';
 import { planNewSettings } from './hardware';
+import { applyImageDefaults, type NewVmImage, withDownloadedImage } from './new-vm-image';
 import { getRequirements, type PlacementState, planPlacementRules, readPlacementState } from './placement-state';
 import { requireStopped } from './queries';
 import { requireQuota } from './quota';
+import { withSshForward } from './ssh-forward';
 import type { StoredVm } from './store';
 import {
   defineTaskHandler,
@@ -44,29 +46,7 @@ import {
 } from './tasks';
 import { waitForFirstNode } from './wait-for-local-node';
 
-const MIB = 2 ** 20;
-const EMPTY_DISK_BYTES = 1024 * MIB;
 const DEFAULT_NICS = [{ network: 'default', forwards: [] }];
-
-/**
- * Returns a ready image of the given kind.
- *
- * @throws AppError `NOT_FOUND`, `CONFLICT` during its import, or `IMAGE_INVALID` if it is of the other kind.
- */
-export const requireImage = async (
-  { pools }: VmsDeps,
-  { name, kind }: Pick<UsableImage, 'name' | 'kind'>,
-  signal: AbortSignal,
-): Promise<UsableImage> => {
-  const image = await pools.image(name, signal);
-  if (image.kind === kind) return image;
-  const [actualKind, option] =
-    image.kind === 'iso' ? ['an ISO image, not a disk image', 'iso'] : ['a disk image, not an ISO image', 'image'];
-  throw new AppError('IMAGE_INVALID', {
-    message: `image ${name} is ${actualKind}`,
-    hint: `Pass the image with the "${option}" option instead.`,
-  });
-};
 
 /**
  * Formats the first 16 bytes as a version 4 UUID (RFC 9562, section 5.4). The version digit is always 4 and the variant
@@ -125,30 +105,19 @@ const choosePool = async ({ pool: name, ha }: CreateVmInput, cluster: PlacementS
   });
 };
 
-const chooseDiskBytes = ({ diskBytes }: CreateVmInput, image: UsableImage | null): number => {
-  const minBytes = Math.ceil((image?.virtualBytes ?? 0) / MIB) * MIB;
-  if (diskBytes === undefined) return minBytes || EMPTY_DISK_BYTES;
-  if (diskBytes >= minBytes) return diskBytes;
-  throw new AppError('INVALID_INPUT', {
-    message: `image ${image?.name} requires a disk of at least ${minBytes / MIB} MiB`,
-    hint: 'Specify a larger disk size, or omit the size to use the default.',
-  });
-};
-
 /**
  * Without a seed, a cloud image configures no network and does not grow its partition. The `tiny` image has no
  * operating system.
  */
-const needsSeed = (image: UsableImage | null): boolean => image !== null && image.name !== TINY_IMAGE;
+const needsSeed = (image: NewVmImage | null): boolean => image !== null && image.name !== TINY_IMAGE;
 
-const planCreate = async (deps: VmsDeps, input: CreateVmInput, context: RequestContext): Promise<TaskPlan> => {
+const planCreate = async (deps: VmsDeps, request: CreateVmInput, context: RequestContext): Promise<TaskPlan> => {
   const { signal } = context;
+  const cluster = await readPlacementState(deps, signal);
+  const { input, image, iso } = await applyImageDefaults(deps, { request, nodes: cluster.nodes }, signal);
   const { name, cpus, memoryBytes, ha, start, cloudInit = null, nics: requests = DEFAULT_NICS } = input;
   const placement = planPlacementRules(deps, undefined, input);
-  const cluster = await readPlacementState(deps, signal);
-  const [image, iso, nics, user] = await Promise.all([
-    input.image === undefined ? null : requireImage(deps, { name: input.image, kind: 'disk' }, signal),
-    input.iso === undefined ? null : requireImage(deps, { name: input.iso, kind: 'iso' }, signal),
+  const [nics, user] = await Promise.all([
     // The node is not known yet. Placement checks the port forwards against each candidate node.
     cluster.planNics({ name, requests }),
     cloudInit && deps.networks.toSeedUser(cloudInit),
@@ -169,15 +138,18 @@ const planCreate = async (deps: VmsDeps, input: CreateVmInput, context: RequestC
     capabilities: getRequiredCapabilities(settings),
   });
   const { fields, volume } = newVmIdentity(deps, name, context);
-  const disks = [
-    { volume: volume(pool, 'disk0', 'qcow2'), sizeBytes: chooseDiskBytes(input, image), image: image?.name ?? null },
-  ];
+  const disks = [{ volume: volume(pool, 'disk0', 'qcow2'), sizeBytes: input.diskBytes, image: image?.name ?? null }];
   const seed = cloudInit !== null || needsSeed(image) ? volume(pool, 'seed', 'raw') : null;
-  const spec = { ...fields, ...settings, cpus, memoryBytes, disks, iso: null, seed, nics, ha, placement };
+  const hasKeys = cloudInit !== null && cloudInit.sshKeys.length > 0;
+  const access = {
+    loginUser: cloudInit?.user,
+    nics: hasKeys && input.forwardSsh !== false ? await withSshForward(deps, { node, nics }, signal) : nics,
+  };
+  const spec = { ...fields, ...settings, ...access, cpus, memoryBytes, disks, iso: null, seed, ha, placement };
   requireQuota(deps.config, cluster.inventory, spec);
   return {
     records: [withMetadata(newStoredVm(spec, node, start), { labels: input.labels, description: input.description })],
-    payload: { iso: iso?.name ?? null, user },
+    payload: { iso: iso?.name ?? null, user, hasDefaultSize: request.diskBytes === undefined },
     secrets: ['user'],
     allocationGuard: cluster.inventory.allocationGuard,
   };
@@ -341,11 +313,12 @@ const defineProvisioningHandler = <Shape extends z.ZodRawShape>(
 export const createProvisioningHandlers = (deps: VmsDeps, watch: (task: VmTask) => void): readonly TaskHandler[] => [
   defineProvisioningHandler(deps, {
     kind: 'vm.create',
-    shape: { iso: z.string().nullable(), user: SeedUserSchema.nullable() },
-    work: async ({ iso, user }, task) => {
-      const { record, run, call } = task;
+    shape: { iso: z.string().nullable(), user: SeedUserSchema.nullable(), hasDefaultSize: z.boolean().optional() },
+    work: async ({ iso, user, hasDefaultSize = false }, planned) => {
       // The replica that accepted the request may have died, so this replica also watches for a failure of the job.
-      watch({ name: record.spec.name, node: record.node, jobId: run.id });
+      watch({ name: planned.record.spec.name, node: planned.record.node, jobId: planned.run.id });
+      const task = await withDownloadedImage(deps, planned, hasDefaultSize);
+      const { record, run, call } = task;
       const provideImage = (image: string, { pool }: Volume) =>
         deps.pools.provideImage({ image, node: record.node, pool }, run);
       let { spec } = record;

@@ -16,6 +16,7 @@ import { findPosition } from '../../../platform/resources/indexed-copy';
 import { getOpenChange, toConvergedCondition } from './change-state';
 import type { VmsDeps } from './deps';
 import { getQuota, trackUsedAmounts } from './quota';
+import { describeSshAccess } from './ssh-forward';
 import { toReadyCondition } from './status';
 import type { VmRecord, VmReport, VmResource } from './store';
 import { findVm, getPendingJob, isJobActive, throwVmNotFound } from './tasks';
@@ -196,6 +197,7 @@ export const toVm = async (deps: VmsDeps, vm: VmResource, signal: AbortSignal): 
       network: nic.network.name,
       guestAddresses: getGuestAddresses(deps, vm, nic.mac),
     })),
+    ssh: describeSshAccess(deps, record),
     task,
     failure: failed?.error ? { jobId: failed.id, kind: failed.kind, ...failed.error } : null,
   };

@@ -112,7 +112,7 @@ const VmReportSchema = ListedVmStatusSchema.omit({ id: true }).extend({ node: z.
 export type VmReport = z.infer<typeof VmReportSchema>;
 export type VmResource = Resource<VmRecord>;
 
-const vmResource: ResourceDefinition<VmRecord, VmReport, 'id' | 'node'> = {
+const vmResource: ResourceDefinition<VmRecord, VmReport, 'id' | 'node' | 'port'> = {
   kind: 'vms',
   schema: VmRecordSchema,
   reportSchema: VmReportSchema,
@@ -127,6 +127,7 @@ const vmResource: ResourceDefinition<VmRecord, VmReport, 'id' | 'node'> = {
     id: ({ spec }) => [spec.id],
     // A migrating VM is also found under its target.
     node: ({ node, move }) => (move === undefined || move.to === node ? [node] : [node, move.to]),
+    port: ({ spec }) => [...new Set(spec.nics.flatMap((nic) => nic.forwards.map(({ hostPort }) => `${hostPort}`)))],
   },
 };
 

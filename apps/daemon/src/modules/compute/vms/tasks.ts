@@ -294,5 +294,6 @@ const createTaskContext = ({ links }: VmsDeps, record: VmRecord, run: JobRun): T
     }),
 });
 
-const supersededError = (name: string): AppError =>
+/** Builds the error of a job whose VM now belongs to another job. */
+export const supersededError = (name: string): AppError =>
   new AppError('JOB_LEASE_LOST', { message: `another job has taken over VM ${name}`, data: { isFinal: true } });

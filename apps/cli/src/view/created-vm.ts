@@ -1,0 +1,25 @@
+import type { Vm } from '@quorate/core/api/vms';
+import { pluralize } from '@quorate/core/text/format';
+import { formatBytes } from './format';
+import { sanitizeLine } from './table';
+
+/** Formats the result of `quorate vm create`: where the VM is, its size, and how to log in to it. */
+export const formatCreatedVm = (
+  vm: Vm,
+  { start, hasKeys }: { readonly start: boolean; readonly hasKeys: boolean },
+): string => {
+  const { name, node, ssh } = vm;
+  const diskBytes = vm.disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  const lines = [
+    start
+      ? `VM ${name} is running on node ${node}. To open its console, run "quorate vm console ${name}".`
+      : `Created VM ${name} on node ${node}. The VM is stopped.`,
+    `The VM has ${pluralize(vm.cpus, 'vCPU')}, ${formatBytes(vm.memoryBytes)} of memory and ${formatBytes(diskBytes)} of disk space.`,
+  ];
+  if (ssh !== null) lines.push('When the guest has booted, log in with:', '', `  ${sanitizeLine(ssh.command)}`);
+  else if (hasKeys && vm.nics.length > 0)
+    lines.push(
+      `No port is forwarded to SSH. On a NAT network, add one with "quorate vm set ${name} --forward PORT:22".`,
+    );
+  return lines.join('\n');
+};

@@ -1,0 +1,129 @@
+/**
+ * Finds the image of a new VM, and fills in the parts of the request that depend on the image. A catalog image that the
+ * cluster does not have yet is downloaded by the job that creates the VM.
+ */
+import { isCatalogImageName } from '@quorate/core/api/image-catalogs';
+import type { CreateVmInput } from '@quorate/core/api/vms';
+import type { VmSpec } from '@quorate/core/compute/vm';
+import { getDefaultSize } from '@quorate/core/compute/vm-defaults';
+import { getVmSettings } from '@quorate/core/compute/vm-settings';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { commit } from '../../../platform/store/txn';
+import { findBuild } from '../catalogs/service';
+import type { UsableImage, VmsDeps } from './deps';
+import { planNewSettings } from './hardware';
+import type { PlacementState } from './placement-state';
+import { supersededError, type TaskContext } from './tasks';
+
+/** The image of a new VM. Before its download, a catalog image has its catalog name and no sizes. */
+export type NewVmImage = Pick<UsableImage, 'defaults' | 'kind' | 'name' | 'virtualBytes'> & {
+  readonly sizeBytes: number | null;
+};
+type NewVm = { readonly request: CreateVmInput; readonly nodes: PlacementState['nodes'] };
+
+const MIB = 2 ** 20;
+/** The guest's user if neither the request nor the image names one. Ubuntu cannot create a user named "admin". */
+const FALLBACK_USER = 'quorate';
+
+/**
+ * Returns a ready image of the given kind.
+ *
+ * @throws AppError `NOT_FOUND`, `CONFLICT` during its import, or `IMAGE_INVALID` if it is of the other kind.
+ */
+export const requireImage = async (
+  { pools }: VmsDeps,
+  { name, kind }: Pick<UsableImage, 'name' | 'kind'>,
+  signal: AbortSignal,
+): Promise<UsableImage> => {
+  const image = await pools.image(name, signal);
+  if (image.kind === kind) return image;
+  const [actualKind, option] =
+    image.kind === 'iso' ? ['an ISO image, not a disk image', 'iso'] : ['a disk image, not an ISO image', 'image'];
+  throw new AppError('IMAGE_INVALID', {
+    message: `image ${name} is ${actualKind}`,
+    hint: `Pass the image with the "${option}" option instead.`,
+  });
+};
+
+/**
+ * Returns the images of a new VM, and its request with the default sizes and the default user filled in.
+ *
+ * @throws The errors of `requireImage`, and AppError `INVALID_INPUT` if the disk is smaller than the image.
+ */
+export const applyImageDefaults = async (deps: VmsDeps, { request, nodes }: NewVm, signal: AbortSignal) => {
+  const [image, iso] = await Promise.all([
+    findDiskImage(deps, { request, nodes }, signal),
+    request.iso === undefined ? null : requireImage(deps, { name: request.iso, kind: 'iso' }, signal),
+  ]);
+  const size = getDefaultSize(image ?? iso);
+  const { cpus = size.cpus, memoryBytes = size.memoryBytes, cloudInit } = request;
+  const diskBytes = request.diskBytes ?? Math.max(size.diskBytes ?? MIB, getMinDiskBytes(image));
+  requireDiskFits(diskBytes, image);
+  const user = cloudInit?.user ?? image?.defaults.user ?? FALLBACK_USER;
+  const input = { ...request, cpus, memoryBytes, diskBytes, cloudInit: cloudInit && { ...cloudInit, user } };
+  return { input, image, iso };
+};
+
+/**
+ * Downloads the catalog image of a new VM if the plan found no build, and stores the build's name in the VM's record.
+ *
+ * @param hasDefaultSize - True if the request had no disk size. The disk is then enlarged if the image needs that.
+ * @returns The task with the updated record.
+ * @throws The errors of a download, and AppError `INVALID_INPUT` if the requested disk is smaller than the image.
+ */
+export const withDownloadedImage = async (
+  deps: VmsDeps,
+  task: TaskContext,
+  hasDefaultSize: boolean,
+): Promise<TaskContext> => {
+  const { store } = deps;
+  const { record, run } = task;
+  const { spec, node } = record;
+  const [disk, ...otherDisks] = spec.disks;
+  if (!disk?.image || !isCatalogImageName(disk.image)) return task;
+  const { arch } = getVmSettings(spec);
+  const request = { image: disk.image, arch, by: spec.createdBy, node, pool: disk.volume.pool.name };
+  const name = await deps.catalogs.provideBuild(request, run);
+  const image = await requireImage(deps, { name, kind: 'disk' }, run.signal);
+  const sizeBytes = hasDefaultSize ? Math.max(disk.sizeBytes, getMinDiskBytes(image)) : disk.sizeBytes;
+  requireDiskFits(sizeBytes, image);
+  const disks: VmSpec['disks'] = [{ ...disk, image: name, sizeBytes }, ...otherDisks];
+  for (;;) {
+    const found = await store.get(spec.name, run.signal);
+    if (found?.value.task?.jobId !== run.id) throw supersededError(spec.name);
+    const updated = { ...found.value, spec: { ...found.value.spec, disks } };
+    // Updating the allocation guard stops a concurrent deletion that has found the image unused.
+    const then = [store.put(updated), ...store.allocationGuardAt(0n).then];
+    const compares = [store.unchanged(spec.name, found.modRevision)];
+    if ((await commit(deps, { compares, then }, { signal: run.signal })).ok) return { ...task, record: updated };
+  }
+};
+
+const findDiskImage = async (deps: VmsDeps, { request, nodes }: NewVm, signal: AbortSignal) => {
+  const { image: name } = request;
+  if (name === undefined) return null;
+  if (!isCatalogImageName(name))
+    return requireImage(deps, { name, kind: 'disk' }, signal).catch(async (error: unknown) => {
+      if (!isAppError(error, 'NOT_FOUND')) throw error;
+      const suggestion = await deps.catalogs.suggest(name, signal);
+      const hint = `${suggestion ?? ''} Run "quorate image list" or "quorate image catalog list" to list the images.`;
+      throw new AppError('NOT_FOUND', { message: error.message, hint: hint.trim(), data: error.data });
+    });
+  const entry = await deps.catalogs.find(name, signal);
+  const { arch } = planNewSettings(deps, { input: request, image: entry.defaults, nodes });
+  const build = findBuild(entry, arch);
+  const pending: NewVmImage = { name, kind: 'disk', sizeBytes: null, virtualBytes: null, defaults: {} };
+  const image = build === null ? pending : await requireImage(deps, { name: build, kind: 'disk' }, signal);
+  return { ...image, defaults: { ...image.defaults, ...entry.defaults } };
+};
+
+const getMinDiskBytes = (image: NewVmImage | null): number => Math.ceil((image?.virtualBytes ?? 0) / MIB) * MIB;
+
+const requireDiskFits = (diskBytes: number, image: NewVmImage | null): void => {
+  const minBytes = getMinDiskBytes(image);
+  if (diskBytes < minBytes)
+    throw new AppError('INVALID_INPUT', {
+      message: `image ${image?.name} requires a disk of at least ${minBytes / MIB} MiB`,
+      hint: 'Specify a larger disk size, or omit the size to use the default.',
+    });
+};

@@ -1,0 +1,42 @@
+/** Gives a new VM a port forward to its SSH server, and finds the address at which users reach that port. */
+import { networkCalls } from '@quorate/core/compute/network-calls';
+import { getSshAccess, listCandidatePorts, SSH_PORT, type SshAccess } from '@quorate/core/compute/ssh-access';
+import type { VmNic } from '@quorate/core/compute/vm';
+import { withTimeout } from '@quorate/kit/abort';
+import type { VmsDeps } from './deps';
+import type { VmRecord } from './store';
+
+const MAX_CANDIDATES = 16;
+const CHECK_TIMEOUT_MS = 1_500;
+/** A 0.3.2 node does not report `node.forward_ports`. The default of that setting includes these ports. */
+const ASSUMED_PORTS = '22000-32767';
+
+/**
+ * Adds a forward to port 22 to the first NIC on a NAT network. The port is unique in the cluster, so that it never
+ * prevents a migration or a failover. The plan must therefore be written with the allocation guard.
+ *
+ * @returns The NICs, which are unchanged if they already have a forward, or if the node has no port for one.
+ */
+export const withSshForward = async (
+  { links, nodeRecords, store }: VmsDeps,
+  { node, nics }: { readonly node: string; readonly nics: VmNic[] },
+  signal: AbortSignal,
+): Promise<VmNic[]> => {
+  const target = nics.find(({ network }) => network.type === 'nat');
+  if (target === undefined || nics.some(({ forwards }) => forwards.length > 0)) return nics;
+  const allowedPorts = (await nodeRecords.read(signal)).get(node)?.value.facts.forwardPorts ?? ASSUMED_PORTS;
+  const ports: number[] = [];
+  for (const port of listCandidatePorts(allowedPorts, Math.random()))
+    if (store.cache.find('port', String(port)).length === 0 && ports.push(port) === MAX_CANDIDATES) break;
+  // If the node cannot check the ports now, it still checks the chosen port when it starts the VM.
+  const { port: hostPort } = await links
+    .call({ node, call: networkCalls.findFreePort }, { ports }, { signal: withTimeout(signal, CHECK_TIMEOUT_MS) })
+    .catch(() => ({ port: ports[0] ?? null }));
+  if (hostPort === null) return nics;
+  const forward = { protocol: 'tcp', hostPort, guestPort: SSH_PORT } as const;
+  return nics.map((nic) => (nic === target ? { ...nic, forwards: [forward] } : nic));
+};
+
+/** Returns how to log in to a VM, or null. The name of a 0.3.2 node stands in for its address. */
+export const describeSshAccess = ({ nodeRecords }: VmsDeps, { spec, node }: VmRecord): SshAccess | null =>
+  getSshAccess(spec, nodeRecords.cache.get(node)?.value.facts.forwardHost ?? node);
