@@ -195,31 +195,43 @@ const verifyCommand: CommandFactory = (run) =>
     );
 
 type RestoreOptions = PlacementOptions & {
-  readonly name: string;
+  readonly name?: string;
+  readonly newIdentity?: boolean;
+  readonly ha?: boolean;
   readonly start?: boolean;
-  readonly network: boolean;
+  /** False for `--no-network`. */
+  readonly network?: false | readonly string[];
   readonly allowUnauthenticated?: boolean;
+};
+
+const parseNicOption = (text: string) => {
+  const [network = '', address] = text.split('=');
+  return { network, address };
 };
 
 const restoreCommand: CommandFactory = (run) =>
   withNoWaitOption(
     defineCommand(
       'restore',
-      'Restore a VM backup as a new VM. The original VM is not changed, and it does not need to exist.',
-      ['quorate vm backup restore "$ID" --name web2 --start'],
+      'Restore a VM backup. Under the name of a deleted original, the VM keeps its ID, addresses, port forwarding rules and HA setting. Under another name, the VM is an independent copy.',
+      ['quorate vm backup restore "$ID" --start', 'quorate vm backup restore "$ID" --name web2 --start'],
     ),
   )
     .argument(...ID_ARGUMENT)
-    .requiredOption('--name <name>', 'name of the new VM')
+    .option('--name <name>', 'name of the restored VM (default: the name of the original VM)')
+    .option('--new-identity', "create an independent copy even under the original's name")
     .option(
       '--node <node>',
       'node to create the VM on (default: the node with the smallest share of its memory allocated)',
     )
-    .option('--pool <pool>', 'storage pool for the disks (default: "local")')
+    .option('--pool <pool>', `storage pool for the disks (default: the original's pool, or "local" for a copy)`)
     .option(
-      '--no-network',
-      'create the VM without NICs (by default, the VM joins its original networks with new addresses)',
+      '--network <name[=address]>',
+      "network for a NIC, instead of the original's networks, IP addresses and port forwarding rules; repeat for more NICs",
+      (value, before: readonly string[] | false | undefined) => [...(before || []), value],
     )
+    .option('--no-network', 'create the VM without NICs')
+    .option('--no-ha', 'restore the VM without high availability')
     .option('--start', 'start the VM after the restore')
     .option(
       '--allow-unauthenticated',
@@ -229,12 +241,15 @@ const restoreCommand: CommandFactory = (run) =>
       run(
         async (
           session,
-          { wait, name: newName, node, pool, network, start = false, allowUnauthenticated }: RestoreOptions,
+          { wait, name, node, pool, network, newIdentity, ha, start = false, allowUnauthenticated }: RestoreOptions,
           [id = ''],
         ) => {
+          validateInput(OneVmBackupSchema, { id }, 'vm backup restore');
+          const newName = name ?? (await getBackup(await session.connect(), id)).vm;
+          const nics = network === false ? [] : network?.map(parseNicOption);
           const input = validateInput(
             RestoreVmBackupInputSchema,
-            { id, as: newName, node, pool, start, allowUnauthenticated, nics: network ? undefined : [] },
+            { id, as: newName, node, pool, start, allowUnauthenticated, nics, newIdentity, ha: ha ? undefined : false },
             'vm backup restore',
           );
           const formatSuccess = (task: { readonly node: string }) =>

@@ -158,6 +158,34 @@ describe.skipIf(installedQemu === null)('VM backups', () => {
     await expect(mutate('vmBackups.restore', { id, as: 'web1' })).rejects.toThrow(/CONFLICT/);
   });
 
+  it('restore a deleted VM with its ID, addresses and port forwards, unless another VM has taken the address', async () => {
+    const nics = [{ network: 'default', forwards: [{ hostPort: 42_022, guestPort: 22 }] }];
+    const hardware = { image: 'tiny', memoryBytes: 16 * 2 ** 20, start: false };
+    await expectJobSucceeds('vms.create', { name: 'lost', ...hardware, nics, profile: 'emulated' });
+    const original = await query(VmSchema, 'vms.get', { name: 'lost' });
+    const id = await createBackup({ vm: 'lost', to: 'node', node: 'n1', verify: false });
+    await expectJobSucceeds('vms.delete', { name: 'lost', confirm: 'lost' });
+    const restoreAndDelete = async (options: object) => {
+      await expectJobSucceeds('vmBackups.restore', { id, as: 'lost', ...options });
+      const vm = await query(VmSchema, 'vms.get', { name: 'lost' });
+      await expectJobSucceeds('vms.delete', { name: 'lost', confirm: 'lost' });
+      return vm;
+    };
+    const restored = await restoreAndDelete({ start: true });
+    expect(restored).toMatchObject({ id: original.id, nics: original.nics, profile: 'emulated', state: 'running' });
+    expect(restored.disks[0]?.volume).not.toBe(original.disks[0]?.volume);
+
+    await expectJobSucceeds('vms.create', { name: 'successor', ...hardware });
+    await expect(mutate('vmBackups.restore', { id, as: 'lost' })).rejects.toThrow('already assigned to successor');
+    const moved = await restoreAndDelete({ nics: [{ network: 'default' }] });
+    expect(moved).toMatchObject({ id: original.id, nics: [{ mac: original.nics[0]?.mac, forwards: [] }] });
+    const copy = await restoreAndDelete({ newIdentity: true });
+    expect(copy.id).not.toBe(original.id);
+    expect(copy.nics[0]?.mac).not.toBe(original.nics[0]?.mac);
+    await expectJobSucceeds('vms.delete', { name: 'successor', confirm: 'successor' });
+    await expectJobSucceeds('vmBackups.delete', { id, confirm: 'lost' });
+  });
+
   it('keep labels, description and placement rules, and restore a stopped VM that no node matches', async () => {
     const { id } = (await listBackups())[0] ?? {};
     const labelNode = (retired: string | null) => mutate('resources.nodes.update', { name: 'n1', labels: { retired } });

@@ -98,19 +98,28 @@ export const OneVmBackupSchema = z.object({ id: VmBackupIdSchema });
 export const VmBackupTaskSchema = z.object({ id: z.string(), jobId: JobIdSchema });
 export type VmBackupTask = z.infer<typeof VmBackupTaskSchema>;
 
-/** A request to restore a backup as a new VM. The response is the same as for creating a VM. */
+/** A request to restore a backup. The response is the same as for creating a VM. */
 export const RestoreVmBackupInputSchema = OneVmBackupSchema.extend({
-  as: ComputeNameSchema.describe('Name of the new VM.'),
+  as: ComputeNameSchema.describe(
+    "Name of the restored VM. Under the name of a deleted original, the VM gets the original's ID, MAC and IP addresses, port forwarding rules, storage pool and HA setting.",
+  ),
+  newIdentity: z.boolean().optional().describe("Create an independent copy even under the original's name."),
+  ha: z
+    .boolean()
+    .optional()
+    .describe('Enable high availability (HA). Default: off, unless the VM replaces the original.'),
   node: MemberNameSchema.optional().describe(
     'Node for the new VM. Default: the node with the smallest share of its memory allocated.',
   ),
-  pool: ComputeNameSchema.optional().describe('Storage pool for the disks. Default: `local`.'),
+  pool: ComputeNameSchema.optional().describe(
+    "Storage pool for the disks. Default: `local`, or the original's pool if the VM replaces the original.",
+  ),
   nics: z
     .array(NicRequestSchema)
     .max(8)
     .optional()
     .describe(
-      'NICs of the new VM. Default: the networks of the original VM, with new addresses and no port forwarding.',
+      'NICs of the new VM. Default: the networks of the original VM, with new addresses and no port forwarding unless the VM replaces the original.',
     ),
   start: z.boolean().default(false),
   allowUnauthenticated: z

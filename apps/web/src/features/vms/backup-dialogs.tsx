@@ -121,7 +121,7 @@ export const ScheduleBackupsDialog = ({ vm, onClose }: VmProps) => {
 
 type Props = { readonly backup: VmBackup; readonly onClose: () => void };
 
-/** A dialog that restores a backup as a new VM, and then opens the page of that VM. */
+/** A dialog that restores a backup, and then opens the page of that VM. */
 export const RestoreBackupDialog = ({ backup: { id, vm, isAuthenticated }, onClose }: Props) => {
   const api = useApi();
   const { form, control } = useApiForm({
@@ -145,7 +145,7 @@ export const RestoreBackupDialog = ({ backup: { id, vm, isAuthenticated }, onClo
     <FormDialog
       form={form}
       title={`Restore a backup of ${vm}`}
-      description="The backup is restored as a new VM with new MAC and IP addresses. Existing VMs are not changed."
+      description={`The backup is restored as a copy with new MAC and IP addresses. If ${vm} no longer exists, enter that name to restore the VM with its original ID, addresses, port forwarding rules and HA setting.`}
       verb="Restore"
       icon={ArchiveRestore}
       mutation={restore}
@@ -154,7 +154,7 @@ export const RestoreBackupDialog = ({ backup: { id, vm, isAuthenticated }, onClo
       onClose={onClose}
     >
       <NameField control={control} name="as" label="Name of the new VM" />
-      <PlacementFields defaultPoolLabel="Default (the node's local pool)" />
+      <PlacementFields defaultPoolLabel="Default (local, or the original's pool)" />
       <FormCheckbox control={control} name="start">
         Start the new VM
       </FormCheckbox>

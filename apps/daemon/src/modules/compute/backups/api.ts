@@ -88,7 +88,7 @@ export const createVmBackups = (deps: BackupsDeps) => {
      */
     getVmTemplate: async (source: RestoreSource, signal: AbortSignal) => {
       const record = await findRestorable(deps, source, signal);
-      return { ...record.vm, disks: withoutSeed(record, record.disks) };
+      return { ...record.vm, isAuthenticated: !record.isUnauthenticated, disks: withoutSeed(record, record.disks) };
     },
     /** Writes the backup's disks to these volumes, followed by its seed if it includes one. */
     restoreDisks: async (

@@ -20,6 +20,7 @@ import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import type { VmRecord } from '../vms/store';
 import type { BackupsDeps } from './deps';
+import { toBackupDevices } from './devices';
 import {
   backupNotFoundError,
   cleanUpBackups,
@@ -170,6 +171,7 @@ const recordNewBackup = async (deps: BackupsDeps, request: TakeVmBackupInput, { 
         settings: getVmSettings(spec),
         ...getLabelFields(vm.metadata),
         networks: spec.nics.map(({ network }) => network.name),
+        devices: toBackupDevices(spec),
         hasSeed: spec.seed !== null,
         ...(seed !== null && { includesSeed: true }),
       },

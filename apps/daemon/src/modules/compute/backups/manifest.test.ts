@@ -54,6 +54,7 @@ describe('the manifest of a VM backup', () => {
     { vm: { ...vm, description: 'Forged' } },
     { vm: { ...vm, placement: { ...NO_PLACEMENT_RULES, spread: ['db'] } } },
     { vm: { ...vm, settings: { startOrder: 1 } } },
+    { vm: { ...vm, devices: { disks: [{ bus: 'sata' }], nics: [], ha: false } } },
     { disks: [disk, disk] },
     { signature: undefined },
     { signature: 'ab' },

@@ -3,6 +3,7 @@
  * manifest is the JSON file that describes a backup and is stored next to its disks.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
+import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import { z } from 'zod';
@@ -39,6 +40,7 @@ const computeSignature = (
     [v, place.kind, id, fence, takenAtMs, takenBy, wasRunning, wasFrozen ?? false],
     [vm.id, vm.name, vm.cpus, vm.memoryBytes, vm.networks, vm.hasSeed, vm.includesSeed ?? false],
     [toSortedEntries(vm.labels), vm.description ?? '', toSortedEntries(vm.placement), toSortedEntries(vm.settings)],
+    canonicalJson(vm.devices ?? null),
     disks.map((disk) => [
       disk.sizeBytes,
       disk.virtualBytes,

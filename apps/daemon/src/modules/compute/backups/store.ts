@@ -9,6 +9,7 @@ import { DescriptionSchema, LabelsSchema } from '@quorate/core/resources/metadat
 import { z } from 'zod';
 import { createCodec, type RecordsEtcd } from '../../../platform/store/records';
 import { createRecordStore } from '../pools/store';
+import { BackupDevicesSchema } from './devices';
 
 /**
  * The result of a boot test, with the field names that 0.3.2 stores (`words` is the message). The API calls it
@@ -38,6 +39,8 @@ export const VmBackupManifestSchema = z.object({
     /** The entries of `VM_SETTINGS`. Unknown entries are kept, so that a newer version's signature stays valid. */
     settings: z.looseObject(VM_SETTING_FIELDS).optional(),
     networks: z.array(ComputeNameSchema),
+    /** Absent in backups of 0.3.2. */
+    devices: BackupDevicesSchema.optional(),
     hasSeed: z.boolean(),
     /** The last entry of `disks` is the cloud-init seed. A VM that has never booted has its user only there. */
     includesSeed: z.boolean().optional(),

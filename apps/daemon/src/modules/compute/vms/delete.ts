@@ -59,7 +59,7 @@ const deleteVm = async (deps: VmsDeps, task: TaskContext): Promise<'removed'> =>
     const then = [
       ...allocationGuard.then,
       ...store.remove(spec.name),
-      ...(isShared || found.value.movedBy !== undefined ? [store.putDeleted(spec.id)] : []),
+      ...(isShared || found.value.movedBy !== undefined ? [store.putDeleted(spec)] : []),
     ];
     if (
       !(

@@ -55,7 +55,9 @@ export const getMigrationVerdict = async (deps: VmsDeps, request: VerdictRequest
   const { found, isCertain } = await findVmById(deps, id, signal);
   const record = found?.value;
   if (record === undefined && !isCertain) return UNDECIDED;
-  if (record === undefined && (await deps.store.wasDeleted(id, signal))) return elsewhere(mark, record);
+  // After a cluster restore, the tombstone may belong to an earlier VM whose backup was restored with the same ID.
+  const isTombstoneCurrent = record === undefined && mark.generation === deps.generation;
+  if (isTombstoneCurrent && (await deps.store.wasDeleted({ id }, signal))) return elsewhere(mark, record);
   if (record?.move?.attempt !== mark.attempt) return VERDICT_BY_ROLE[mark.role](deps, request, record);
   if (
     record.task?.kind === 'vm.move' &&

@@ -21,6 +21,7 @@ import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
+import { getDiskOptions } from '../backups/devices';
 import { confirmRecord, isConfirmed } from './confirm-restored-records';
 import { createOrRollBack } from './delete';
 import type { VmsDeps } from './deps';
@@ -29,6 +30,7 @@ import { applyImageDefaults, type NewVmImage, withDownloadedImage } from './new-
 import { getRequirements, type PlacementState, planPlacementRules, readPlacementState } from './placement-state';
 import { requireStopped } from './queries';
 import { requireQuota } from './quota';
+import { planRestoredVm } from './restore-plan';
 import { withSshForward } from './ssh-forward';
 import type { StoredVm } from './store';
 import {
@@ -206,18 +208,16 @@ const planClone = async (
 };
 
 /**
- * Plans a restore from the backup alone, because the original VM, its node and its image may be gone. The new VM gets
- * its own addresses, because the original may also still exist.
+ * Plans a restore from the backup alone, because the original VM, its node and its image may be gone. The volumes get
+ * new names even if the VM keeps the original's ID, because a pool may still contain the original's volumes.
  */
 const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, context: RequestContext): Promise<TaskPlan> => {
   const { signal } = context;
   const { id, as: name, start } = input;
   const cluster = await readPlacementState(deps, signal);
   const template = await deps.backups.getVmTemplate(input, signal);
-  const { cpus, memoryBytes, placement, labels = {}, networks, hasSeed, includesSeed, disks: backupDisks } = template;
-  const requests = input.nics ?? networks.map((network) => ({ network, forwards: [] }));
-  const nics = await cluster.planNics({ name, requests });
-  const pool = cluster.pool(input.pool ?? 'local').place;
+  const { cpus, memoryBytes, placement, labels = {}, hasSeed, includesSeed, disks: backupDisks } = template;
+  const { identity, nics, pool, ha } = await planRestoredVm(deps, { input, template, cluster }, signal);
   const pools = [{ name: pool.name, bytes: backupDisks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) }];
   // The rules must not prevent a restore, for example in a rebuilt cluster whose nodes have no labels yet.
   const requirements = { name, cpus, pools, nics, placement, labels, node: input.node, ignoresRules: !start };
@@ -226,12 +226,13 @@ const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, context: 
   const node = await cluster.place({ ...requirements, capabilities, memoryBytes: start ? memoryBytes : 0 });
   const { fields, volume } = newVmIdentity(deps, name, context);
   const disks = backupDisks.map(({ virtualBytes }, index) => ({
+    ...getDiskOptions(template.devices, index),
     volume: volume(pool, `disk${index}`, 'qcow2'),
     sizeBytes: virtualBytes,
     image: null,
   }));
   const seed = hasSeed ? volume(pool, 'seed', includesSeed ? 'qcow2' : 'raw') : null;
-  const spec = { ...fields, ...settings, cpus, memoryBytes, disks, iso: null, seed, nics, ha: false, placement };
+  const spec = { ...fields, ...identity, ...settings, cpus, memoryBytes, disks, iso: null, seed, nics, ha, placement };
   requireQuota(deps.config, cluster.inventory, spec);
   return {
     records: [withMetadata(newStoredVm(spec, node, start), { labels, description: template.description })],

@@ -141,7 +141,7 @@ const planStep = async (deps: VmsDeps, found: StoredVm | undefined, reported: Re
   const isRunning = hasProcess(status.state);
   if (found === undefined) {
     if (store.cache.unreadable().includes(spec.name)) return null;
-    return !isRunning && (await store.wasDeleted(spec.id, signal))
+    return !isRunning && (await store.wasDeleted(spec, signal))
       ? 'forget'
       : planAdoption(store.cache, reported, generation);
   }

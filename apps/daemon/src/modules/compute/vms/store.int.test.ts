@@ -66,3 +66,13 @@ describe('reading all VM records', () => {
     expect(await writeGuarded(current, store.put(buildRecord('b')))).toBe(true);
   });
 });
+
+describe('a tombstone', () => {
+  it('covers the deleted VM, but not a later VM that was restored with its ID', async () => {
+    const store = createVmsStore(createResources({ etcd: server.client }));
+    const { spec } = buildRecord('deleted');
+    await writeGuarded(await store.inventory(signal), store.putDeleted(spec));
+    expect(await store.wasDeleted(spec, signal)).toBe(true);
+    expect(await store.wasDeleted({ ...spec, createdAt: '2026-02-01T00:00:00.000Z' }, signal)).toBe(false);
+  });
+});

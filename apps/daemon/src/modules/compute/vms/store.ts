@@ -6,7 +6,7 @@
  * `allocationGuard`. The guard is an optimistic lock: one key that every such change compares and updates.
  */
 import { randomUUID } from 'node:crypto';
-import { ChangeResultSchema, DesiredPowerSchema, VmSpecSchema } from '@quorate/core/compute/vm';
+import { ChangeResultSchema, DesiredPowerSchema, type VmSpec, VmSpecSchema } from '@quorate/core/compute/vm';
 import { ListedVmStatusSchema } from '@quorate/core/compute/vm-calls';
 import type { Op } from '@quorate/etcd/api';
 import { z } from 'zod';
@@ -22,6 +22,8 @@ import { createCodec, type Stored } from '../../../platform/store/records';
 import type { Txn } from '../../../platform/store/txn';
 
 const DELETED = keysForKind('compute/deleted');
+/** `createdAt` is that of the deleted VM. 0.3.2 did not record it. */
+const TombstoneSchema = z.object({ createdAt: z.string().optional() });
 /** The etcd key of the allocation guard, whose stored name is `compute/turn`. */
 const ALLOCATION_GUARD_KEY = keysForKind('compute/turn').getKey('all');
 
@@ -166,9 +168,18 @@ export const createVmsStore = (resources: Resources) => {
      * Writes a tombstone. A lost node still knows its VMs when it returns, and the tombstone prevents a deleted VM from
      * being adopted again.
      */
-    putDeleted: (id: string): Op => ({ kind: 'put', key: DELETED.getKey(id), value: Buffer.from('{"v":1}') }),
-    wasDeleted: async (id: string, signal: AbortSignal): Promise<boolean> =>
-      (await confirmedRead(etcd, () => etcd.get(DELETED.getKey(id), { signal }))) !== null,
+    putDeleted: ({ id, createdAt }: Pick<VmSpec, 'createdAt' | 'id'>): Op => ({
+      kind: 'put',
+      key: DELETED.getKey(id),
+      value: Buffer.from(JSON.stringify({ v: 1, createdAt })),
+    }),
+    /** A VM that was restored from a backup can have the ID of a deleted VM, but has a later `createdAt`. */
+    wasDeleted: async ({ id, createdAt = '' }: { id: string; createdAt?: string }, signal: AbortSignal) => {
+      const tombstone = await confirmedRead(etcd, () => etcd.get(DELETED.getKey(id), { signal }));
+      if (tombstone === null) return false;
+      const deleted = TombstoneSchema.parse(JSON.parse(Buffer.from(tombstone.value).toString()));
+      return deleted.createdAt === undefined || createdAt <= deleted.createdAt;
+    },
   };
 };
 export type VmsStore = ReturnType<typeof createVmsStore>;
