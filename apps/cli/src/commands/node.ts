@@ -82,6 +82,7 @@ const formatNode = (node: Node, nowMs: number): string =>
       'QEMU',
       node.qemuVersion === null ? 'not installed (run "sudo quorated node enable" on the host)' : formatQemu(node),
     ],
+    ['Capabilities', node.capabilities?.join(', ') || null],
     ['Quorate version', node.quorateVersion],
     ['Storage pools', node.pools.join(', ')],
     ['Networks', node.networks.join(', ')],

@@ -1,4 +1,5 @@
 /** Plans the hardware settings of a new or edited VM. The rules are in `@quorate/core/compute/hardware-rules`. */
+import { TINY_IMAGE } from '@quorate/core/api/images';
 import {
   type CapableNode,
   findMissingCapabilities,
@@ -15,11 +16,18 @@ import type { VmRecord } from './store';
 type Deps = Pick<VmsDeps, 'observer'>;
 type Nodes = readonly (CapableNode & { readonly name: string })[];
 type NewVm = {
-  readonly input: SomeVmSettings & { readonly name: string; readonly node?: string | undefined };
+  readonly input: SomeVmSettings & {
+    readonly name: string;
+    readonly node?: string | undefined;
+    readonly image?: string | undefined;
+  };
   /** The settings that the VM's image needs. */
   readonly image?: SomeVmSettings | undefined;
   readonly nodes: Nodes;
 };
+
+/** These images contain x86 code. They are small enough to be emulated by default, so the lab works on an ARM host. */
+const TEST_IMAGES = [TINY_IMAGE, 'tiny-linux'];
 
 /**
  * Returns the settings of a new VM. During an upgrade from 0.3.2, the VM gets hardware version 1 if that is enough.
@@ -32,7 +40,10 @@ export const planNewSettings = ({ observer }: Deps, { input, image = {}, nodes }
   const supportsVersion2 =
     findMembersWithoutFeature('vm-hardware-2', versions).length === 0 &&
     nodes.some((node) => (input.node ?? node.name) === node.name && hasCapability(node, 'hardware-2'));
-  const settings = chooseVmSettings({ requested: input, image, nodes, supportsVersion2 });
+  const isNativeX86 = nodes.some((node) => hasCapability(node, 'native-x86_64'));
+  const testImage = { arch: 'x86_64', emulate: supportsVersion2 && !isNativeX86 } as const;
+  const imageSettings = TEST_IMAGES.includes(input.image ?? '') ? { ...image, ...testImage } : image;
+  const settings = chooseVmSettings({ requested: input, image: imageSettings, nodes, supportsVersion2 });
   if (settings.hardwareVersion > 1) requireFeature('vm-hardware-2', members);
   validateVmSettings({ ...settings, name: input.name });
   return settings;
