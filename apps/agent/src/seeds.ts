@@ -1,22 +1,22 @@
 /** Creates the cloud-init seeds of this node's VMs, and keeps each seed in line with its VM's identity and NICs. */
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type SeedVm, seedCalls } from '@quorate/core/compute/network-calls';
+import { type SeedChange, type SeedSettings, type SeedVm, seedCalls } from '@quorate/core/compute/seed-calls';
 import type { Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { validateDiskHeader } from '@quorate/qemu/disk-header';
 import { readSeed, writeSeed } from '@quorate/qemu/seed';
-import { newSeedFiles, updatedSeedFiles } from '@quorate/qemu/seed-files';
+import { adaptSeedState, changeSeedState, newSeedState } from '@quorate/qemu/seed-state';
 import type { AgentContext } from './context';
 import type { Pools } from './pools/service';
 
 /** `img` is the path of qemu-img, or null if this host has none. */
 type SeedDeps = { readonly img: string | null; readonly pools: Pick<Pools, 'create' | 'getPath' | 'replace'> };
 
-/** Registers the calls that write and update seeds, and returns `update`, which the VM service calls before a start. */
+/** Registers the calls that write and update seeds, and returns `update` for the VM service. */
 export const startSeedService = async (context: Pick<AgentContext, 'dir' | 'handle'>, { img, pools }: SeedDeps) => {
   const scratch = join(context.dir, 'seeds');
-  // An agent that was killed may have left files with password hashes behind.
+  // An agent that was killed may have left files with secrets behind.
   await rm(scratch, { recursive: true, force: true });
   await mkdir(scratch, { recursive: true, mode: 0o700 });
 
@@ -26,24 +26,39 @@ export const startSeedService = async (context: Pick<AgentContext, 'dir' | 'hand
   };
 
   /**
-   * Rewrites the VM's seed if it was copied from another VM or describes other NICs. A running QEMU keeps the old file.
+   * Rewrites the VM's seed if there is a change, or if the seed was copied from another VM or describes other NICs. A
+   * running QEMU keeps the old file.
    *
    * @throws AppError `IMAGE_INVALID`, `POOL_FULL`, `POOL_UNUSABLE`, `QEMU_FAILED` or `QEMU_MISSING`.
    */
-  const update = async (vm: SeedVm, signal: AbortSignal): Promise<void> => {
+  const update = async (vm: SeedVm, signal: AbortSignal, change?: SeedChange): Promise<void> => {
     const { seed: volume } = vm;
     if (volume === null) return;
     const path = pools.getPath(volume);
     await validateDiskHeader({ ...volume, path });
     const current = await readSeed(toSeedImage(path, volume), signal);
-    const files = current && updatedSeedFiles(current, vm);
-    if (files !== null) await pools.replace(volume, (to) => writeSeed(files, toSeedImage(to, volume), signal));
+    if (current === null && change !== undefined)
+      throw new AppError('IMAGE_INVALID', {
+        message: `the cloud-init seed of VM ${vm.name} cannot be changed, because Quorate did not write it`,
+        hint: 'Change the settings inside the guest.',
+      });
+    if (current === null) return;
+    const state = change === undefined ? adaptSeedState(current.state, vm) : changeSeedState(current.state, change, vm);
+    if (state !== current.state || current.needsRewrite)
+      await pools.replace(volume, (to) => writeSeed(state, toSeedImage(to, volume), signal));
   };
 
-  context.handle(seedCalls.write, async ({ volume, ...seed }, { signal }) => {
-    await pools.create(volume, (path) => writeSeed(newSeedFiles(seed), toSeedImage(path, volume), signal));
+  const create = async (vm: SeedVm, settings: Partial<SeedSettings>, signal: AbortSignal) => {
+    const { seed: volume } = vm;
+    if (volume !== null)
+      await pools.create(volume, (path) => writeSeed(newSeedState(vm, settings), toSeedImage(path, volume), signal));
     return {};
-  });
+  };
+
+  context.handle(seedCalls.write, ({ volume, instanceId, hostname, cloudInit, nics }, { signal }) =>
+    create({ id: instanceId, name: hostname, seed: volume, nics }, cloudInit ?? {}, signal),
+  );
+  context.handle(seedCalls.create, ({ vm, settings }, { signal }) => create(vm, settings, signal));
   context.handle(seedCalls.update, async (vm, { signal }) => {
     await update(vm, signal);
     return {};

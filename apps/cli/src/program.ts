@@ -32,6 +32,7 @@ import { restoreCommand } from './commands/restore';
 import { scheduleCommand } from './commands/schedule';
 import { sessionCommand } from './commands/session';
 import { settingsCommand } from './commands/settings';
+import { sshKeyCommand } from './commands/ssh-key';
 import { statusCommand } from './commands/status';
 import { tokenCommand } from './commands/token';
 import { upgradeCommand } from './commands/upgrade';
@@ -48,7 +49,7 @@ import { flattenCommands } from './usage/tree';
 /** The top-level commands, grouped and ordered as in the help text. */
 const GROUPS: Readonly<Record<string, readonly CommandFactory[]>> = {
   'Getting started:': [statusCommand, loginCommand, logoutCommand, whoamiCommand, configCommand],
-  'Compute:': [vmCommand, nodeCommand, imageCommand, poolCommand, networkCommand, resourceCommand],
+  'Compute:': [vmCommand, nodeCommand, imageCommand, poolCommand, networkCommand, sshKeyCommand, resourceCommand],
   'Cluster:': [clusterCommand, upgradeCommand, settingsCommand, certificateCommand, caCommand, clusterKeyCommand],
   'Backup and recovery:': [backupCommand, restoreCommand, recoverCommand, recoveryKitCommand],
   'Jobs and data:': [jobCommand, queueCommand, scheduleCommand, workerCommand, kvCommand, fileCommand],

@@ -26,6 +26,7 @@ export const diskNode = (index: number): string => `disk${index}`;
 
 /** Returns true if a QEMU process that was started with one spec also matches the other spec. */
 export const isSameVmConfig = (a: VmSpec, b: VmSpec): boolean =>
+  a.cloudInit?.changeId === b.cloudInit?.changeId &&
   // A VM that was migrated to this node while the node ran 0.3.2 has memory padding in its spec, which is ignored here.
   isSameHardware(getHardware(a), getHardware(b)) &&
   JSON.stringify(a.nics) === JSON.stringify(b.nics) &&

@@ -1,91 +1,96 @@
-/** The drill `cloud-init` tests what real cloud-init does with these files. */
+/** `seed-guest.drill.test.ts` and the drill `cloud-init` test what real cloud-init does with these files. */
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import type { VmNic } from '@quorate/core/compute/vm';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { newSeedFiles, type SeedFiles, updatedSeedFiles } from './seed-files';
+import { renderSeedFiles } from './seed-files';
+import { adaptSeedState, changeSeedState, newSeedState, type SeedState } from './seed-state';
 
 const NAT: VmNic = { network: DEFAULT_NETWORK, mac: '52:54:00:00:00:01', address: '10.92.0.3', forwards: [] };
 const OFFICE = { name: 'office', type: 'bridge', bridge: 'br0', cidr: '192.168.7.0/24', gateway: null } as const;
 const STATIC: VmNic = { network: OFFICE, mac: '52:54:00:00:00:02', address: '192.168.7.50', forwards: [] };
-const ADA = { user: 'ada', passwordHash: '$6$salt$hash', sshKeys: ['ssh-ed25519 AAAA ada'] };
+const ADA = { user: 'ada', passwordHash: '$6$salt$hash', sshKeys: ['ssh-ed25519 AAAA Zoë 🔑'] };
 
 const createVm = (name: string, digit: string) => ({
   id: `${digit.repeat(8)}-0000-4000-8000-000000000000`,
   name,
-  seed: null,
   nics: [NAT],
 });
 const web = createVm('web', '1');
-const webSeed = newSeedFiles({ instanceId: web.id, hostname: web.name, cloudInit: ADA, nics: web.nics });
+const webSeed = newSeedState(web, ADA);
 
-const parseSeed = (files: SeedFiles | null) => ({
-  instanceId: parse(files?.['meta-data'] ?? '')?.['instance-id'],
-  userData: parse(files?.['user-data'] ?? ''),
-  ethernets: parse(files?.['network-config'] ?? '')?.ethernets,
-});
-const json = (value: object) => `${JSON.stringify(value, null, 1)}\n`;
-const seedFrom032 = (user: object): SeedFiles => ({
-  'meta-data': json({ 'instance-id': web.id, 'local-hostname': 'web' }),
-  'user-data': `#cloud-config\n${json({ hostname: 'web', manage_etc_hosts: 'localhost', ...user })}`,
-  'network-config': json({
-    version: 2,
-    ethernets: { eth0: { match: { macaddress: NAT.mac }, 'set-name': 'eth0', dhcp4: true } },
-  }),
-});
+const parseSeed = (state: SeedState) => {
+  const files = renderSeedFiles(state);
+  return {
+    instanceId: parse(files['meta-data'])['instance-id'],
+    vendorData: parse(/#cloud-config\n.*?\n}\n/s.exec(files['vendor-data'])?.[0] ?? ''),
+    hasBootHook: files['vendor-data'].includes('text/cloud-boothook'),
+    ethernets: parse(files['network-config'] ?? '')?.ethernets,
+  };
+};
 
 describe('a cloud-init seed', () => {
+  it("has the user's files unchanged, and Quorate's settings in the vendor data", () => {
+    const userData = Buffer.from([0x1f, 0x8b, 0, 0xff]);
+    const state = newSeedState(web, { ...ADA, userDataBase64: userData.toString('base64'), networkConfig: 'a: b' });
+    expect(renderSeedFiles(state)).toMatchObject({ 'user-data': userData, 'network-config': 'a: b' });
+    expect(parseSeed(state).vendorData.user).toMatchObject({ name: 'ada', ssh_authorized_keys: ADA.sshKeys });
+  });
+
   it('identifies a DHCP client by its MAC', () => {
     expect(parseSeed(webSeed).ethernets.eth0).toMatchObject({ dhcp4: true, 'dhcp-identifier': 'mac' });
   });
 
-  it("does not enable the image's default user when no user is given", () => {
-    const { userData } = parseSeed(newSeedFiles({ instanceId: web.id, hostname: 'web', cloudInit: null, nics: [] }));
-    expect(userData).toEqual({ hostname: 'web', manage_etc_hosts: 'localhost', users: [] });
+  it("names a NIC after its slot, and gives it the network's MTU, name servers and search domains", () => {
+    const options = { mtu: 1_400, dns: ['192.0.2.1'], searchDomains: ['example.com'] };
+    const nics = [NAT, STATIC].map((nic, index) => ({
+      ...nic,
+      slot: 3 - index,
+      network: { ...nic.network, ...options },
+    }));
+    const expected = { mtu: 1_400, nameservers: { addresses: options.dns, search: options.searchDomains } };
+    expect(parseSeed(newSeedState({ ...web, nics }, {})).ethernets).toMatchObject({ eth3: expected, eth2: expected });
+  });
+
+  it("enables the image's default user only if there are credentials or user data", () => {
+    expect(parseSeed(newSeedState(web, {})).vendorData.users).toEqual([]);
+    expect(parseSeed(newSeedState(web, { userDataBase64: 'IyE=' })).vendorData.users).toBeUndefined();
+    expect(parseSeed(newSeedState(web, { sshKeys: ['k'] })).vendorData.user).toEqual({ ssh_authorized_keys: ['k'] });
   });
 
   it('is unchanged by a new port forward or NAT address', () => {
     const forwards = [{ protocol: 'tcp', hostPort: 2222, guestPort: 22 } as const];
-    expect(updatedSeedFiles(webSeed, { ...web, nics: [{ ...NAT, address: '10.92.0.9', forwards }] })).toBeNull();
+    expect(adaptSeedState(webSeed, { ...web, nics: [{ ...NAT, address: '10.92.0.9', forwards }] })).toBe(webSeed);
   });
 
   it('gets a new instance ID for each network configuration, and keeps its user', () => {
     const changes = [[STATIC], [NAT, STATIC], [{ ...STATIC, address: '192.168.7.51' }], []].map((nics) =>
-      parseSeed(updatedSeedFiles(webSeed, { ...web, nics })),
+      parseSeed(adaptSeedState(webSeed, { ...web, nics })),
     );
     expect(new Set([web.id, ...changes.map(({ instanceId }) => instanceId)]).size).toBe(5);
     expect(changes[1]?.ethernets).toMatchObject({ eth0: { dhcp4: true }, eth1: { addresses: ['192.168.7.50/24'] } });
-    for (const { userData } of changes)
-      expect(userData).toMatchObject({ ...parseSeed(webSeed).userData, bootcmd: [expect.stringContaining(web.id)] });
+    for (const change of changes)
+      expect(change).toMatchObject({ vendorData: parseSeed(webSeed).vendorData, hasBootHook: true });
   });
 
   it('keeps the original VM ID and user in a clone of a clone, and then stays unchanged', () => {
     const last = createVm('last', '3');
-    const files = updatedSeedFiles(updatedSeedFiles(webSeed, createVm('between', '2')) ?? webSeed, last);
-    expect(parseSeed(files).instanceId).toMatch(new RegExp(`^${web.id}_${last.id}_`));
-    expect(parseSeed(files).userData).toMatchObject({ hostname: 'last', user: parseSeed(webSeed).userData.user });
-    expect(files && updatedSeedFiles(files, last)).toBeNull();
+    const state = adaptSeedState(adaptSeedState(webSeed, createVm('between', '2')), last);
+    expect(parseSeed(state).instanceId).toMatch(new RegExp(`^${web.id}_${last.id}_`));
+    expect(parseSeed(state).vendorData).toMatchObject({ hostname: 'last', user: parseSeed(webSeed).vendorData.user });
+    expect(adaptSeedState(state, last)).toBe(state);
   });
 
-  it('from 0.3.2 is unchanged by the upgrade, but is updated for a network change', () => {
-    const old = seedFrom032({
-      user: { name: 'ada', lock_passwd: false, hashed_passwd: ADA.passwordHash, ssh_authorized_keys: ADA.sshKeys },
-    });
-    expect(updatedSeedFiles(old, web)).toBeNull();
-    expect(updatedSeedFiles(old, { ...web, nics: [STATIC] })).toEqual(
-      updatedSeedFiles(webSeed, { ...web, nics: [STATIC] }),
-    );
+  it("replaces the original's MAC in the custom network configuration of a clone", () => {
+    const original = newSeedState(web, { networkConfig: `macaddress: "${NAT.mac}"` });
+    const clone = adaptSeedState(original, { ...createVm('clone', '2'), nics: [STATIC] });
+    expect(renderSeedFiles(clone)['network-config']).toBe(`macaddress: "${STATIC.mac}"`);
   });
 
-  it('from a 0.3.2 clone stops enabling the default user, and keeps its instance ID', () => {
-    expect(parseSeed(updatedSeedFiles(seedFrom032({}), web))).toMatchObject({
-      instanceId: web.id,
-      userData: { users: [] },
-    });
-  });
-
-  it('is left alone if its instance ID is not that of a VM', () => {
-    const foreign = { ...webSeed, 'meta-data': json({ 'instance-id': 'written by hand', 'local-hostname': 'web' }) };
-    expect(updatedSeedFiles(foreign, { ...web, nics: [STATIC] })).toBeNull();
+  it('keeps its instance ID and its other settings in a reset, which can be repeated', () => {
+    const change = { id: 'a', passwordHash: '$6$new' };
+    const state = changeSeedState(webSeed, change, web);
+    expect(state).toEqual({ ...webSeed, passwordHash: '$6$new', passwordResetId: 'a' });
+    expect(changeSeedState(state, change, web)).toEqual(state);
   });
 });

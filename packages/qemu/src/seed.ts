@@ -2,12 +2,14 @@
 import { createReadStream } from 'node:fs';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
-import { SEED_BYTES } from '@quorate/core/compute/network-calls';
+import { buffer } from 'node:stream/consumers';
+import { SEED_BYTES } from '@quorate/core/compute/seed-calls';
 import type { Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
-import type { SeedFiles } from './seed-files';
+import { renderSeedFiles, STATE_FILE } from './seed-files';
+import { parseJson } from './seed-network';
+import { parseLegacySeed, type SeedState, SeedStateSchema } from './seed-state';
 
 /** `img` is the path of qemu-img. `scratch` is a directory that no other user can read. */
 type SeedImage = {
@@ -17,50 +19,80 @@ type SeedImage = {
   readonly scratch: string;
 };
 
+const FAT_ENTRY_BYTES = 32;
+const LEGACY_FILE_STARTS = {
+  'meta-data': '{\n "instance-id": ',
+  'user-data': '#cloud-config\n{\n "hostname": ',
+  'network-config': '{\n "version": 2,',
+} as const;
+
 /**
  * Writes a seed image of `SEED_BYTES` to `path`.
  *
  * @throws AppError `QEMU_FAILED`.
  */
 export const writeSeed = (
-  files: SeedFiles,
+  state: SeedState,
   { img, path, format, scratch }: SeedImage,
   signal: AbortSignal,
 ): Promise<void> =>
   inTemporaryDirectory(scratch, async (dir) => {
-    await Promise.all(Object.entries(files).map(([name, content]) => writeFile(join(dir, name), content)));
+    await Promise.all(
+      Object.entries(renderSeedFiles(state)).map(([name, content]) => writeFile(join(dir, name), content)),
+    );
     // QEMU's vvfat driver presents a directory as a disk. In floppy mode, the disk has no partition table.
     const source = { driver: 'raw', file: { driver: 'vvfat', dir, floppy: true, 'fat-type': 12, label: 'cidata' } };
     await convert(img, ['-O', format, `json:${JSON.stringify(source)}`, path], signal);
   });
 
 /**
- * Reads the files of an image that `writeSeed` wrote, in this version or in 0.3.2. This needs no FAT driver: each
- * file is stored contiguously, starts with a known text, and ends at the first "}" in column one.
+ * Reads the state of a seed that this version or 0.3.2 wrote.
  *
- * @returns Null if the image is not such a seed.
+ * @returns Null if the image is not such a seed. `needsRewrite` is true for the seed that 0.3.2 gave to a copy, which
+ *   has no user setting and would therefore lock the default user's password on the first boot.
  * @throws AppError `QEMU_FAILED`.
  */
 export const readSeed = async (
   { img, path, format, scratch }: SeedImage,
   signal: AbortSignal,
-): Promise<SeedFiles | null> => {
-  const read = (file: string) => text(createReadStream(file, { end: SEED_BYTES - 1, signal }));
+): Promise<{ readonly state: SeedState; readonly needsRewrite: boolean } | null> => {
+  const read = (file: string) => buffer(createReadStream(file, { end: SEED_BYTES - 1, signal }));
   const readConverted = async (dir: string) => {
     await convert(img, ['-f', format, '-O', 'raw', path, join(dir, 'raw')], signal);
     return read(join(dir, 'raw'));
   };
   const image = await (format === 'raw' ? read(path) : inTemporaryDirectory(scratch, readConverted));
-  const fileStartingWith = (start: string): string | undefined => {
-    const from = image.indexOf(start);
-    const to = from < 0 ? -1 : image.indexOf('\n}\n', from);
-    return to < 0 ? undefined : image.slice(from, to + 3);
-  };
-  const metaData = fileStartingWith('{\n "instance-id": ');
-  const userData = fileStartingWith('#cloud-config\n{\n "hostname": ');
-  const network = fileStartingWith('{\n "version": 2,');
-  if (metaData === undefined || userData === undefined) return null;
-  return { 'meta-data': metaData, 'user-data': userData, ...(network !== undefined && { 'network-config': network }) };
+  const stateFile = readFatFile(image, STATE_FILE);
+  if (stateFile !== null) {
+    const state = SeedStateSchema.safeParse(parseJson(stateFile.toString())).data;
+    return state === undefined ? null : { state, needsRewrite: false };
+  }
+  // Each file of 0.3.2 starts with a known text, and ends at the first "}" in column one.
+  const text = image.toString();
+  const state = parseLegacySeed((name) => {
+    const from = text.indexOf(LEGACY_FILE_STARTS[name]);
+    const to = from < 0 ? -1 : text.indexOf('\n}\n', from);
+    return to < 0 ? null : text.slice(from, to + 3);
+  });
+  return state && { state, needsRewrite: state.user === null };
+};
+
+/**
+ * Returns a file with a name of at most 8 characters from the root directory of a FAT12 image, or null. vvfat stores
+ * each file contiguously. Source of the offsets: Microsoft's FAT specification, sections 3.1 and 6.
+ */
+const readFatFile = (image: Buffer, name: string): Buffer | null => {
+  if (image.length < SEED_BYTES) return null;
+  const sectorBytes = image.readUInt16LE(11);
+  const rootStart = (image.readUInt16LE(14) + image.readUInt8(16) * image.readUInt16LE(22)) * sectorBytes;
+  const dataStart = rootStart + image.readUInt16LE(17) * FAT_ENTRY_BYTES;
+  if (dataStart > image.length) return null;
+  for (let entry = rootStart; entry < dataStart; entry += FAT_ENTRY_BYTES) {
+    if (image.toString('latin1', entry, entry + 11) !== name.toUpperCase().padEnd(11)) continue;
+    const start = dataStart + (image.readUInt16LE(entry + 26) - 2) * image.readUInt8(13) * sectorBytes;
+    return image.subarray(start, start + image.readUInt32LE(entry + 28));
+  }
+  return null;
 };
 
 const convert = async (img: string, args: readonly string[], signal: AbortSignal): Promise<void> => {

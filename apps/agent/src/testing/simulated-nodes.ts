@@ -4,10 +4,11 @@
  * benchmark declares the interface of this file in e2e/src/bench-fleet/simulator.ts.
  */
 import { PassThrough } from 'node:stream';
-import { networkCalls, seedCalls } from '@quorate/core/compute/network-calls';
+import { networkCalls } from '@quorate/core/compute/network-calls';
 import type { NodeFacts } from '@quorate/core/compute/node';
 import { NODE_JOIN_PATH, NodeCertificateSchema, nodeCalls, nodeRequests } from '@quorate/core/compute/node-wire';
 import { poolCalls, poolStreams, volumeCalls } from '@quorate/core/compute/pool-calls';
+import { seedCalls } from '@quorate/core/compute/seed-calls';
 import { parseInvitation } from '@quorate/core/join/invitation';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { createReplicaClient } from '@quorate/host/replica-client';
@@ -121,6 +122,7 @@ const handleHostCalls = (
   handle(networkCalls.filter, succeed);
   handle(networkCalls.bridges, async () => ({ bridges: [] }));
   handle(seedCalls.write, succeed);
+  handle(seedCalls.create, succeed);
   handle(seedCalls.update, succeed);
   handle(volumeCalls.create, succeed);
   handle(poolCalls.mark, async () => ({ wasMarked: false }));

@@ -1,4 +1,6 @@
 /** Declares what the VM service needs from the agent's other services. */
+
+import type { SeedChange } from '@quorate/core/compute/seed-calls';
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import type { Launcher } from '@quorate/qemu/launcher';
 import type { Qemu } from '@quorate/qemu/probe';
@@ -29,8 +31,8 @@ export type VmDeps = {
   /** Creates a volume from what `fill` writes to `path`, and flushes it to disk. Throws POOL_FULL. */
   readonly createVolume: (volume: Volume, fill: (path: string) => Promise<void>) => Promise<void>;
   readonly removeVolume: (volume: Volume) => Promise<void>;
-  /** Updates the VM's cloud-init seed to match its NICs. */
-  readonly updateSeed: (spec: VmSpec, signal: AbortSignal) => Promise<void>;
+  /** Updates the VM's cloud-init seed to match its NICs, and applies a change of its settings. */
+  readonly updateSeed: (spec: VmSpec, signal: AbortSignal, change?: SeedChange) => Promise<void>;
   readonly networks: {
     /**
      * Called before each QEMU process starts in `dir`. QEMU opens everything that the returned arguments name as the

@@ -4,6 +4,7 @@
  */
 
 import { join } from 'node:path';
+import { seedCalls } from '@quorate/core/compute/seed-calls';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls, vmStreams } from '@quorate/core/compute/vm-calls';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
@@ -142,6 +143,12 @@ const registerChangeCalls = ({ handle }: ServiceContext, { find, get, change }: 
     if (input.isForced) await interruptForForcedStop(get(input.id), input);
     return changeAndGetStatus(input, call, (vm, signal) => stop(vm, input, signal));
   });
+  handle(seedCalls.change, (input, call) =>
+    changeAndGetStatus(input, call, async (vm, signal) => {
+      await vm.context.updateSeed(input.spec, signal, input.change);
+      await vm.save({ spec: input.spec });
+    }),
+  );
   handle(vmCalls.reset, (input, call) => changeAndGetStatus(input, call, reset));
   handle(vmCalls.pause, (input, call) => changeAndGetStatus(input, call, pause));
   handle(vmCalls.resume, (input, call) => changeAndGetStatus(input, call, resume));

@@ -20,7 +20,7 @@ import type { Api, QuorateClient } from '../client';
 import type { Session } from '../session';
 import { sanitizeLine } from '../view/table';
 import { type CommandFactory, defineCommand, isRetryableQueryError, printResult, validateInput } from './command';
-import { followTask, type TaskOptions, VM_ARGUMENT } from './vm-task';
+import { followTask, printWarnings, type TaskOptions, VM_ARGUMENT } from './vm-task';
 import { createDisconnectReporter } from './watch';
 
 type RunChangeOptions = TaskOptions & {
@@ -49,6 +49,7 @@ export const defineVmChangeCommand = (name: string, description: string, example
 export const runChange = async (session: Session, options: RunChangeOptions): Promise<void> => {
   const client = await session.connect();
   const change = await client.request(VmChangeSchema, options.request);
+  printWarnings(session, change);
   const { name, generation, jobId } = change;
   if (!options.wait) {
     const requested = `Requested the change. To wait for the result, run "quorate vm wait ${name}".`;

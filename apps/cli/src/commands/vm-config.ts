@@ -1,5 +1,3 @@
-/** `quorate vm create` and `quorate vm set`, which share their hardware and network options. */
-import { readFile } from 'node:fs/promises';
 import {
   CreateVmInputSchema,
   EditVmInputSchema,
@@ -11,10 +9,11 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Command } from 'commander';
 import type { Session } from '../session';
 import { formatCreatedVm } from '../view/created-vm';
-import { type CommandFactory, defineCommand, parseWholeNumber, readSecretLines, validateInput } from './command';
+import { type CommandFactory, defineCommand, parseWholeNumber, validateInput } from './command';
 import { parseLabels } from './labels';
 import { type PlacementOptions, parsePlacementOptions, withPlacementOptions } from './placement';
 import { defineVmChangeCommand, runChange } from './vm-change';
+import { type CloudInitOptions, readCloudInit, withCloudInitOptions } from './vm-cloud-init';
 import { parseSettingOptions, type SettingOptions, withSettingOptions } from './vm-setting-options';
 import { NO_WAIT_OPTION, parseSize, runTask, type TaskOptions } from './vm-task';
 
@@ -31,6 +30,8 @@ type NetworkOptions = { readonly network?: readonly string[]; readonly forward?:
 
 const withSharedOptions = (command: Command): Command =>
   withPlacementOptions(withSettingOptions(withHardwareOptions(command)));
+
+const withCreateOptions = (command: Command): Command => withCloudInitOptions(withSharedOptions(command));
 
 const withHardwareOptions = (command: Command): Command =>
   command
@@ -103,26 +104,6 @@ const resolveNics = (
   return nics.map((nic, index) => (index === 0 && forwards !== undefined ? { ...nic, forwards } : nic));
 };
 
-type CloudInitOptions = {
-  readonly user?: string;
-  readonly passwordStdin?: boolean;
-  readonly sshKey?: readonly string[];
-};
-
-const readCloudInit = async (session: Session, { user, passwordStdin, sshKey = [] }: CloudInitOptions) => {
-  if (user === undefined && !passwordStdin && sshKey.length === 0) return undefined;
-  const read = (file: string) =>
-    readFile(file, 'utf8').catch((cause: unknown) =>
-      Promise.reject(new AppError('INVALID_INPUT', { message: `cannot read the SSH key file ${file}`, cause })),
-    );
-  const sshKeys = (await Promise.all(sshKey.map(read)))
-    .flatMap((text) => text.split(/\r?\n/))
-    .map((line) => line.trim())
-    .filter((line) => /^[^#]/.test(line));
-  const [password] = passwordStdin ? await readSecretLines(session, ['password']) : [];
-  return { user, password, sshKeys };
-};
-
 type DiskAndPlacementOptions = {
   readonly image?: string;
   readonly iso?: string;
@@ -141,7 +122,7 @@ type CreateOptions = TaskOptions &
 
 /** The `quorate vm create` command. */
 export const vmCreateCommand: CommandFactory = (run) =>
-  withSharedOptions(
+  withCreateOptions(
     defineCommand(
       'create',
       'Create a VM and start it. The VM boots from a disk image or an ISO image. Its default size depends on the image, and it has one NIC on the network "default". With SSH keys and without --forward, a free port on the node is forwarded to port 22.',
@@ -166,9 +147,6 @@ export const vmCreateCommand: CommandFactory = (run) =>
       '--pool <pool>',
       'storage pool for the disk (default: "local"; with --ha, the shared pool that has the most free space)',
     )
-    .option('--user <name>', "name of the guest user account (default: the image's user)")
-    .option('--password-stdin', "read the guest user's password from standard input")
-    .option('--ssh-key <file>', 'file with SSH public keys for the guest user; can be repeated', collect)
     .option('--label <key=value>', 'label of the VM; can be repeated', collect)
     .option('--description <text>', 'description of the VM')
     .option('--no-start', 'create the VM without starting it')

@@ -9,6 +9,7 @@ import { isErrorCode } from '@quorate/core/errors/codes';
 import type { Command } from 'commander';
 import type { Api, QuorateClient } from '../client';
 import type { Session } from '../session';
+import { sanitizeLine } from '../view/table';
 import { createProgressDisplay, type Progress } from '../view/progress';
 import { defineCommand, printResult } from './command';
 import { followJob } from './job-wait';
@@ -42,10 +43,16 @@ type RunTaskOptions = TaskOptions & {
 export const runTask = async (session: Session, { request, formatSuccess, wait }: RunTaskOptions): Promise<void> => {
   const client = await session.connect();
   const task = await client.request(VmTaskSchema, request);
+  printWarnings(session, task);
   if (!wait) return printResult(session, task, () => `${task.jobId}\n`);
   await followTask(session, client, task.jobId);
   const message = session.isJson ? '' : await formatSuccess(task, client);
   printResult(session, task, () => `${message}\n`);
+};
+
+/** Prints the warnings of a response to standard error. JSON and YAML output contain them instead. */
+export const printWarnings = ({ terminal, isJson }: Session, { warnings = [] }: Pick<VmTask, 'warnings'>): void => {
+  if (!isJson) for (const { message } of warnings) terminal.err(`Warning: ${sanitizeLine(message)}\n`);
 };
 
 /**

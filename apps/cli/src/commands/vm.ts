@@ -31,6 +31,7 @@ import { type ListOptions, printPages, withPagingAndSearch } from './paging';
 import { vmExplainCommand } from './placement';
 import { vmBackupCommand } from './vm-backup';
 import { vmWaitCommand } from './vm-change';
+import { vmCloudInitCommand } from './vm-cloud-init';
 import { vmCreateCommand, vmSetCommand } from './vm-config';
 import { consoleCommand, logsCommand } from './vm-console';
 import { POWER_COMMANDS } from './vm-power';
@@ -224,6 +225,7 @@ export const vmCommand = defineCommandGroup('vm', 'Manage virtual machines (VMs)
   showCommand,
   vmCreateCommand,
   vmSetCommand,
+  vmCloudInitCommand,
   defineLabelCommand('vm', 'web1'),
   deleteCommand,
   ...POWER_COMMANDS,

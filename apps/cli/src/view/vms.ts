@@ -19,6 +19,7 @@ const ACTIVITIES: Readonly<Record<string, string>> = {
   'vm.restore': 'restoring',
   'vm.start': 'starting',
   'vm.stop': 'stopping',
+  'vm.cloud-init': 'updating cloud-init',
   'vm.reboot': 'rebooting',
   'vm.reset': 'resetting',
   'vm.pause': 'pausing',

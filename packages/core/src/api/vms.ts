@@ -5,13 +5,22 @@
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { MAX_SPREAD_VMS, PlacementRulesInputSchema, PlacementRulesSchema } from '../compute/placement-rules';
-import { ComputeNameSchema, ForwardSchema, VmSampleSchema, VmSnapshotSchema, VmStateSchema } from '../compute/vm';
+import {
+  CloudInitSummarySchema,
+  ComputeNameSchema,
+  ForwardSchema,
+  VmSampleSchema,
+  VmSnapshotSchema,
+  VmStateSchema,
+} from '../compute/vm';
 import { VM_SETTING_FIELDS } from '../compute/vm-settings';
 import { DurationSchema } from '../config/duration';
 import { LabelSelectorSchema } from '../resources/label-selector';
 import { ConditionSchema, DescriptionSchema, LabelsSchema } from '../resources/metadata';
+import { CloudInitSchema } from './cloud-init';
 import { JobErrorSchema, JobIdSchema } from './jobs';
 import { SearchSchema } from './search';
+import { WarningsSchema } from './warnings';
 
 const MIB = 2 ** 20;
 const byteSizeSchema = (minMib: number, maxMib: number) =>
@@ -65,6 +74,8 @@ export const VmSchema = z.object({
     z.object({ pool: z.string(), volume: z.string(), sizeBytes: z.number(), image: z.string().nullable() }),
   ),
   iso: z.string().nullable(),
+  /** Absent if the VM has no seed, was created by 0.3.2 or was restored from a backup. */
+  cloudInit: CloudInitSummarySchema.omit({ changeId: true }).optional(),
   nics: z.array(
     z.object({
       network: z.string(),
@@ -165,7 +176,12 @@ export type VmsMessage = z.infer<typeof VmsMessageSchema>;
 
 export const NamedVmSchema = z.object({ name: ComputeNameSchema });
 /** The 202 response: the request was recorded, and the job will carry it out. */
-export const VmTaskSchema = z.object({ name: z.string(), node: z.string(), jobId: JobIdSchema });
+export const VmTaskSchema = z.object({
+  name: z.string(),
+  node: z.string(),
+  jobId: JobIdSchema,
+  warnings: WarningsSchema,
+});
 export type VmTask = z.infer<typeof VmTaskSchema>;
 
 /** The 202 response to a start, a stop or an edit: the spec was changed, and the VM's node will apply it. */
@@ -176,6 +192,7 @@ export const VmChangeSchema = z.object({
   generation: z.number().int().default(0),
   /** The job that applies the change, or null if the change needs no job. */
   jobId: JobIdSchema.nullable(),
+  warnings: WarningsSchema,
 });
 export type VmChange = z.infer<typeof VmChangeSchema>;
 
@@ -210,30 +227,6 @@ export const NicRequestSchema = z.strictObject({
 });
 export type NicRequest = z.output<typeof NicRequestSchema>;
 const Nics = z.array(NicRequestSchema).max(8);
-
-/**
- * One line of authorized_keys: optional options, the key type, the key, and an optional comment. Options contain spaces
- * only inside double quotes. Source: sshd(8), "AUTHORIZED_KEYS FILE FORMAT".
- */
-const AUTHORIZED_KEY =
-  /^([A-Za-z]([^\s"]|"([^"\\\r\n]|\\.)*")*[ \t]+)?(ssh|ecdsa|sk)-[\w@.-]+[ \t]+[A-Za-z0-9+/=]+([ \t][^\r\n]*)?$/;
-
-export const CloudInitSchema = z.strictObject({
-  user: z
-    .string()
-    .regex(/^[a-z_][a-z0-9_-]{0,31}$/, 'must be a username of 1 to 32 lowercase letters, digits, "_" or "-"')
-    .optional()
-    .describe("The guest's user. Default: the image's user, or `quorate` if the image has none."),
-  password: z.string().min(1).max(128).optional().meta({
-    secret: true,
-    description: 'Password for signing in on the console. Only its hash is passed to the guest.',
-  }),
-  sshKeys: z
-    .array(z.string().max(4_096).regex(AUTHORIZED_KEY, 'must be a single SSH public key in authorized_keys format'))
-    .max(16)
-    .default([]),
-});
-export type CloudInit = z.output<typeof CloudInitSchema>;
 
 export const CreateVmInputSchema = z.object({
   name: ComputeNameSchema,

@@ -143,6 +143,7 @@ const KINDS = {
     refusal: 'describes the current contents of a storage pool or bucket; use "quorate vm backup scan" instead',
     secrets: ['disks'],
   },
+  'compute/ssh-keys': { refusal: CREDENTIAL_REASON },
   'compute/scans': { is: 'own' },
   'compute/images': {
     refusal: 'refers to an image file that backups do not include; use "quorate image create" instead',

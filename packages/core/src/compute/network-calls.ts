@@ -1,50 +1,8 @@
-/**
- * The calls that a replica makes to a node's agent about networks and cloud-init seeds. A seed is a small volume from
- * which cloud-init configures the guest.
- */
+/** The calls that a replica makes to a node's agent about networks. */
 import { z } from 'zod';
 import { nodeCall } from './link';
 import { ProtectionSchema, RuleSetSchema } from './network-rules';
-import { ComputeNameSchema, ForwardSchema, VmNicSchema, VmSpecSchema, VolumeSchema } from './vm';
-
-/** The virtual size of a seed volume: a 1.44 MB floppy disk. */
-export const SEED_BYTES = 1_474_560;
-
-/**
- * The user that cloud-init creates. `passwordHash` has the format of /etc/shadow, and is null if only SSH keys are
- * allowed.
- */
-export const SeedUserSchema = z.object({
-  user: z.string(),
-  passwordHash: z.string().nullable(),
-  sshKeys: z.array(z.string()),
-});
-export type SeedUser = z.infer<typeof SeedUserSchema>;
-
-/** The content of a cloud-init seed. */
-export const SeedSchema = z.object({
-  instanceId: z.string(),
-  hostname: ComputeNameSchema,
-  cloudInit: SeedUserSchema.nullable(),
-  nics: z.array(VmNicSchema),
-});
-export type Seed = z.infer<typeof SeedSchema>;
-
-const SeedVmSchema = VmSpecSchema.pick({ id: true, name: true, seed: true, nics: true });
-export type SeedVm = z.infer<typeof SeedVmSchema>;
-
-/** The calls that write cloud-init seeds. */
-export const seedCalls = {
-  /**
-   * Writes the seed as a raw volume, which the VM gets as a read-only disk. If the volume exists, the call succeeds
-   * without overwriting it.
-   */
-  write: nodeCall('seed.write', SeedSchema.extend({ volume: VolumeSchema }), z.object({})),
-  /**
-   * Adapts a seed that was copied from another VM to this VM, and keeps its user. Nodes before 0.4.0 reject the call.
-   */
-  update: nodeCall('seed.update', SeedVmSchema, z.object({})),
-};
+import { ForwardSchema } from './vm';
 
 /**
  * One replica's input for a node's packet filter. `members` lists all replicas, and the node discards the reports of

@@ -37,6 +37,7 @@ const TASK_TRAITS = {
   'vm.pause': ['interruptible', 'opensNoDisk'],
   'vm.resume': ['interruptible', 'opensNoDisk'],
   'vm.edit': ['opensNoDisk', 'acceptsAdoptedVm'],
+  'vm.cloud-init': [],
   'vm.grow': ['acceptsAdoptedVm'],
   'vm.snapshot': [],
   'vm.revert': ['setsPowerState', 'delaysFailover'],

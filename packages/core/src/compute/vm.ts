@@ -139,6 +139,14 @@ export const VmSnapshotSchema = z.object({
 });
 export type VmSnapshot = z.infer<typeof VmSnapshotSchema>;
 
+/** The facts about a VM's seed that are not secret. The settings themselves are stored only in the seed. */
+export const CloudInitSummarySchema = z.object({
+  hasUserData: z.boolean(),
+  hasNetworkConfig: z.boolean(),
+  /** The ID of the last change of the settings. A process that started before that change needs a restart. */
+  changeId: BoundedTextSchema.optional(),
+});
+
 /**
  * The configuration of a VM, which contains no secrets. The VM's node keeps a copy, so that the node can start the VM
  * on its own after a power failure, and the cluster can recreate the record after a restore.
@@ -160,6 +168,7 @@ export const VmSpecSchema = z.object({
   revertedBy: BoundedTextSchema.optional(),
   /** The cloud-init seed. The node rewrites it before a start if the NICs have changed. */
   seed: VolumeSchema.nullable(),
+  cloudInit: CloudInitSummarySchema.optional(),
   nics: z.array(VmNicSchema).max(MAX_NICS),
   /**
    * High availability: the VM runs only while it holds an HA claim, and restarts on another node if its node is lost.

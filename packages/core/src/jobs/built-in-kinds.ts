@@ -52,6 +52,7 @@ export const BUILT_IN_KINDS = {
   'vm.reset': { ...COMPUTE, command: 'quorate vm reset', isDestructive: true },
   'vm.pause': { ...COMPUTE, command: 'quorate vm pause' },
   'vm.resume': { ...COMPUTE, command: 'quorate vm resume' },
+  'vm.cloud-init': { ...COMPUTE, command: 'quorate vm cloud-init set' },
   'vm.edit': { ...COMPUTE, command: 'quorate vm set' },
   'vm.grow': { ...COMPUTE, command: 'quorate vm resize' },
   'vm.snapshot': { ...COMPUTE, command: 'quorate vm snapshot create' },

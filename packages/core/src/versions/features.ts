@@ -21,6 +21,8 @@ export const features = {
   'authenticated-vm-backups': '0.4.0',
   /** Image catalogs: an older replica cannot download an image while it creates a VM. */
   'image-catalogs': '0.4.0',
+  /** User data, resets and saved SSH keys: an older replica would create the VM without them. */
+  'cloud-init': '0.4.0',
   /** Reboot jobs: an older replica has no handler for them and cannot read their event. */
   'vm-reboot': '0.4.0',
   /** One HA lease per node: an older replica would revoke the whole lease when one VM stops. */

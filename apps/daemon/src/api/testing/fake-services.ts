@@ -25,6 +25,7 @@ import { fakeRecoveryKit } from './fake-recovery-kit';
 import { fakeRejoins } from './fake-rejoins';
 import { fakeResources } from './fake-resources';
 import { fakeRestore } from './fake-restore';
+import { fakeSshKeys } from './fake-ssh-keys';
 import { fakeStorage } from './fake-storage';
 import { fakeUpgrade } from './fake-upgrade';
 import { fakeVms } from './fake-vms';
@@ -170,6 +171,7 @@ const fakeFeatureServices = (record: RecordCall) =>
     files: fakeFiles(),
     networks: fakeNetworks(),
     vms: fakeVms(),
+    sshKeys: fakeSshKeys(),
     consoles: fakeConsoles(),
     ...fakeStorage(),
     imageCatalogs: fakeImageCatalogs(),

@@ -180,6 +180,7 @@ export const fakeVms = (hasSampleData = false): ApiServices['vms'] => {
     start: change(() => running),
     stop: change(() => stopped),
     reboot: change(() => ({ ...running, isRestartNeeded: false })),
+    setCloudInit: change(({ pid }) => ({ isRestartNeeded: pid !== null })),
     reset: change(() => running),
     pause: change(() => ({ state: 'paused' })),
     resume: change(() => running),

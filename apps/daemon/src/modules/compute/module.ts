@@ -18,6 +18,7 @@ import { storagePoolScanKind, withDirectoryScans } from './pools/jobs/storage-po
 import { createPoolsService } from './pools/service';
 import { startReadinessChecks } from './resources/readiness';
 import { createResourceRegistry } from './resources/registry';
+import { createSshKeysService } from './ssh-keys/service';
 import { startVmsService } from './vms/service';
 
 type ComputeContext = ContextOf<
@@ -62,7 +63,9 @@ export const startComputeModule = (
     policy: snapshots.vmBackupSettings,
     queue,
   });
+  const sshKeys = createSshKeysService(context);
   const vms = startVmsService(context, {
+    sshKeys,
     links,
     nodes: nodes.all,
     fencing,
@@ -110,6 +113,7 @@ export const startComputeModule = (
       nodes: nodesApi,
       pools: pools.pools,
       resources: createResourceRegistry(context, store),
+      sshKeys,
       vmBackups: backups.api,
       vms: vms.vms,
     },

@@ -5,6 +5,7 @@ import { networkRulesCodec } from './networks/rules-store';
 import { networkCodec } from './networks/store';
 import { nodeCodec } from './nodes/store';
 import { imageCodec, poolCodec } from './pools/store';
+import { sshKeysCodec } from './ssh-keys/store';
 import { vmCodec } from './vms/store';
 
 /** The decoders of the records that the compute module stores, by record kind. */
@@ -16,5 +17,6 @@ export const computeRecords = {
   'compute/catalogs': catalogCodec.decode,
   'compute/images': imageCodec.decode,
   'compute/nodes': nodeCodec.decode,
+  'compute/ssh-keys': sshKeysCodec.decode,
   'compute/vms': vmCodec.decode,
 } satisfies RecordDecoders;

@@ -5,6 +5,7 @@ import { nodesRouter } from './nodes/router';
 import { imagesRouter } from './pools/images-router';
 import { poolsRouter } from './pools/router';
 import { resourcesRouter } from './resources/router';
+import { sshKeysRouter } from './ssh-keys/router';
 import { vmsRouter } from './vms/router';
 
 /** The tRPC routers of the compute module, by the name under which the API serves them. */
@@ -16,5 +17,6 @@ export const computeRoutes = {
   vmBackups: vmBackupsRouter,
   nodes: nodesRouter,
   networks: networksRouter,
+  sshKeys: sshKeysRouter,
   resources: resourcesRouter,
 };

@@ -97,6 +97,7 @@ export const restTags = {
   images: 'vms',
   networks: 'vms',
   vms: 'vms',
+  'SSH keys': 'vms',
   resources: 'vms',
   diagnostics: 'cluster',
 } as const satisfies Record<string, Scope | null>;

@@ -1,7 +1,7 @@
 'use client';
 
+import type { CloudInit } from '@quorate/core/api/cloud-init';
 import type { Image } from '@quorate/core/api/images';
-import type { CloudInit } from '@quorate/core/api/vms';
 import { CreateVmInputSchema } from '@quorate/core/api/vms';
 import { Plus } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';

@@ -65,6 +65,7 @@ const JOB_LABELS: Readonly<Record<string, readonly [inProgress: string, infiniti
   'vm.edit': ['Updating', 'update the VM'],
   'vm.start': ['Starting', 'start the VM'],
   'vm.stop': ['Stopping', 'stop the VM'],
+  'vm.cloud-init': ['Updating cloud-init', 'update the cloud-init settings'],
   'vm.reboot': ['Rebooting', 'reboot the VM'],
   'vm.reset': ['Resetting', 'reset the VM'],
   'vm.pause': ['Pausing', 'pause the VM'],

@@ -7,7 +7,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
-import { keys } from '../../../platform/store/keys';
+import { keys, keysForKind } from '../../../platform/store/keys';
 import { createCodec, type RecordsEtcd, type Stored } from '../../../platform/store/records';
 import { type CommitOptions, type CommitResult, commit } from '../../../platform/store/txn';
 import { type SessionRecord, sessionCodec } from '../sessions/store';
@@ -242,7 +242,8 @@ const createUserWrites = (etcd: UsersEtcd) => {
     ): Promise<CommitResult> => {
       const { id } = stored.value;
       const admins = changeAdmins(change.admins);
-      const removedKeys = [keys.user(id), keys.credentials(id), ...getIndexKeys(stored.value)];
+      const sshKeys = keysForKind('compute/ssh-keys').getKey(id);
+      const removedKeys = [keys.user(id), keys.credentials(id), sshKeys, ...getIndexKeys(stored.value)];
       return commit(
         { etcd },
         {

@@ -4,9 +4,9 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { CreateNetworkInput, ListNetworksOutput, Network, SetNetworkRulesInput } from '@quorate/core/api/networks';
-import type { CloudInit, NicRequest } from '@quorate/core/api/vms';
+import type { NicRequest } from '@quorate/core/api/vms';
 import { DEFAULT_NETWORK, getNatAddresses, type NetworkPlan, planNics } from '@quorate/core/compute/network';
-import { networkCalls, type SeedUser } from '@quorate/core/compute/network-calls';
+import { networkCalls } from '@quorate/core/compute/network-calls';
 import { type NetworkRules, NO_RULES } from '@quorate/core/compute/network-rules';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -95,12 +95,6 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
       DEFAULT_NETWORK,
       ...(await store.all(signal)).records,
     ],
-    /** Converts cloud-init settings to the user of a seed, with the password hashed. Throws `INVALID_INPUT`. */
-    toSeedUser: async ({ user, password, sshKeys }: CloudInit & { readonly user: string }): Promise<SeedUser> => ({
-      user,
-      sshKeys,
-      passwordHash: password === undefined ? null : await hashPassword(password),
-    }),
   };
 };
 export type NetworksService = ReturnType<typeof startNetworksService>;
@@ -273,18 +267,6 @@ const requireFilteringNodes = (nodes: readonly NodeInfo[]): void => {
       message: `these nodes cannot enforce network rules: ${old.join(', ')}`,
       hint: 'Upgrade Quorate on these nodes before you set network rules.',
     });
-};
-
-/** Hashes a password with SHA-512 crypt, which every Linux distribution supports. */
-const hashPassword = async (password: string): Promise<string> => {
-  // The library computes a wrong hash for these lengths (findings/unixcrypt-64-bytes.sh), so the user could not sign
-  // in.
-  if (Buffer.byteLength(password) % 64 === 0)
-    throw new AppError('INVALID_INPUT', {
-      message: 'passwords whose length is a multiple of 64 bytes are not supported',
-      hint: 'Make the password one character shorter.',
-    });
-  return (await import('unixcrypt')).encrypt(password);
 };
 
 /** Generates a locally administered MAC address that starts with 52:54, like QEMU's default addresses. */

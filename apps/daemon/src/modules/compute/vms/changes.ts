@@ -71,7 +71,7 @@ const writeChange = async <Input extends Named>(
       continue;
     }
     await requireAvailable(deps, { record: current, input, replacesChange: true }, signal);
-    const { record = current, power, needsJob, allocationGuard } = await plan(current, input, signal);
+    const { record = current, power, needsJob, warnings, allocationGuard } = await plan(current, input, signal);
     if (needsJob || (record.node !== current.node && !(await canConverge(deps, record.node, signal)))) return null;
 
     const generation = metadata.generation + 1;
@@ -82,7 +82,7 @@ const writeChange = async <Input extends Named>(
     const put = store.put({ ...record, ...accepted, change, task: null });
     const compares = [store.unchanged(name, modRevision), ...(allocationGuard?.compares ?? [])];
     if ((await commit(deps, { compares, then: [put, ...(allocationGuard?.then ?? [])] }, { signal })).ok)
-      return { name, node: record.node, generation, jobId: null };
+      return { name, node: record.node, generation, jobId: null, ...(warnings?.length ? { warnings } : {}) };
   }
 };
 

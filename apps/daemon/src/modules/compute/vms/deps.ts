@@ -10,6 +10,7 @@ import type { NetworksService } from '../networks/service';
 import type { NodesService } from '../nodes/service';
 import type { NodesStore } from '../nodes/store';
 import type { PoolsService } from '../pools/service';
+import type { SshKeysService } from '../ssh-keys/service';
 import type { Allocations } from './allocations';
 import type { Claims } from './claims';
 import type { VmLocator } from './locator';
@@ -42,8 +43,9 @@ export type VmsServiceDeps = {
   readonly nodes: NodesService['all'];
   readonly fencing: Pick<Fencing, 'raiseAbove'>;
   readonly pools: Pick<PoolsService, 'transferVolume' | 'image' | 'pools' | 'provideImage' | 'known' | 'getFreeBytes'>;
-  readonly networks: Pick<NetworksService, 'getBridges' | 'getNetworksByNode' | 'places' | 'planNics' | 'toSeedUser'>;
   readonly catalogs: Pick<CatalogsService, 'find' | 'provideBuild' | 'suggest'>;
+  readonly networks: Pick<NetworksService, 'getBridges' | 'getNetworksByNode' | 'places' | 'planNics'>;
+  readonly sshKeys: Pick<SshKeysService, 'getKeyLines'>;
   readonly backups: VmBackupsService['forVms'];
   readonly queue: Pick<JobQueue, 'jobs' | 'jobFactory'>;
 };

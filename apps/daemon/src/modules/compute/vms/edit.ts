@@ -6,6 +6,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { z } from 'zod';
 import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
+import { getCustomNetworkWarnings } from './cloud-init';
 import type { VmsDeps } from './deps';
 import { planEditedSettings } from './hardware';
 import { requireImage } from './new-vm-image';
@@ -94,6 +95,7 @@ const planEdit = async (
   return {
     record: { ...record, spec },
     payload: { iso: input.iso ?? null },
+    warnings: input.nics === undefined ? [] : getCustomNetworkWarnings(spec),
     needsJob: typeof input.iso === 'string',
     allocationGuard: inventory.allocationGuard,
   };

@@ -22,8 +22,6 @@ export type NewVmImage = Pick<UsableImage, 'defaults' | 'kind' | 'name' | 'virtu
 type NewVm = { readonly request: CreateVmInput; readonly nodes: PlacementState['nodes'] };
 
 const MIB = 2 ** 20;
-/** The guest's user if neither the request nor the image names one. Ubuntu cannot create a user named "admin". */
-const FALLBACK_USER = 'quorate';
 
 /**
  * Returns a ready image of the given kind.
@@ -46,7 +44,7 @@ export const requireImage = async (
 };
 
 /**
- * Returns the images of a new VM, and its request with the default sizes and the default user filled in.
+ * Returns the images of a new VM, and its request with the default sizes filled in.
  *
  * @throws The errors of `requireImage`, and AppError `INVALID_INPUT` if the disk is smaller than the image.
  */
@@ -56,11 +54,10 @@ export const applyImageDefaults = async (deps: VmsDeps, { request, nodes }: NewV
     request.iso === undefined ? null : requireImage(deps, { name: request.iso, kind: 'iso' }, signal),
   ]);
   const size = getDefaultSize(image ?? iso);
-  const { cpus = size.cpus, memoryBytes = size.memoryBytes, cloudInit } = request;
+  const { cpus = size.cpus, memoryBytes = size.memoryBytes } = request;
   const diskBytes = request.diskBytes ?? Math.max(size.diskBytes ?? MIB, getMinDiskBytes(image));
   requireDiskFits(diskBytes, image);
-  const user = cloudInit?.user ?? image?.defaults.user ?? FALLBACK_USER;
-  const input = { ...request, cpus, memoryBytes, diskBytes, cloudInit: cloudInit && { ...cloudInit, user } };
+  const input = { ...request, cpus, memoryBytes, diskBytes };
   return { input, image, iso };
 };
 

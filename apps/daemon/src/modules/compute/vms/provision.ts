@@ -3,12 +3,11 @@
  * and choose a node before anything is written, and the job handlers then create the volumes and start the VM.
  */
 import { randomBytes } from 'node:crypto';
-import { TINY_IMAGE } from '@quorate/core/api/images';
 import type { RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
 import type { CloneVmInput, CreateVmInput, VmTask } from '@quorate/core/api/vms';
 import { getRequiredCapabilities } from '@quorate/core/compute/capabilities';
-import { type Seed, SeedUserSchema, seedCalls } from '@quorate/core/compute/network-calls';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
+import { seedCalls } from '@quorate/core/compute/seed-calls';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import {
   ComputeNameSchema,
@@ -22,11 +21,12 @@ import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { getDiskOptions } from '../backups/devices';
+import { getCustomNetworkWarnings, planNewSeed, SEED_PAYLOAD_SHAPE, writeNewSeed } from './cloud-init';
 import { confirmRecord, isConfirmed } from './confirm-restored-records';
 import { createOrRollBack } from './delete';
 import type { VmsDeps } from './deps';
 import { planNewSettings } from './hardware';
-import { applyImageDefaults, type NewVmImage, withDownloadedImage } from './new-vm-image';
+import { applyImageDefaults, withDownloadedImage } from './new-vm-image';
 import { getRequirements, type PlacementState, planPlacementRules, readPlacementState } from './placement-state';
 import { requireStopped } from './queries';
 import { requireQuota } from './quota';
@@ -107,23 +107,15 @@ const choosePool = async ({ pool: name, ha }: CreateVmInput, cluster: PlacementS
   });
 };
 
-/**
- * Without a seed, a cloud image configures no network and does not grow its partition. The `tiny` image has no
- * operating system.
- */
-const needsSeed = (image: NewVmImage | null): boolean => image !== null && image.name !== TINY_IMAGE;
-
 const planCreate = async (deps: VmsDeps, request: CreateVmInput, context: RequestContext): Promise<TaskPlan> => {
   const { signal } = context;
   const cluster = await readPlacementState(deps, signal);
   const { input, image, iso } = await applyImageDefaults(deps, { request, nodes: cluster.nodes }, signal);
-  const { name, cpus, memoryBytes, ha, start, cloudInit = null, nics: requests = DEFAULT_NICS } = input;
+  const { name, cpus, memoryBytes, ha, start, cloudInit, nics: requests = DEFAULT_NICS } = input;
   const placement = planPlacementRules(deps, undefined, input);
-  const [nics, user] = await Promise.all([
-    // The node is not known yet. Placement checks the port forwards against each candidate node.
-    cluster.planNics({ name, requests }),
-    cloudInit && deps.networks.toSeedUser(cloudInit),
-  ]);
+  // The node is not known yet. Placement checks the port forwards against each candidate node.
+  const nics = await cluster.planNics({ name, requests });
+  const seedPlan = await planNewSeed(deps, { name, cloudInit, image, nics }, context);
   if (!start) cluster.requireSizeFits(input);
   const settings = planNewSettings(deps, { input, image: (image ?? iso)?.defaults, nodes: cluster.nodes });
   const pool = await choosePool(input, cluster);
@@ -141,18 +133,19 @@ const planCreate = async (deps: VmsDeps, request: CreateVmInput, context: Reques
   });
   const { fields, volume } = newVmIdentity(deps, name, context);
   const disks = [{ volume: volume(pool, 'disk0', 'qcow2'), sizeBytes: input.diskBytes, image: image?.name ?? null }];
-  const seed = cloudInit !== null || needsSeed(image) ? volume(pool, 'seed', 'raw') : null;
-  const hasKeys = cloudInit !== null && cloudInit.sshKeys.length > 0;
+  const seed = seedPlan.summary === undefined ? null : volume(pool, 'seed', 'raw');
   const access = {
-    loginUser: cloudInit?.user,
-    nics: hasKeys && input.forwardSsh !== false ? await withSshForward(deps, { node, nics }, signal) : nics,
+    loginUser: seedPlan.user,
+    cloudInit: seedPlan.summary,
+    nics: seedPlan.hasKeys && input.forwardSsh !== false ? await withSshForward(deps, { node, nics }, signal) : nics,
   };
   const spec = { ...fields, ...settings, ...access, cpus, memoryBytes, disks, iso: null, seed, ha, placement };
   requireQuota(deps.config, cluster.inventory, spec);
   return {
     records: [withMetadata(newStoredVm(spec, node, start), { labels: input.labels, description: input.description })],
-    payload: { iso: iso?.name ?? null, user, hasDefaultSize: request.diskBytes === undefined },
-    secrets: ['user'],
+    payload: { iso: iso?.name ?? null, ...seedPlan.payload, hasDefaultSize: request.diskBytes === undefined },
+    secrets: Object.keys(seedPlan.payload),
+    warnings: seedPlan.warnings,
     allocationGuard: cluster.inventory.allocationGuard,
   };
 };
@@ -203,6 +196,7 @@ const planClone = async (
   return {
     records: [withMetadata(newStoredVm(spec, node, start), { labels: original.value.metadata?.labels }), original],
     payload: { from: name },
+    warnings: getCustomNetworkWarnings(spec),
     allocationGuard: cluster.inventory.allocationGuard,
   };
 };
@@ -274,14 +268,6 @@ export const createProvisioning = (deps: VmsDeps, watch: (task: VmTask) => void)
   };
 };
 
-const writeSeed = async (
-  { record: { spec }, call }: TaskContext,
-  { instanceId, cloudInit }: Pick<Seed, 'cloudInit' | 'instanceId'>,
-): Promise<void> => {
-  if (spec.seed !== null)
-    await call(seedCalls.write, { volume: spec.seed, instanceId, hostname: spec.name, cloudInit, nics: spec.nics });
-};
-
 /**
  * Gives a copied seed the new VM's identity. A 0.3.2 node rejects this call, instead of booting with the original's
  * identity.
@@ -314,8 +300,8 @@ const defineProvisioningHandler = <Shape extends z.ZodRawShape>(
 export const createProvisioningHandlers = (deps: VmsDeps, watch: (task: VmTask) => void): readonly TaskHandler[] => [
   defineProvisioningHandler(deps, {
     kind: 'vm.create',
-    shape: { iso: z.string().nullable(), user: SeedUserSchema.nullable(), hasDefaultSize: z.boolean().optional() },
-    work: async ({ iso, user, hasDefaultSize = false }, planned) => {
+    shape: { iso: z.string().nullable(), ...SEED_PAYLOAD_SHAPE, hasDefaultSize: z.boolean().optional() },
+    work: async ({ iso, hasDefaultSize = false, ...seed }, planned) => {
       // The replica that accepted the request may have died, so this replica also watches for a failure of the job.
       watch({ name: planned.record.spec.name, node: planned.record.node, jobId: planned.run.id });
       const task = await withDownloadedImage(deps, planned, hasDefaultSize);
@@ -330,7 +316,7 @@ export const createProvisioningHandlers = (deps: VmsDeps, watch: (task: VmTask) 
         spec = { ...spec, iso: { image: iso, volume: await provideImage(iso, volume) } };
         await updateTaskRecord(deps, { name: spec.name, run }, (current) => ({ ...current, spec }));
       }
-      await writeSeed(task, { instanceId: spec.id, cloudInit: user });
+      await writeNewSeed(task, seed);
       await defineAndStart(deps, task, spec);
     },
   }),
@@ -341,7 +327,7 @@ export const createProvisioningHandlers = (deps: VmsDeps, watch: (task: VmTask) 
       const { node, spec } = task.record;
       const original = await deps.backups.getVmTemplate({ id, allowUnauthenticated }, task.run.signal);
       // For a backup without the seed, the original's seed is reconstructed, but its user is unknown.
-      if (!original.includesSeed) await writeSeed(task, { instanceId: original.id, cloudInit: null });
+      if (!original.includesSeed) await writeNewSeed(task, { instanceId: original.id, user: null });
       await deps.backups.restoreDisks({ id, allowUnauthenticated, node, volumes: getOwnedVolumes(spec) }, task.run);
       await updateCopiedSeed(task);
       await defineAndStart(deps, task, spec);

@@ -191,6 +191,7 @@ export const toVm = async (deps: VmsDeps, vm: VmResource, signal: AbortSignal): 
       sizeBytes,
       image,
     })),
+    cloudInit: spec.cloudInit,
     iso: spec.iso?.image ?? null,
     nics: spec.nics.map((nic) => ({
       ...nic,

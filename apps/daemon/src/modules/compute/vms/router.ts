@@ -1,5 +1,6 @@
 // The tRPC and REST routes for VMs.
 
+import { CLOUD_INIT_BODY_MAX_BYTES, SetCloudInitInputSchema } from '@quorate/core/api/cloud-init';
 import {
   ExplainVmOutputSchema,
   NodeFailureSchema,
@@ -56,6 +57,11 @@ const readMeta = (path: RestMeta['path'], summary: string) => ({
 /** Builds a route that responds with 202 as soon as its job is enqueued. */
 const taskProcedure = (method: RestMeta['method'], path: RestMeta['path'], summary: string) =>
   operatorProcedure.meta({ rest: { method, path, status: 202, tag: 'vms', summary } }).output(VmTaskSchema);
+/** Like `taskProcedure`, for a request that can contain cloud-init user data. */
+const cloudInitProcedure = (method: RestMeta['method'], path: RestMeta['path'], summary: string) =>
+  operatorProcedure
+    .meta({ rest: { method, path, status: 202, tag: 'vms', summary, bodyLimitBytes: CLOUD_INIT_BODY_MAX_BYTES } })
+    .output(VmTaskSchema);
 /** Builds a route that responds with 202 as soon as the VM's spec is changed. */
 const changeProcedure = (method: RestMeta['method'], path: RestMeta['path'], summary: string) =>
   operatorProcedure.meta({ rest: { method, path, status: 202, tag: 'vms', summary } }).output(VmChangeSchema);
@@ -132,7 +138,7 @@ export const vmsRouter = t.router({
     .output(NodeFailureSchema)
     .query(({ ctx, input, signal }) => ctx.services.vms.simulateFailure(input, signal ?? ctx.closing)),
 
-  create: taskProcedure('POST', '/v1/vms', 'Create a VM and, by default, start it')
+  create: cloudInitProcedure('POST', '/v1/vms', 'Create a VM and, by default, start it')
     .input(CreateVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.create(input, toMutationContext(ctx, signal))),
   clone: taskProcedure('POST', `${VM_PATH}/clone`, 'Clone a stopped VM')
@@ -152,6 +158,13 @@ export const vmsRouter = t.router({
   )
     .input(EditVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.edit(input, toMutationContext(ctx, signal))),
+  setCloudInit: cloudInitProcedure(
+    'PATCH',
+    `${VM_PATH}/cloud-init`,
+    "Reset a VM's SSH keys or password, or replace its user data or network configuration, at its next start",
+  )
+    .input(SetCloudInitInputSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.vms.setCloudInit(input, toMutationContext(ctx, signal))),
   start: changeProcedure('POST', `${VM_PATH}/start`, 'Start a VM')
     .input(VmNameInput)
     .mutation(({ ctx, input, signal }) => ctx.services.vms.start(input, toMutationContext(ctx, signal))),

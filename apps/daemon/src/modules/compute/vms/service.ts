@@ -17,6 +17,7 @@ import { createNodesStore } from '../nodes/store';
 import { defineVmJobKind } from '../vm-job';
 import { createAllocations } from './allocations';
 import { createClaims } from './claims';
+import { createCloudInitHandler, createCloudInitOperation } from './cloud-init';
 import { startConverging } from './converge';
 import { createDeleteHandler, createDeleteOperation } from './delete';
 import type { VmsContext, VmsDeps, VmsServiceDeps } from './deps';
@@ -81,6 +82,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
     ...createSnapshotHandlers(deps),
     createDeleteHandler(deps),
     createRebootHandler(deps),
+    createCloudInitHandler(deps),
     createMigrationHandler(deps),
   ];
   const runTask = async (kind: TaskKindName, payload: { readonly name: string }, run: JobRun) => {
@@ -103,6 +105,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
       ...createProvisioning(deps, watch),
       ...power,
       ...createEditOperations(deps, hooks),
+      setCloudInit: createCloudInitOperation(deps),
       ...createSnapshotOperations(deps),
       ...createDeleteOperation(deps),
       migrate,

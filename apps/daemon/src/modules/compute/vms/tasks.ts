@@ -5,6 +5,7 @@
  */
 import type { Job } from '@quorate/core/api/jobs';
 import type { VmTask } from '@quorate/core/api/vms';
+import type { Warning } from '@quorate/core/api/warnings';
 import type { NodeCall } from '@quorate/core/compute/link';
 import { hasTaskTrait, type TaskKindName } from '@quorate/core/compute/task-kinds';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
@@ -99,6 +100,8 @@ export type TaskPlan = {
   readonly payload?: Job['payload'];
   /** The payload fields that are hidden from users. */
   readonly secrets?: string[];
+  /** Problems that the response reports to the caller. */
+  readonly warnings?: Warning[];
   /** The guard of the inventory that the plan is based on. It is required if the task allocates a shared resource. */
   readonly allocationGuard?: Txn;
 };
@@ -154,7 +157,7 @@ const writeTask = async (
       await confirmRecord(deps, found, signal);
       continue;
     }
-    const { records, payload, secrets, allocationGuard } = await plan(found);
+    const { records, payload, secrets, warnings, allocationGuard } = await plan(found);
     const job = { ...buildVmJob(kind, { ...payload, name }), secrets };
     const { enqueue } = await deps.queue.jobFactory.prepare(job, actor.name);
     const unchanged = records.map(({ value, modRevision }) => store.unchanged(value.spec.name, modRevision));
@@ -172,7 +175,7 @@ const writeTask = async (
         return [...puts, ...(allocationGuard?.then ?? [])];
       },
     });
-    if (jobId !== null) return { name, node: records[0].value.node, jobId };
+    if (jobId !== null) return { name, node: records[0].value.node, jobId, ...(warnings?.length ? { warnings } : {}) };
   }
 };
 

@@ -1,0 +1,73 @@
+/** The `quorate ssh-key` commands, which manage the caller's saved SSH public keys. */
+import {
+  CreateSshKeyInputSchema,
+  ListSshKeysOutputSchema,
+  NamedSshKeySchema,
+  type SshKey,
+  SshKeySchema,
+} from '@quorate/core/api/cloud-init';
+import { parseAuthorizedKey } from '@quorate/core/compute/authorized-keys';
+import { type Column, formatTable } from '../view/table';
+import { type CommandFactory, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { readSshKeys } from './vm-cloud-init';
+
+const NAME_ARGUMENT = ['<name>', 'name of the key'] as const;
+const COLUMNS: readonly Column<SshKey>[] = [
+  { title: 'NAME', cell: ({ name }) => name },
+  { title: 'TYPE', cell: ({ publicKey }) => parseAuthorizedKey(publicKey)?.type ?? '' },
+  { title: 'FINGERPRINT', cell: ({ fingerprint }) => fingerprint },
+  { title: 'COMMENT', cell: ({ publicKey }) => parseAuthorizedKey(publicKey)?.comment ?? '' },
+  { title: 'CREATED', cell: ({ createdAt }) => createdAt, isWideOnly: true },
+];
+
+const listCommand: CommandFactory = (run) =>
+  defineCommand('list', 'List your saved SSH keys.', ['quorate ssh-key list']).action(
+    run(async (session) => {
+      const list = await (await session.connect()).request(ListSshKeysOutputSchema, (api, callOptions) =>
+        api.sshKeys.list.query(undefined, callOptions),
+      );
+      printResult(session, list, () =>
+        list.keys.length === 0
+          ? 'You have no saved SSH keys. To save a key, run "quorate ssh-key create NAME FILE".\n'
+          : formatTable(COLUMNS, list.keys, session.terminal),
+      );
+    }),
+  );
+
+const createCommand: CommandFactory = (run) =>
+  defineCommand('create', 'Save an SSH public key. Your new VMs get your saved keys unless you specify other keys.', [
+    'quorate ssh-key create laptop ~/.ssh/id_ed25519.pub',
+  ])
+    .argument(...NAME_ARGUMENT)
+    .argument('<file>', 'file with one SSH public key, or the key')
+    .action(
+      run(async (session, _options, [name = '', file = '']) => {
+        const publicKey = (await readSshKeys(file)).join('\n');
+        const input = validateInput(CreateSshKeyInputSchema, { name, publicKey }, 'ssh-key create');
+        const key = await (await session.connect()).request(SshKeySchema, (api, callOptions) =>
+          api.sshKeys.create.mutate(input, callOptions),
+        );
+        printResult(session, key, () => `Saved SSH key ${name} (${key.fingerprint}).\n`);
+      }),
+    );
+
+const deleteCommand: CommandFactory = (run) =>
+  defineCommand('delete', 'Delete a saved SSH key. Existing VMs keep the key.', ['quorate ssh-key delete laptop'])
+    .argument(...NAME_ARGUMENT)
+    .action(
+      run(async (session, _options, [name = '']) => {
+        const input = validateInput(NamedSshKeySchema, { name }, 'ssh-key delete');
+        const result = await (await session.connect()).request(NamedSshKeySchema, (api, callOptions) =>
+          api.sshKeys.delete.mutate(input, callOptions),
+        );
+        const advice = 'To remove the key from an existing VM, use "quorate vm cloud-init set".';
+        printResult(session, result, () => `Deleted SSH key ${name}. ${advice}\n`);
+      }),
+    );
+
+/** The `quorate ssh-key` command group. */
+export const sshKeyCommand = defineCommandGroup('ssh-key', 'Manage the SSH keys for your new VMs.', [
+  listCommand,
+  createCommand,
+  deleteCommand,
+]);

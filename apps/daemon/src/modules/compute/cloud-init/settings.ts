@@ -1,0 +1,88 @@
+/** Validates the cloud-init settings of a request and converts them to the settings of a seed. */
+import { type CloudInit, MAX_USER_DATA_BYTES } from '@quorate/core/api/cloud-init';
+import type { Warning } from '@quorate/core/api/warnings';
+import { splitKeyLines } from '@quorate/core/compute/authorized-keys';
+import type { SeedSettings } from '@quorate/core/compute/seed-calls';
+import type { VmNic } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
+import { checkAccount, checkHasLogin, checkOverrides } from './login-checks';
+import { checkNetworkConfig } from './network-config';
+import type { Problem } from './problems';
+import { inspectUserData } from './user-data';
+
+type SettingsRequest = Pick<CloudInit, 'user' | 'password' | 'userDataBase64'> & {
+  readonly sshKeys?: readonly string[] | undefined;
+  readonly userData?: string | null | undefined;
+  readonly networkConfig?: string | null | undefined;
+};
+
+/**
+ * Hashes the password, splits key files into lines, adds the saved keys and encodes the user data.
+ *
+ * @throws AppError `INVALID_INPUT`.
+ */
+export const toSeedSettings = async (request: SettingsRequest, savedKeys: readonly string[]): Promise<SeedSettings> => {
+  const { user = null, password, sshKeys = [], userData, userDataBase64 = null, networkConfig = null } = request;
+  if (userData !== undefined && userDataBase64 !== null)
+    throw new AppError('INVALID_INPUT', { message: 'specify either userData or userDataBase64, but not both' });
+  if (Buffer.byteLength(userData ?? '') > MAX_USER_DATA_BYTES)
+    throw new AppError('INVALID_INPUT', {
+      message: 'the user data is larger than 128 KiB',
+      hint: 'Compress the user data with gzip.',
+    });
+  return {
+    user,
+    passwordHash: password === undefined ? null : await hashPassword(password),
+    sshKeys: [...new Set([...sshKeys.flatMap(splitKeyLines), ...savedKeys])],
+    userDataBase64: typeof userData === 'string' ? Buffer.from(userData).toString('base64') : userDataBase64,
+    networkConfig,
+  };
+};
+
+type CheckOptions = {
+  readonly name: string;
+  readonly nics: readonly VmNic[];
+  /** True if these settings are the only way to get a login. */
+  readonly needsLogin: boolean;
+  readonly allowInvalid?: boolean | undefined;
+};
+
+/**
+ * Checks the settings for a VM, and returns the warnings.
+ *
+ * @throws AppError `INVALID_INPUT` if cloud-init would ignore or reject a setting, unless `allowInvalid` is set.
+ */
+export const checkSeedSettings = (settings: SeedSettings, options: CheckOptions): Warning[] => {
+  const { userDataBase64, networkConfig } = settings;
+  const userData = userDataBase64 === null ? null : inspectUserData(Buffer.from(userDataBase64, 'base64'));
+  const problems: Problem[] = [
+    ...checkAccount(settings),
+    ...(userData === null ? [] : [...userData.problems.slice(0, 5), ...checkOverrides(settings, userData)]),
+    ...(networkConfig === null ? [] : checkNetworkConfig(networkConfig, options.nics)),
+    ...(options.needsLogin ? checkHasLogin(options.name, settings, userData) : []),
+  ];
+  if (userData?.configs.some((config) => 'network' in config))
+    problems.push({
+      code: 'USER_DATA_NETWORK_IGNORED',
+      message: 'cloud-init ignores the key "network" in user data. Pass its content as the network configuration.',
+    });
+  const fatal = options.allowInvalid ? undefined : problems.find(({ isFatal }) => isFatal);
+  if (fatal === undefined) return problems.map(({ code, message }) => ({ code, message }));
+  throw new AppError('INVALID_INPUT', {
+    message: fatal.message,
+    hint: 'Correct the input. To use the input unchanged, pass --allow-invalid (allowInvalid in the API).',
+    data: { reason: fatal.code },
+  });
+};
+
+/** Returns a SHA-512 hash in the format of /etc/shadow. */
+const hashPassword = async (password: string): Promise<string> => {
+  // The library computes a wrong hash for these lengths (findings/unixcrypt-64-bytes.sh), so the user could not sign
+  // in.
+  if (Buffer.byteLength(password) % 64 === 0)
+    throw new AppError('INVALID_INPUT', {
+      message: 'passwords whose length is a multiple of 64 bytes are not supported',
+      hint: 'Make the password one character shorter.',
+    });
+  return (await import('unixcrypt')).encrypt(password);
+};

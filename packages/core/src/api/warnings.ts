@@ -1,0 +1,9 @@
+import { z } from 'zod';
+
+/** A problem that did not prevent a request. `code` is stable, and `message` says what to do. */
+const WarningSchema = z.object({ code: z.string(), message: z.string() });
+export type Warning = z.infer<typeof WarningSchema>;
+export const WarningsSchema = z
+  .array(WarningSchema)
+  .optional()
+  .describe('Problems that did not prevent the request, such as a VM that no one can log in to.');

@@ -1,0 +1,69 @@
+/** The calls that write cloud-init seeds. A seed is a small volume from which cloud-init configures the guest. */
+import { z } from 'zod';
+import { nodeCall } from './link';
+import { ComputeNameSchema, VmNicSchema, VmSpecSchema, VmStatusSchema, VolumeSchema } from './vm';
+import { FencedSchema } from './vm-calls';
+
+/** The virtual size of a seed volume: a 1.44 MB floppy disk. */
+export const SEED_BYTES = 1_474_560;
+
+/** The settings that 0.3.2 supports. `passwordHash` has the format of /etc/shadow. */
+export const SeedUserSchema = z.object({
+  user: z.string(),
+  passwordHash: z.string().nullable(),
+  sshKeys: z.array(z.string()),
+});
+export type SeedUser = z.infer<typeof SeedUserSchema>;
+
+/** What a user has chosen for a seed. A null `user` means the image's default user. */
+export const SeedSettingsSchema = z.object({
+  user: z.string().nullable().default(null),
+  passwordHash: z.string().nullable().default(null),
+  sshKeys: z.array(z.string()).default([]),
+  userDataBase64: z.string().nullable().default(null),
+  networkConfig: z.string().nullable().default(null),
+});
+export type SeedSettings = z.infer<typeof SeedSettingsSchema>;
+
+/** A change of the settings. An absent field keeps its value. All attempts of a change have the same `id`. */
+export const SeedChangeSchema = z.object({
+  id: z.string().regex(/^\w{1,64}$/),
+  user: z.string().optional(),
+  passwordHash: z.string().optional(),
+  sshKeys: z.array(z.string()).optional(),
+  userDataBase64: z.string().nullable().optional(),
+  networkConfig: z.string().nullable().optional(),
+});
+export type SeedChange = z.infer<typeof SeedChangeSchema>;
+
+const SeedVmSchema = VmSpecSchema.pick({ id: true, name: true, seed: true, nics: true });
+export type SeedVm = z.infer<typeof SeedVmSchema>;
+
+/** A 0.3.2 node supports only `write`. It rejects the other calls, but would ignore additional fields of `write`. */
+export const seedCalls = {
+  /**
+   * Writes the seed as a raw volume, which the VM gets as a read-only disk. If the volume exists, the call succeeds
+   * without overwriting it.
+   */
+  write: nodeCall(
+    'seed.write',
+    z.object({
+      volume: VolumeSchema,
+      instanceId: z.string(),
+      hostname: ComputeNameSchema,
+      cloudInit: SeedUserSchema.nullable(),
+      nics: z.array(VmNicSchema),
+    }),
+    z.object({}),
+  ),
+  /** Like `write`, but supports all settings. */
+  create: nodeCall('seed.create', z.object({ vm: SeedVmSchema, settings: SeedSettingsSchema }), z.object({})),
+  /** Adapts a seed that was copied from another VM to this VM, and keeps its settings. */
+  update: nodeCall('seed.update', SeedVmSchema, z.object({})),
+  /** Changes the settings in the seed of `spec`, and then stores `spec`. */
+  change: nodeCall(
+    'seed.change',
+    FencedSchema.extend({ spec: VmSpecSchema, change: SeedChangeSchema }),
+    VmStatusSchema,
+  ),
+};

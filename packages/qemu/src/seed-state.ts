@@ -1,0 +1,114 @@
+/**
+ * The settings from which a cloud-init seed is rendered, and the rules for changing them. Pure. Each seed stores its
+ * own settings, so they follow the VM through clones, migrations and backups without being stored in etcd.
+ *
+ * cloud-init applies a network configuration only when it sees a new instance ID. A new instance ID also makes it
+ * create the user again, reset or lock that user's password, and replace the SSH host keys. Only the guest knows
+ * whether those steps have already run on its disk: the VM may never have booted, or may have been reverted to a
+ * snapshot. So every seed keeps the original user, and a seed with a new instance ID contains a script that skips the
+ * steps that have already run. See "Cloud-init seeds" in apps/agent/src/vms/DESIGN.md.
+ */
+import { createHash } from 'node:crypto';
+import { parseAuthorizedKey } from '@quorate/core/compute/authorized-keys';
+import { type SeedChange, type SeedSettings, SeedSettingsSchema, type SeedVm } from '@quorate/core/compute/seed-calls';
+import { VmIdSchema } from '@quorate/core/compute/vm';
+import { z } from 'zod';
+import { buildNetworkConfig, canonicalNetwork, getMacsBySlot, parseJson, replaceMacs } from './seed-network';
+
+/** Bounds the size of a seed. A guest removes a key at its first boot after the reset, so old entries are rarely used. */
+const MAX_REPLACED_KEYS = 200;
+
+export const SeedStateSchema = SeedSettingsSchema.extend({
+  v: z.literal(1),
+  instanceId: z.string(),
+  vmId: VmIdSchema,
+  /** The VM that the seed was first written for. It is the same for all clones and restores of that VM. */
+  originId: VmIdSchema,
+  hostname: z.string(),
+  /** The content of `network-config`, or null for a VM without NICs. */
+  network: z.string().nullable(),
+  /** The MACs, by slot, that the user's `networkConfig` refers to. */
+  macs: z.record(z.string(), z.string()),
+  /** The IDs of the latest resets, or null. A guest applies each reset once. */
+  passwordResetId: z.string().nullable(),
+  keyResetId: z.string().nullable(),
+  /** The Base64 data of the keys that Quorate has installed. A key reset removes them before it adds `sshKeys`. */
+  replacedKeys: z.array(z.string()),
+});
+export type SeedState = z.infer<typeof SeedStateSchema>;
+type Vm = Pick<SeedVm, 'id' | 'name' | 'nics'>;
+
+/** Returns the state of a new VM's seed. Its instance ID is the VM's ID. */
+export const newSeedState = ({ id, name, nics }: Vm, settings: Partial<SeedSettings>): SeedState => ({
+  v: 1,
+  ...SeedSettingsSchema.parse(settings),
+  instanceId: id,
+  vmId: id,
+  originId: id,
+  hostname: name,
+  network: settings.networkConfig ?? buildNetworkConfig(nics),
+  macs: getMacsBySlot(nics),
+  passwordResetId: null,
+  keyResetId: null,
+  replacedKeys: [],
+});
+
+/**
+ * Adapts a seed to a VM: to its current NICs, and to its identity if the seed was copied from another VM. The new
+ * instance ID is `<origin>_<VM ID>_<hash of the network configuration>`.
+ *
+ * @returns `state` itself if the seed needs no change.
+ */
+export const adaptSeedState = (state: SeedState, vm: Vm): SeedState => {
+  const { networkConfig, macs, originId } = state;
+  const network = networkConfig === null ? buildNetworkConfig(vm.nics) : replaceMacs(networkConfig, macs, vm.nics);
+  const belongsToVm = state.vmId === vm.id;
+  if (belongsToVm && canonicalNetwork(state.network) === canonicalNetwork(network)) return state;
+  const networkHash = createHash('sha256').update(canonicalNetwork(network)).digest('hex').slice(0, 12);
+  const hostname = belongsToVm ? state.hostname : vm.name;
+  return { ...state, instanceId: `${originId}_${vm.id}_${networkHash}`, vmId: vm.id, hostname, network };
+};
+
+/** Applies a user's change. Only a change of the network configuration causes a new instance ID. */
+export const changeSeedState = (state: SeedState, { id, ...change }: SeedChange, vm: Vm): SeedState => {
+  const { user = state.user, passwordHash = state.passwordHash, sshKeys = state.sshKeys } = change;
+  const { userDataBase64 = state.userDataBase64, networkConfig = state.networkConfig } = change;
+  const isNewUser = user !== state.user;
+  const installedKeys = [...state.sshKeys, ...sshKeys].flatMap((line) => parseAuthorizedKey(line)?.data ?? []);
+  const changed: SeedState = {
+    ...state,
+    user,
+    passwordHash,
+    sshKeys,
+    userDataBase64,
+    networkConfig,
+    ...(change.networkConfig !== undefined && { macs: getMacsBySlot(vm.nics) }),
+    ...(change.passwordHash !== undefined && { passwordResetId: id }),
+    ...((change.sshKeys !== undefined || isNewUser) && {
+      keyResetId: id,
+      replacedKeys: [...new Set([...installedKeys, ...state.replacedKeys])].slice(0, MAX_REPLACED_KEYS),
+    }),
+  };
+  return adaptSeedState(changed, vm);
+};
+
+const LegacyMetaDataSchema = z.object({ 'instance-id': VmIdSchema, 'local-hostname': z.string() });
+const LegacyUserDataSchema = z.object({
+  user: z
+    .object({
+      name: z.string(),
+      hashed_passwd: z.string().optional(),
+      ssh_authorized_keys: z.array(z.string()).optional(),
+    })
+    .optional(),
+});
+
+/** Derives the state from the files of a seed that 0.3.2 wrote. Returns null for any other seed. */
+export const parseLegacySeed = (read: (name: 'meta-data' | 'user-data' | 'network-config') => string | null) => {
+  const metaData = LegacyMetaDataSchema.safeParse(parseJson(read('meta-data'))).data;
+  const userData = LegacyUserDataSchema.safeParse(parseJson(read('user-data')?.replace(/^#cloud-config\n/, ''))).data;
+  if (metaData === undefined || userData === undefined) return null;
+  const vm = { id: metaData['instance-id'], name: metaData['local-hostname'], nics: [] };
+  const { name: user, hashed_passwd: passwordHash, ssh_authorized_keys: sshKeys } = userData.user ?? {};
+  return { ...newSeedState(vm, { user, passwordHash, sshKeys }), network: read('network-config') };
+};
