@@ -1,4 +1,5 @@
 /** Starts an agent: first its lock, then its services, and then its links to the replicas and its heartbeat. */
+
 import { mkdir } from 'node:fs/promises';
 import { availableParallelism, freemem, totalmem } from 'node:os';
 import { join } from 'node:path';
@@ -8,14 +9,15 @@ import type { Config } from '@quorate/core/config/schema';
 import { toAppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { freeBytes } from '@quorate/host/disk';
-import { getForwardingFacts } from './networks/forward-ports';
 import { localIpv4Networks } from '@quorate/host/local-addresses';
 import { acquireLock } from '@quorate/kit/file-lock';
 import { runLoop } from '@quorate/kit/loop';
+import { DIRECT, type ProxySettings } from '@quorate/kit/proxy-settings';
 import type { AgentStatus } from './agent-status';
 import type { AgentContext } from './context';
 import { createDialer, type Membership } from './dialer';
 import { createDispatcher } from './dispatcher';
+import { getForwardingFacts } from './networks/forward-ports';
 import { startServices } from './services';
 
 type BaseContext = Omit<AgentContext, 'callReplica' | 'handle' | 'serve'>;
@@ -47,6 +49,8 @@ export const getHostFacts = (): NodeFacts => ({
 type AgentOptions = {
   readonly config: Config['node'];
   readonly membership: Membership;
+  /** The proxies for image downloads. Default: none. */
+  readonly proxySettings?: ProxySettings;
   /** Called after every heartbeat, whether it succeeded or not. */
   readonly onHeartbeat?: (status: AgentStatus) => Promise<void>;
 };
@@ -59,14 +63,14 @@ type AgentOptions = {
  */
 export const startAgent = async (
   context: BaseContext,
-  { config, membership, onHeartbeat }: AgentOptions,
+  { config, membership, proxySettings = DIRECT, onHeartbeat }: AgentOptions,
 ): Promise<(urls: readonly string[]) => void> => {
   const { clock, dir, logger, signal } = context;
   const { handle, serve, dispatch } = createDispatcher(context);
   const { callReplica, dial, changes } = createDialer(context, { membership, dispatch });
   handle(nodeCalls.free, async () => ({ diskBytes: await freeBytes(dir), memoryBytes: freemem() }));
   const hostFacts = getHostFacts();
-  const getServiceFacts = await startServices({ ...context, handle, serve, callReplica }, config);
+  const getServiceFacts = await startServices({ ...context, handle, serve, callReplica }, config, proxySettings);
   let everyMs = config.heartbeat;
   const sendHeartbeat = async (loopSignal: AbortSignal): Promise<void> => {
     const addresses = (await localIpv4Networks()).slice(0, MAX_NODE_ADDRESSES);

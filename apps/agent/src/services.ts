@@ -6,6 +6,7 @@
 
 import type { NodeFacts } from '@quorate/core/compute/node';
 import type { Config } from '@quorate/core/config/schema';
+import type { ProxySettings } from '@quorate/kit/proxy-settings';
 import { watchQemuCapabilities } from '@quorate/qemu/machine/emulators';
 import { probeQemu } from '@quorate/qemu/probe';
 import { chooseLauncher } from '@quorate/qemu/unit-launcher';
@@ -25,6 +26,7 @@ import { startVmService } from './vms/service';
 export const startServices = async (
   context: AgentContext,
   config: Config['node'],
+  proxySettings: ProxySettings,
 ): Promise<
   () => Pick<NodeFacts, 'accel' | 'qemuVersion' | 'capabilities' | 'hasUnexpectedSharedUser' | 'watchdogFailure'>
 > => {
@@ -38,7 +40,7 @@ export const startServices = async (
     version: qemu?.version ?? '',
     signal: context.signal,
   });
-  const pools = createPoolService(context);
+  const pools = createPoolService(context, proxySettings);
   const networks = await startNetworkService(context, { qemuVersion: qemu?.version, forwarding: config, launcher });
   const seeds = await startSeedService(context, { img: qemu?.img ?? null, pools });
   const hostWatchdog = await startHostWatchdog(context, { launcher, device: config.watchdog_device });

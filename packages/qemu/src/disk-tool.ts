@@ -90,6 +90,13 @@ export const createDiskTool = (searchPath: string) => {
       ];
       return runQemuImg(args, { signal, timeoutMs: LONG_TIMEOUT_MS, onOutput });
     },
+    /** Returns the size in bytes of a standalone qcow2 copy of the disk, including the data of its backing file. */
+    measure: async ({ path, format }: Disk, signal: AbortSignal): Promise<number> => {
+      const args = ['measure', '--output=json', '-f', format, '-O', 'qcow2', path];
+      const result = await runTool('qemu-img', args, { signal, timeoutMs: LONG_TIMEOUT_MS });
+      if (result.code !== 0) throw toToolError(result);
+      return z.object({ required: z.number() }).parse(JSON.parse(result.stdout)).required;
+    },
     /**
      * Returns true if another process holds QEMU's write lock on the disk, as far as file locks are visible on this
      * node.

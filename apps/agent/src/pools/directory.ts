@@ -13,6 +13,7 @@ import { readQcow2Header } from '@quorate/core/compute/image-header';
 import type { FoundVolume } from '@quorate/core/compute/pool-calls';
 import type { PoolLocation } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { getLowSpaceThreshold } from '@quorate/core/health/disk';
 import { formatBytes } from '@quorate/core/text/format';
 import { readFileIfExists, removeFile, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { randomHex } from '@quorate/kit/ids';
@@ -52,9 +53,20 @@ export type PoolDriver = {
   readonly replace: (name: string, fill: (path: string) => Promise<void>) => Promise<void>;
   /** Provides an empty temporary file while `use` runs. Throws `POOL_FULL`. */
   readonly scratch: <T>(use: (path: string) => Promise<T>, needsBytes?: number) => Promise<T>;
+  /** Provides a private temporary directory while `use` runs. */
+  readonly withWorkspace: <T>(use: (workspace: Workspace) => Promise<T>) => Promise<T>;
   readonly remove: (name: string) => Promise<void>;
   /** Removes the incomplete volumes that a dead agent left behind. */
   readonly sweep: () => Promise<void>;
+};
+
+/** A temporary directory in a pool, for an import that does not know in advance how much space it needs. */
+export type Workspace = {
+  readonly dir: string;
+  /** Reserves space for the next `bytes` bytes, and releases the previous reservation. Throws `POOL_FULL`. */
+  readonly claim: (bytes: number) => Promise<void>;
+  /** Turns a flushed file in `dir` into a volume. An existing volume is kept. */
+  readonly publish: (path: string, name: string) => Promise<void>;
 };
 
 const MARKER_FILE = '.quorate-pool';
@@ -64,10 +76,13 @@ const INCOMPLETE_PREFIX = '.quorate-part-';
  * be writing the volume, and its clock may differ.
  */
 const ABANDONED_MS = 6 * 3_600_000;
+/** Writing a file does not update the time of its directory, so a workspace is kept for longer than an import can take. */
+const ABANDONED_WORKSPACE_MS = 25 * 3_600_000;
+const WORKSPACE_PREFIX = '.quorate-import-';
 /** Space reserved for running VMs. No new volume is created when less is free. */
 const RESERVE_BYTES = 16 * 2 ** 20;
-/** In the agent's own directory, where etcd may share the disk, the smaller of these two amounts is reserved. */
-const LOCAL_RESERVE = { bytes: 2 * 2 ** 30, fraction: 0.05 };
+/** The share of a file system that an import leaves free in every pool, and the upper limit of that amount. */
+const IMPORT_RESERVE = { fraction: 0.05, maxBytes: 2 * 2 ** 30 };
 const HEADER_BYTES = 1_024;
 
 type DriverContext = {
@@ -76,8 +91,8 @@ type DriverContext = {
   readonly nowMs: () => number;
   /** When this agent started, in Unix milliseconds. */
   readonly agentStartMs: number;
-  /** The bytes reserved for volumes that are being created, by pool name. */
-  readonly pendingBytes: Map<string, number>;
+  /** The bytes reserved for volumes that are being created, by the device number of the file system. */
+  readonly pendingBytes: Map<number, number>;
 };
 
 /** Creates the driver for a directory pool. */
@@ -104,37 +119,15 @@ export const createDirectoryDriver = (
     return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
   };
   const sweep = async (): Promise<void> => {
-    // No other host writes to the agent's own directory, so every file from before this agent's start is abandoned.
-    const beforeMs = pool.path === null ? agentStartMs : nowMs() - ABANDONED_MS;
-    for (const name of (await readdir(root)).filter((entry) => /^\.quorate-(part|trial)-/.test(entry))) {
+    for (const name of (await readdir(root)).filter((entry) => /^\.quorate-(part|trial|import)-/.test(entry))) {
+      const maxAgeMs = name.startsWith(WORKSPACE_PREFIX) ? ABANDONED_WORKSPACE_MS : ABANDONED_MS;
+      // No other host writes to the agent's own directory, so every file from before this agent's start is abandoned.
+      const beforeMs = pool.path === null ? agentStartMs : nowMs() - maxAgeMs;
       const stats = await unlessMissing(lstat(getPath(name)));
-      if (stats !== null && stats.mtimeMs < beforeMs) await rm(getPath(name), { force: true });
+      if (stats !== null && stats.mtimeMs < beforeMs) await rm(getPath(name), { force: true, recursive: true });
     }
   };
-  const addPendingBytes = (bytes: number) => pendingBytes.set(pool.name, (pendingBytes.get(pool.name) ?? 0) + bytes);
-  const scratch = async <T>(use: (path: string) => Promise<T>, needsBytes = 0): Promise<T> => {
-    if (needsBytes > 0) await sweep();
-    const { freeBytes, totalBytes } = await space();
-    const reservedBytes =
-      pool.path === null
-        ? Math.max(RESERVE_BYTES, Math.min(LOCAL_RESERVE.bytes, Math.floor(totalBytes * LOCAL_RESERVE.fraction)))
-        : RESERVE_BYTES;
-    const requiredBytes =
-      needsBytes === 0 ? RESERVE_BYTES : needsBytes + reservedBytes + (pendingBytes.get(pool.name) ?? 0);
-    if (freeBytes < requiredBytes)
-      throw new AppError('POOL_FULL', {
-        message: `storage pool ${pool.name} has ${formatBytes(freeBytes)} free, but this operation requires ${formatBytes(requiredBytes)}`,
-      });
-    addPendingBytes(needsBytes);
-    const path = getPath(INCOMPLETE_PREFIX + randomHex(8));
-    try {
-      await writeFile(path, '', { flag: 'wx', mode: 0o600 });
-      return await use(path);
-    } finally {
-      addPendingBytes(-needsBytes);
-      await unlessMissing(unlink(path));
-    }
-  };
+  const { scratch, withWorkspace } = createTemporaryFiles({ pool, root, dir, pendingBytes, sweep });
   return {
     getPath,
     mark: () =>
@@ -184,9 +177,89 @@ export const createDirectoryDriver = (
         await syncDirectory(root);
       }),
     scratch: (use, needsBytes) => withPool(() => scratch(use, needsBytes)),
+    withWorkspace: (use) => withPool(() => withWorkspace(use)),
     // When a pool is rejected, its marker may be removed before its probe file, so probe files skip the marker check.
     remove: (name) => (name.startsWith('.quorate-trial-') ? withPoolErrors : withPool)(() => removeFile(getPath(name))),
     sweep: () => withPool(sweep),
+  };
+};
+
+type SpaceContext = Pick<DriverContext, 'dir' | 'pendingBytes'> & {
+  readonly pool: PoolLocation;
+  readonly root: string;
+};
+
+/**
+ * Returns true if the directory may be on the file system of etcd's data, which is stored next to the agent's
+ * directory. Btrfs subvolumes share their space but not their device number, so the sizes are compared too.
+ */
+const sharesSpaceWithEtcd = async ({ root, dir }: SpaceContext): Promise<boolean> => {
+  const { type, blocks } = await statfs(root);
+  const others = await Promise.all([dir, join(dir, '..', 'etcd')].map((path) => statfs(path).catch(() => null)));
+  return others.some((other) => other?.type === type && other.blocks === blocks);
+};
+
+/**
+ * Creates a reservation of space for one writer. `claim` replaces the reserved amount, and throws `POOL_FULL` if the
+ * amount does not fit next to the other reservations and the reserve. On etcd's file system, the reserve is the
+ * threshold of the health check for low disk space.
+ */
+const createReservation = async (context: SpaceContext, { isImport }: { readonly isImport: boolean }) => {
+  const { pool, root, pendingBytes } = context;
+  const [{ dev }, isEtcdDisk] = await Promise.all([stat(root), sharesSpaceWithEtcd(context)]);
+  let reservedBytes = 0;
+  const reserve = (bytes: number): void => {
+    pendingBytes.set(dev, (pendingBytes.get(dev) ?? 0) + bytes - reservedBytes);
+    reservedBytes = bytes;
+  };
+  const claim = async (bytes: number): Promise<void> => {
+    const { bavail, blocks, bsize } = await statfs(root);
+    const keptBytes = Math.max(
+      RESERVE_BYTES,
+      isImport ? Math.min(IMPORT_RESERVE.maxBytes, blocks * bsize * IMPORT_RESERVE.fraction) : 0,
+      isEtcdDisk ? getLowSpaceThreshold(blocks * bsize) : 0,
+    );
+    const othersBytes = (pendingBytes.get(dev) ?? 0) - reservedBytes;
+    const requiredBytes = bytes === 0 ? RESERVE_BYTES : Math.ceil(bytes + keptBytes + othersBytes);
+    if (bavail * bsize >= requiredBytes) return reserve(bytes);
+    const reserveNote = bytes === 0 ? '' : `, including a reserve of ${formatBytes(Math.ceil(keptBytes))}`;
+    throw new AppError('POOL_FULL', {
+      message: `storage pool ${pool.name} has ${formatBytes(bavail * bsize)} free, but this operation requires ${formatBytes(requiredBytes)}${reserveNote}`,
+    });
+  };
+  return { claim, release: () => reserve(0) };
+};
+
+const createTemporaryFiles = (context: SpaceContext & Pick<PoolDriver, 'sweep'>) => {
+  const { root, sweep } = context;
+  return {
+    scratch: async <T>(use: (path: string) => Promise<T>, needsBytes = 0): Promise<T> => {
+      if (needsBytes > 0) await sweep();
+      const { claim, release } = await createReservation(context, { isImport: false });
+      await claim(needsBytes);
+      const path = join(root, INCOMPLETE_PREFIX + randomHex(8));
+      try {
+        await writeFile(path, '', { flag: 'wx', mode: 0o600 });
+        return await use(path);
+      } finally {
+        release();
+        await unlessMissing(unlink(path));
+      }
+    },
+    withWorkspace: async <T>(use: (workspace: Workspace) => Promise<T>): Promise<T> => {
+      await sweep();
+      const { claim, release } = await createReservation(context, { isImport: true });
+      const dir = join(root, WORKSPACE_PREFIX + randomHex(8));
+      const publish = (path: string, name: string) =>
+        publishFile(path, join(root, name)).then(() => syncDirectory(root));
+      try {
+        await mkdir(dir, { mode: 0o700 });
+        return await use({ dir, claim, publish });
+      } finally {
+        release();
+        await rm(dir, { force: true, recursive: true });
+      }
+    },
   };
 };
 

@@ -5,6 +5,7 @@
  * The service never overwrites a volume other than a cloud-init seed, never removes or reads a volume that a process
  * has locked, and never lets QEMU guess a format.
  */
+
 import { open } from 'node:fs/promises';
 import {
   type FoundVolume,
@@ -16,11 +17,13 @@ import {
 import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { untilAborted } from '@quorate/kit/abort';
+import { DIRECT, type ProxySettings } from '@quorate/kit/proxy-settings';
 import { validateDiskHeader } from '@quorate/qemu/disk-header';
 import { createDiskTool, type DiskTool } from '@quorate/qemu/disk-tool';
 import type { AgentContext, CallContext } from '../context';
 import { createDirectoryDriver, type PoolDriver } from './directory';
 import { createHealthProbe } from './health-probe';
+import { registerImageImport } from './image-import';
 import { createDuplex, registerVolumeStreams } from './streams';
 
 type PoolContext = Pick<AgentContext, 'clock' | 'dir' | 'handle' | 'searchPath' | 'serve'>;
@@ -33,13 +36,13 @@ const DRIVERS = { dir: createDirectoryDriver } satisfies Record<PoolLocation['ty
 const DESCRIBE_CONCURRENCY = 16;
 
 /** Registers the pool and volume calls, and returns the pool functions that the agent's other services use. */
-export const createPoolService = (context: PoolContext) => {
+export const createPoolService = (context: PoolContext, proxySettings: ProxySettings = DIRECT) => {
   // The start time is moved back because file timestamps lag slightly behind the clock.
   const driverContext = {
     dir: context.dir,
     nowMs: context.clock.now,
     agentStartMs: context.clock.now() - 100,
-    pendingBytes: new Map<string, number>(),
+    pendingBytes: new Map<number, number>(),
   };
   const getDriver = (pool: PoolLocation): PoolDriver => DRIVERS[pool.type](pool, driverContext);
   const tool = createDiskTool(context.searchPath);
@@ -57,6 +60,7 @@ export const createPoolService = (context: PoolContext) => {
   };
   registerPoolCalls(context, deps);
   registerVolumeStreams(context, { ...deps, requireIdle });
+  registerImageImport(context, { ...deps, searchPath: context.searchPath, proxySettings });
   context.handle(volumeCalls.create, async ({ volume, sizeBytes, base }, { signal }) => {
     const create = (path: string) => tool.create({ path, format: volume.format, sizeBytes, base }, signal);
     await getDriver(volume.pool).create(volume.name, create);

@@ -3,14 +3,17 @@
 import { NamedFileSchema } from '@quorate/core/api/files';
 import {
   AddImageInputSchema,
+  CopyImageInputSchema,
   type Image,
-  type ImageFormat,
-  ImageFormatSchema,
+  type ImageDefaults,
+  ImageDefaultsSchema,
   ImageSchema,
   ImageTaskSchema,
   imageFileName,
   ListImagesOutputSchema,
   NamedImageSchema,
+  type SourceFormat,
+  SourceFormatSchema,
 } from '@quorate/core/api/images';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { Option } from 'commander';
@@ -26,7 +29,8 @@ import { defineLabelCommand, SELECTOR_OPTION, type SelectorOptions } from './lab
 import { followTask, NO_WAIT_OPTION, type TaskOptions, YES_OPTION } from './vm-task';
 
 type CreateOptions = TaskOptions &
-  Partial<Record<'file' | 'clusterFile' | 'url' | 'sha256', string>> & { readonly format?: ImageFormat };
+  Partial<Record<'file' | 'clusterFile' | 'url' | 'vm' | 'disk' | 'sha256' | 'sha512' | 'node' | 'pool', string>> &
+  Pick<ImageDefaults, 'arch' | 'firmware' | 'profile' | 'user'> & { readonly format?: SourceFormat };
 
 const NAME_ARGUMENT = ['<image>', 'name of the image'] as const;
 
@@ -38,6 +42,17 @@ const listImages = (client: QuorateClient, selector?: string) =>
 const getImage = (client: QuorateClient, name: string) =>
   client.request(ImageSchema, (api, callOptions) => api.images.get.query({ name }, callOptions));
 
+const isBuiltIn = ({ createdAt }: Image): boolean => createdAt === null;
+const formatSource = (image: Image): string => {
+  if (isBuiltIn(image)) return 'built in';
+  if (image.sourceVm !== undefined) return `VM ${image.sourceVm}`;
+  return sanitizeLine(image.url ?? image.file ?? 'part of an uploaded file');
+};
+const formatDefaults = (defaults: ImageDefaults = {}): string | null =>
+  Object.entries(defaults)
+    .map(([key, value]) => `${key.replace(/Bytes$/, '')}=${typeof value === 'number' ? formatBytes(value) : value}`)
+    .join(', ') || null;
+
 const formatImage = (image: Image): string =>
   formatKeyValues([
     ['Name', image.name],
@@ -47,8 +62,8 @@ const formatImage = (image: Image): string =>
     ['Size', image.sizeBytes === null ? null : formatBytes(image.sizeBytes)],
     ['Virtual size', image.virtualBytes === null ? null : formatBytes(image.virtualBytes)],
     ['SHA-256', image.sha256],
-    ['File', image.file ?? 'none (built-in image)'],
-    ['Source URL', image.url && sanitizeLine(image.url)],
+    ['Source', formatSource(image)],
+    ['VM defaults', formatDefaults(image.defaults)],
     ['Used by VMs', image.vms.join(', ') || 'none'],
     ['Job', image.jobId],
   ]);
@@ -67,10 +82,10 @@ const listCommand: CommandFactory = (run) =>
               { title: 'FORMAT', cell: ({ format }) => format ?? '-' },
               { title: 'SIZE', cell: ({ sizeBytes }) => formatSize(sizeBytes), align: 'right' },
               { title: 'VIRTUAL SIZE', cell: ({ virtualBytes }) => formatSize(virtualBytes), align: 'right' },
-              { title: 'SHA-256', cell: ({ sha256 }) => sha256.slice(0, 12), extra: 1 },
+              { title: 'SHA-256', cell: ({ sha256 }) => sha256?.slice(0, 12) ?? '-', extra: 1 },
               { title: 'VMS', cell: ({ vms }) => String(vms.length), align: 'right' },
               { title: 'CREATED BY', cell: ({ createdBy }) => createdBy ?? '-', isWideOnly: true },
-              { title: 'SOURCE', cell: ({ url, file }) => url ?? file ?? 'built in', isWideOnly: true },
+              { title: 'SOURCE', cell: formatSource, isWideOnly: true },
               LABELS_COLUMN,
             ],
             list.images,
@@ -97,20 +112,28 @@ const createImage = async (
   { wait, file: localFile, clusterFile, ...rest }: CreateOptions,
   name: string,
 ): Promise<void> => {
+  const { url, vm, disk, sha256, sha512, format, node, pool, arch, firmware, profile, user } = rest;
   if (
-    [localFile, clusterFile, rest.url].filter((source) => source !== undefined).length !== 1 ||
-    (rest.url !== undefined && rest.sha256 === undefined)
+    [localFile, clusterFile, url, vm].filter((source) => source !== undefined).length !== 1 ||
+    (url !== undefined && (sha256 ?? sha512) === undefined)
   )
     throw new AppError('INVALID_INPUT', {
       message: 'an image requires exactly one source',
-      hint: 'Use --file, --cluster-file, or --url together with --sha256.',
+      hint: 'Use --file, --cluster-file, --vm, or --url together with --sha256 or --sha512.',
     });
   const uploadName = imageFileName(name);
-  const { url, sha256, format } = rest;
   validateInput(NamedImageSchema, { name }, 'image create');
+  const defaults = Object.entries({ arch, firmware, profile, user }).filter(([, value]) => value !== undefined);
   const input = validateInput(
     AddImageInputSchema,
-    { name, file: localFile === undefined ? clusterFile : uploadName, url, sha256, format },
+    {
+      ...{ name, url, vm, format, node, pool },
+      file: localFile === undefined ? clusterFile : uploadName,
+      disk: disk === undefined ? undefined : Number(disk),
+      sha256: sha256?.toLowerCase(),
+      sha512: sha512?.toLowerCase(),
+      defaults: defaults.length === 0 ? undefined : Object.fromEntries(defaults),
+    },
     'image create',
   );
   const client = await session.connect();
@@ -141,13 +164,17 @@ const createImage = async (
   printResult(session, image, () => formatImage(image));
 };
 
+const defaultOption = (field: 'arch' | 'firmware' | 'profile', description: string): Option =>
+  new Option(`--${field} <${field}>`, description).choices(ImageDefaultsSchema.shape[field].unwrap().options);
+
 const createCommand: CommandFactory = (run) =>
   defineCommand(
     'create',
-    'Import a qcow2, raw or ISO image. Quorate validates the image before VMs can use it. To resume an interrupted upload, run the same command again.',
+    'Import a qcow2, raw, ISO, VMDK, VHD, VHDX or VDI image, or save a stopped VM as an image. The file may be compressed with gzip, xz or zstd. To resume an interrupted upload, run the same command again.',
     [
       'quorate image create debian-13 --file debian-13-genericcloud-amd64.qcow2',
       'quorate image create installer --url https://example.net/installer.iso --sha256 "$SUM"',
+      'quorate image create web-template --vm web1',
     ],
   )
     .argument('<name>', 'name of the new image')
@@ -156,16 +183,47 @@ const createCommand: CommandFactory = (run) =>
       '--cluster-file <name>',
       'use a file that is already in the cluster (see "quorate file list"); deleting the image does not delete the file',
     )
-    .option('--url <url>', 'URL from which the cluster downloads the image')
-    .option('--sha256 <hex>', 'expected SHA-256 checksum of the image; required with --url')
+    .option('--url <url>', 'URL from which a node downloads the image; requires a checksum')
+    .option('--vm <name>', 'stopped VM to save as an image')
+    .option('--disk <position>', 'disk of that VM, starting at 0; required if the VM has several disks')
+    .option('--sha256 <hex>', 'expected SHA-256 checksum of the file')
+    .option('--sha512 <hex>', 'expected SHA-512 checksum of the file')
     .addOption(
       new Option(
         '--format <format>',
         'expected format of the image; required for a raw image that is not bootable',
-      ).choices(ImageFormatSchema.options),
+      ).choices(SourceFormatSchema.options),
     )
+    .option('--node <name>', 'preferred node for the import')
+    .option('--pool <name>', 'storage pool that gets the first copy (default: local)')
+    .addOption(defaultOption('arch', 'CPU architecture of VMs from this image'))
+    .addOption(defaultOption('firmware', 'firmware of VMs from this image (default: detected from the image)'))
+    .addOption(defaultOption('profile', 'hardware profile of VMs from this image'))
+    .option('--user <name>', 'default user of VMs from this image')
     .option(...NO_WAIT_OPTION)
     .action(run((session, options: CreateOptions, [name = '']) => createImage(session, options, name)));
+
+const copyCommand: CommandFactory = (run) =>
+  defineCommand(
+    'copy',
+    'Copy an image to a storage pool of a node, to keep a second copy or to make the first VM there start sooner.',
+    ['quorate image copy debian-13 --node node2'],
+  )
+    .argument(...NAME_ARGUMENT)
+    .requiredOption('--node <name>', 'node that gets the copy')
+    .option('--pool <name>', 'storage pool on that node (default: local)')
+    .option(...NO_WAIT_OPTION)
+    .action(
+      run(async (session, { wait, node = '', pool }: TaskOptions & { node?: string; pool?: string }, [name = '']) => {
+        const input = validateInput(CopyImageInputSchema, { name, node, pool }, 'image copy');
+        const client = await session.connect();
+        const task = await client.request(ImageTaskSchema, (api, callOptions) =>
+          api.images.copy.mutate(input, callOptions),
+        );
+        if (wait) await followTask(session, client, task.jobId);
+        printResult(session, task, () => (wait ? `Copied image ${name} to node ${node}.\n` : `${task.jobId}\n`));
+      }),
+    );
 
 const deleteCommand: CommandFactory = (run) =>
   defineCommand(
@@ -202,6 +260,7 @@ export const imageCommand = defineCommandGroup('image', 'Manage disk images and 
   createCommand,
   imageFetchCommand,
   imageCatalogCommand,
+  copyCommand,
   defineLabelCommand('image', 'debian-13'),
   deleteCommand,
 ]);

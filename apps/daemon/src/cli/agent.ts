@@ -1,4 +1,5 @@
 /** `quorated agent` joins a host without etcd to the cluster as a node, and runs the node agent. */
+
 import { setMaxListeners } from 'node:events';
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -17,6 +18,7 @@ import { ensureDataDir } from '@quorate/kit/data-dir';
 import { readEnvironment } from '@quorate/kit/environment';
 import { exec } from '@quorate/kit/exec';
 import { createLogger } from '@quorate/kit/logger';
+import { parseProxySettings } from '@quorate/kit/proxy-settings';
 import { resolvePaths } from '../config/paths';
 import { checkFilePermissions } from '../main/file-permissions';
 import { withInterruptSignal } from './interrupt';
@@ -88,6 +90,7 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
       const dial = await startAgent(context, {
         config: config.node,
         membership: createNodeMembership(context, joined),
+        proxySettings: parseProxySettings(env),
         onHeartbeat,
       });
       dial(joined.replicaUrls);

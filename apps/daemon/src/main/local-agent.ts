@@ -76,7 +76,11 @@ export const startLocalAgent = (
         signal: controller.signal,
       };
       await lockAgentDir(agentContext);
-      const dial = await startAgent(agentContext, { config: config.node, membership });
+      const dial = await startAgent(agentContext, {
+        config: config.node,
+        membership,
+        proxySettings: options.proxySettings,
+      });
       dial((await replicaInfo.wait(loopSignal)).replicas.flatMap(({ replicaUrl }) => replicaUrl ?? []));
       await untilAborted(loopSignal);
     } finally {

@@ -1,6 +1,5 @@
 // Tests storage pools and images on an in-process replica that is also a node. The tests run in order and share a pool.
 
-// @module-tag extended
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
@@ -8,6 +7,8 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, 
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+// @module-tag extended
+import { gzipSync } from 'node:zlib';
 import { FileUploadSchema, ListFilesOutputSchema } from '@quorate/core/api/files';
 import { ListImagesOutputSchema } from '@quorate/core/api/images';
 import { GetPoolOutputSchema } from '@quorate/core/api/pools';
@@ -133,7 +134,7 @@ describe.skipIf(installedQemu === null)('storage pools and images', () => {
   ])('rejects an image that %s, and deletes the image and its file', async (reason, bytes) => {
     const { error } = await runJob('images.add', { name: 'bad', file: await upload('bad.image', bytes()) });
     expect(error).toMatchObject({ code: 'IMAGE_INVALID', message: expect.stringContaining(`bad ${reason}`) });
-    if (reason === 'is not a qcow2 image') expect(error?.hint).toContain('Decompress the file');
+    if (reason === 'is not a qcow2 image') expect(error?.hint).toContain('set the format to raw');
     expect([await listImages(), await listFiles()]).toEqual([['tiny ready'], []]);
   });
 
@@ -166,7 +167,7 @@ describe.skipIf(installedQemu === null)('storage pools and images', () => {
     expect([await listImages(), await listFiles()]).toEqual([['tiny ready'], []]);
     expect(await expectJobSucceeds('images.add', input)).toMatchObject({ format: 'qcow2', virtualBytes: 4 * 2 ** 20 });
     await expect(mutate('images.add', input)).rejects.toThrow(/CONFLICT/);
-    await expect(mutate('files.delete', { name: 'base.image' })).rejects.toThrow(/IN_USE/);
+    expect(await listFiles()).toEqual([]);
     for (const list of ['images.list', 'jobs.list', 'audit.list', 'events.list'])
       expect(JSON.stringify(await replica.call('query', list))).not.toContain('sesame');
   });
@@ -184,6 +185,19 @@ describe.skipIf(installedQemu === null)('storage pools and images', () => {
       'vm web1 missing',
     ]);
     await expectJobSucceeds('vms.delete', { name: 'web1', confirm: 'web1' });
+  });
+
+  it('imports a part of an uploaded file, and keeps a file only while it is the source of an image', async () => {
+    const disk = gzipSync(createQcow2());
+    const file = await upload('archive', Buffer.concat([Buffer.alloc(700, 1), disk, Buffer.alloc(300, 1)]));
+    const part = { name: 'part', file, offset: 700, length: disk.length, sha256: sha256Hex(disk), pool: 'fast' };
+    await expectJobSucceeds('images.add', part);
+    await mutate('files.delete', { name: file });
+    await expectJobSucceeds('images.add', { name: 'whole', file: await upload('whole.image', disk) });
+    await expect(mutate('files.delete', { name: 'whole.image' })).rejects.toThrow(/IN_USE/);
+    await expectJobSucceeds('images.copy', { name: 'whole', node: 'n1', pool: 'fast' });
+    expect(await listVolumes()).toEqual(expect.arrayContaining(['image part present', 'image whole present']));
+    for (const name of ['part', 'whole']) await expectJobSucceeds('images.delete', { name, confirm: name });
   });
 
   it('keeps an image that an unregistered clone depends on, and later deletes it with its base volume and file', async () => {

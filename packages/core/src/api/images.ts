@@ -1,8 +1,7 @@
-/**
- * API schemas for images, which are disk templates or ISO files for VMs. An image's contents are a replicated file, and
- * nodes download them on demand.
- */
+/** API schemas for images, which are disk templates or ISO files for VMs. */
+
 import { z } from 'zod';
+import { ComputeNameSchema } from '../compute/vm';
 import { LABEL_FIELDS } from '../resources/metadata';
 import { FileNameSchema, Sha256Schema } from './files';
 import { JobIdSchema } from './jobs';
@@ -16,8 +15,12 @@ export const ImageNameSchema = z
     /^[a-z0-9][a-z0-9._-]{0,63}$/,
     'must be 1 to 64 lowercase letters, digits, ".", "_" or "-", starting with a letter or digit',
   );
+/** The formats in which images are stored. */
 export const ImageFormatSchema = z.enum(['qcow2', 'raw', 'iso']);
 export type ImageFormat = z.infer<typeof ImageFormatSchema>;
+/** The formats that can be imported. A format that is not an `ImageFormat` is converted. */
+export const SourceFormatSchema = z.enum([...ImageFormatSchema.options, 'vmdk', 'vhd', 'vhdx', 'vdi']);
+export type SourceFormat = z.infer<typeof SourceFormatSchema>;
 export const Sha512Schema = z.string().regex(/^[0-9a-f]{128}$/, 'must be a SHA-512 checksum in lowercase hexadecimal');
 
 /** The settings that a VM gets from its image, unless the request for the VM specifies them. */
@@ -55,8 +58,13 @@ export const ImageSchema = z.object({
   sizeBytes: z.number().nullable(),
   /** The disk size that a guest sees, or null for an ISO image. */
   virtualBytes: z.number().nullable(),
-  sha256: z.string(),
-  /** The name of the replicated file. Null for the built-in image, which cannot be deleted. */
+  /** The checksum of the source. Null during an import that was requested without it. */
+  sha256: z.string().nullable(),
+  /** The default settings of VMs. Replicas older than 0.4.0 omit them. */
+  defaults: ImageDefaultsSchema.optional(),
+  /** The name of the VM from which the image was saved. */
+  sourceVm: z.string().optional(),
+  /** The name of the replicated file that is the source. Null if the image is stored only in storage pools. */
   file: z.string().nullable(),
   /** The URL from which the image was downloaded, without credentials and query string. */
   url: z.string().nullable(),
@@ -73,7 +81,7 @@ export const ListImagesOutputSchema = z.object({ images: z.array(ImageSchema) })
 export type ListImagesOutput = z.infer<typeof ListImagesOutputSchema>;
 export const NamedImageSchema = z.object({ name: ImageNameSchema });
 
-/** A request to create an image. It must contain either `file`, or `url` and `sha256`. */
+/** A request to create an image. It must contain `file`, `vm`, or `url` and a checksum. */
 export const AddImageInputSchema = NamedImageSchema.extend({
   file: FileNameSchema.optional().describe(
     'Name of an uploaded file to import. A file named `<name>.image` is deleted together with the image.',
@@ -82,8 +90,17 @@ export const AddImageInputSchema = NamedImageSchema.extend({
     .url({ protocol: /^https?$/ })
     .max(2_048)
     .optional()
-    .meta({ secret: true, description: 'URL to download the image from. Use either `url` or `file`.' }),
-  sha256: Sha256Schema.optional().describe('Expected SHA-256 checksum of the image. Required with `url`.'),
+    .meta({ secret: true, description: 'URL to download the image from. Use one of `url`, `file` and `vm`.' }),
+  vm: ComputeNameSchema.optional().describe('Name of a stopped VM to save as an image.'),
+  disk: z
+    .number()
+    .int()
+    .min(0)
+    .optional()
+    .describe('Position of the disk of `vm`, from 0. Required if it has several.'),
+  node: z.string().max(64).optional().describe('Preferred node for the import. Default: any ready node.'),
+  pool: ComputeNameSchema.optional().describe('Storage pool that gets the first copy. Default: `local`.'),
+  sha256: Sha256Schema.optional().describe('Expected SHA-256 checksum of the file. `url` requires a checksum.'),
   sha512: Sha512Schema.optional().describe('Expected SHA-512 checksum. It can be used instead of `sha256`.'),
   offset: z.number().int().min(0).optional().describe('Position of the image within `file`, in bytes. Default: 0.'),
   length: z
@@ -93,11 +110,16 @@ export const AddImageInputSchema = NamedImageSchema.extend({
     .optional()
     .describe('Size of the image within `file`, in bytes. The checksums then apply to this range.'),
   defaults: ImageDefaultsSchema.optional().describe('Default settings for VMs that are created from the image.'),
-  format: ImageFormatSchema.optional().describe(
-    'Image format. Default: detected from the file header. Required for a raw disk without a boot sector.',
+  format: SourceFormatSchema.optional().describe(
+    'Format after decompression. Default: detected from the content. Required for a raw disk without a boot sector.',
   ),
 });
 export type AddImageInput = z.output<typeof AddImageInputSchema>;
+export const CopyImageInputSchema = NamedImageSchema.extend({
+  node: z.string().max(64).describe('Node that gets a copy of the image.'),
+  pool: ComputeNameSchema.optional().describe('Storage pool on that node. Default: `local`.'),
+});
+export type CopyImageInput = z.output<typeof CopyImageInputSchema>;
 export const DeleteImageInputSchema = NamedImageSchema.extend({
   confirm: z
     .string()

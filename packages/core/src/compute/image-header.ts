@@ -3,7 +3,7 @@
  * image, because opening an image can make QEMU open other files that its header names.
  */
 
-import type { ImageFormat } from '../api/images';
+import type { ImageFormat, SourceFormat } from '../api/images';
 import { AppError } from '../errors/app-error';
 import { formatBytes } from '../text/format';
 
@@ -96,7 +96,7 @@ export const parseBaseImage = (
 type ImageCandidate = {
   readonly name: string;
   readonly sizeBytes: number;
-  readonly declaredFormat: ImageFormat | null;
+  readonly declaredFormat: SourceFormat | null;
 };
 
 /**
@@ -126,7 +126,7 @@ export const validateImageHeader = (
   if (format === null)
     throw invalid(
       'is not a qcow2 image, an ISO image or a raw disk with a boot sector',
-      'Decompress the file if it is compressed, or convert it with "qemu-img convert -O qcow2". For a non-bootable raw disk, set the format to raw.',
+      'Compressed files and other formats require Quorate 0.4.0 on all replicas, and a node with QEMU. For a non-bootable raw disk, set the format to raw.',
     );
   if (declaredFormat !== null && declaredFormat !== format)
     throw invalid(`has the format ${format}, but the format ${declaredFormat} was specified`);

@@ -42,6 +42,7 @@ export const BUILT_IN_KINDS = {
   'storage-pool.scan': COMPUTE,
   'image.import': { ...COMPUTE, command: 'quorate image create' },
   'image.fetch': { ...COMPUTE, command: 'quorate image fetch' },
+  'image.copy': { ...COMPUTE, command: 'quorate image copy' },
   'image.delete': { ...COMPUTE, command: 'quorate image delete', isDestructive: true },
   'vm.create': { ...COMPUTE, command: 'quorate vm create' },
   'vm.clone': { ...COMPUTE, command: 'quorate vm clone' },

@@ -45,6 +45,8 @@ export const features = {
   'vm-convergence': '0.4.0',
   /** Hardware version 2: an older replica would drop the VM's settings from the spec that it sends to a node. */
   'vm-hardware-2': '0.4.0',
+  /** Images that nodes import: an older replica cannot read the record of an image without a replicated file. */
+  'node-images': '0.4.0',
 } as const satisfies Record<string, string>;
 export type Feature = keyof typeof features;
 

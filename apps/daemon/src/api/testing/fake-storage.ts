@@ -156,9 +156,10 @@ export const fakeImages = (hasSampleData = false, job = defaultJob): ApiServices
     get: async (name) => find(images, name),
     add: async ({ name, url = null, format = 'qcow2' }) => {
       requireNew(images, name);
-      images.set(name, buildImage(name, { url, format }));
+      images.set(name, buildImage(name, { url, format: format === 'iso' || format === 'raw' ? format : 'qcow2' }));
       return { name, jobId: await job('image.import', { name }) };
     },
+    copy: async ({ name }) => ({ name: find(images, name).name, jobId: await job('image.copy', { name }) }),
     remove: async ({ name, confirm }) => {
       requireUnused(find(images, name), confirm);
       images.delete(name);

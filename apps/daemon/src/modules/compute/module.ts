@@ -84,6 +84,7 @@ export const startComputeModule = (
     links,
     backupsOn,
     drain: vms.drain,
+    imagesOnlyOn: pools.imagesOnlyOn,
     getPoolsByNode: pools.getPoolsByNode,
     getNetworksByNode: networks.getNetworksByNode,
   });

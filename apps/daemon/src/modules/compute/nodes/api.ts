@@ -30,7 +30,7 @@ import { createNodeQueryCache } from './query-cache';
 import type { NodeRecord, NodesStore, StoredNode } from './store';
 
 type OtherServices = Pick<VmsService, 'drain'> &
-  Pick<PoolsService, 'getPoolsByNode'> &
+  Pick<PoolsService, 'getPoolsByNode' | 'imagesOnlyOn'> &
   Pick<NetworksService, 'getNetworksByNode'> &
   Pick<VmBackupsService, 'backupsOn'>;
 type Deps = Pick<ServiceContext, 'clock' | 'etcd' | 'resources' | 'events' | 'observer' | 'signal'> &
@@ -180,11 +180,11 @@ const formatNames = (names: readonly string[]): string =>
   `${names.slice(0, 10).join(', ')}${names.length > 10 ? ', …' : ''}`;
 
 /**
- * Throws `IN_USE` if the node has VMs or backups. One error lists both, so that a user who forces the deletion knows
+ * Throws `IN_USE` if the node has VMs, backups or the last copy of an image. One error lists all, so that a user who forces the deletion knows
  * everything that will be lost.
  */
 const requireEmpty = async (
-  { backupsOn }: Deps,
+  { backupsOn, imagesOnlyOn }: Deps,
   { name, vms }: { readonly name: string; readonly vms: readonly string[] },
   signal: AbortSignal,
 ) => {
@@ -201,11 +201,16 @@ const requireEmpty = async (
       remedy:
         'Create new VM backups in another location, then delete the backups on this node (see "quorate vm backup list").',
     },
+    {
+      names: await imagesOnlyOn(name, signal),
+      problem: `node ${name} may store the only copy of these images`,
+      remedy: 'Copy each image to another node with "quorate image copy", or delete it.',
+    },
   ].filter(({ names }) => names.length > 0);
   if (found.length > 0)
     throw new AppError('IN_USE', {
       message: found.map(({ problem, names }) => `${problem}: ${formatNames(names)}`).join('; '),
-      hint: `${found.map(({ remedy }) => remedy).join(' ')} If the host is permanently gone, use --force to abandon its VMs and backups.`,
+      hint: `${found.map(({ remedy }) => remedy).join(' ')} If the host is permanently gone, use --force to abandon its VMs, backups and images.`,
     });
 };
 

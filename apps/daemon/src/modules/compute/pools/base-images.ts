@@ -1,79 +1,22 @@
 /**
- * Copies an image into a pool when a VM there first needs it. The copy is called a base image. Its name includes its
- * checksum, and it never changes.
+ * Copies an image into a pool when a VM there first needs it. The copy is called a base image. Its name includes the
+ * checksum of its source, and it never changes.
  */
-import { createHash } from 'node:crypto';
-import { type ImageDefaults, type ImageFormat, TINY_IMAGE } from '@quorate/core/api/images';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
-import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
-import { AppError } from '@quorate/core/errors/app-error';
-import { lazy } from '@quorate/kit/lazy';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { createMutex } from '@quorate/kit/mutex';
-import { tinyGuestImage } from '@quorate/qemu/tiny-guest';
 import type { JobRun } from '../../jobs/job-kind';
 import type { PoolsDeps } from './deps';
-import { writeVolume } from './volume-transfer';
+import { lookUpCopies } from './image-copies';
+import { chooseImportTarget, importOnNode, type NodePool } from './node-import';
+import { baseImageVolume, findReadyImage, type ReadyImage, readImageBytes } from './ready-image';
+import type { ImageRecord } from './store';
+import { type NodeVolume, readVolume, writeVolume } from './volume-transfer';
 
-/** An image that is ready for use. `file` names its replicated file, and is null for the built-in image. */
-export type ReadyImage = {
-  readonly name: string;
-  readonly sha256: string;
-  readonly file: string | null;
-  readonly format: ImageFormat;
-  readonly sizeBytes: number;
-  readonly virtualBytes: number | null;
-  readonly defaults?: ImageDefaults | undefined;
-};
-type ProvideRequest = { readonly image: string; readonly node: string; readonly pool: PoolLocation };
-type ImageRef = Pick<ReadyImage, 'format' | 'name' | 'sha256'>;
+type Request = NodePool & { readonly image: ReadyImage; readonly record: ImageRecord };
 
-/** Returns the file name of an image's base image. */
-export const baseImageName = ({ name, sha256, format }: ImageRef): string =>
-  `image-${name}@${sha256.slice(0, 16)}.${format}`;
-/** Returns the volume of an image's base image in a pool. */
-export const baseImageVolume = (image: ImageRef, pool: PoolLocation): Volume => ({
-  pool,
-  name: baseImageName(image),
-  format: image.format === 'qcow2' ? 'qcow2' : 'raw',
-});
-
-/** Builds the `NOT_FOUND` error for an image. */
-export const imageNotFoundError = (name: string): AppError =>
-  new AppError('NOT_FOUND', {
-    message: `image ${name} does not exist`,
-    hint: 'Run "quorate image list" to list the images.',
-    data: { name },
-  });
-
-/** Returns the built-in image. */
-export const tinyImage = lazy((): ReadyImage => {
-  const bytes = tinyGuestImage();
-  const sha256 = createHash('sha256').update(bytes).digest('hex');
-  return { name: TINY_IMAGE, sha256, file: null, format: 'raw', sizeBytes: bytes.length, virtualBytes: bytes.length };
-});
-
-/** Returns an image's content in the form that `writeVolume` takes. */
-export const readImageBytes = ({ files }: PoolsDeps, { file, sha256, sizeBytes }: ReadyImage, signal: AbortSignal) => {
-  const builtIn = async function* () {
-    yield tinyGuestImage();
-  };
-  return {
-    sizeBytes,
-    sha256: () => sha256,
-    content: file === null ? builtIn() : files.read({ name: file, sha256, sizeBytes }, sizeBytes, signal),
-  };
-};
-
-const findReady = async ({ store }: PoolsDeps, name: string, signal: AbortSignal): Promise<ReadyImage> => {
-  if (name === TINY_IMAGE) return tinyImage();
-  const record = (await store.images.get(name, signal))?.value;
-  if (record === undefined || record.phase === 'deleting') throw imageNotFoundError(name);
-  if (record.phase === 'ready' && record.content !== null) return { ...record, ...record.content };
-  throw new AppError('CONFLICT', {
-    message: `image ${name} is not ready yet`,
-    hint: `Check the progress of the import with "quorate job show ${record.jobId}".`,
-  });
-};
+/** After this many failed copies, the remaining base images are not tried. */
+const MAX_FAILED_COPIES = 3;
 
 /** Creates the image operations that the VM service uses. */
 export const createImageProvider = (deps: PoolsDeps) => {
@@ -83,29 +26,88 @@ export const createImageProvider = (deps: PoolsDeps) => {
   return {
     /** Describes a ready image. Throws `NOT_FOUND`, or `CONFLICT` during its import. */
     image: async (name: string, signal: AbortSignal) => {
-      const { format, virtualBytes, sizeBytes, defaults = {} } = await findReady(deps, name, signal);
+      const { format, virtualBytes, sizeBytes, defaults = {} } = (await findReadyImage(deps, name, signal)).image;
       const kind = format === 'iso' ? ('iso' as const) : ('disk' as const);
       return { name, kind, virtualBytes, sizeBytes, defaults };
     },
     /**
-     * Copies the image to the pool unless it is already there, and returns its volume. Throws the errors of `image` and
-     * `writeVolume`.
+     * Copies the image to the pool unless it is already there, and returns its volume. Throws `FILE_UNAVAILABLE` if
+     * neither a copy nor the source can be read, and the errors of `image`, `writeVolume` and `importOnNode`.
      */
-    provideImage: async ({ image: name, node, pool }: ProvideRequest, run: JobRun) => {
+    provideImage: async ({ image: name, node, pool }: NodePool & { readonly image: string }, run: JobRun) => {
       const { signal } = run;
-      const image = await findReady(deps, name, signal);
+      const { image, record } = await findReadyImage(deps, name, signal);
       const volume = baseImageVolume(image, pool);
       const exists = async () =>
         (await links.call({ node, call: volumeCalls.inspect }, { volume }, { signal })).sizeBytes !== null;
       if (await exists()) return volume;
       const key = `${node} ${pool.name} ${volume.name}`;
       const mutex = mutexes.get(key) ?? createMutex();
-      const copy = async () =>
-        (await exists()) ||
-        writeVolume(links, { node, volume, as: 'image', ...readImageBytes(deps, image, signal) }, run);
+      const copy = async (): Promise<void> => {
+        if (await exists()) return;
+        if (record === null || isFileTheBaseImage(record))
+          return writeVolume(links, { node, volume, as: 'image', ...readImageBytes(deps, image, signal) }, run);
+        const request = { image, record, node, pool };
+        if (!(await copyFromPool(deps, request, run))) await importAgain(deps, request, run);
+      };
       mutexes.set(key, mutex);
       await mutex(copy, signal).finally(() => mutexes.delete(key));
       return volume;
     },
   };
+};
+
+const isFileTheBaseImage = ({ file, range, sha256, baseSha256 }: ImageRecord): boolean =>
+  file !== null && range === undefined && (baseSha256 ?? sha256) === sha256;
+
+/** `sha256` is the expected checksum, or undefined to rely on the sending node. */
+const copyBaseImage = async (
+  { links }: PoolsDeps,
+  { from, node, pool, sha256 }: NodePool & { readonly from: NodeVolume; readonly sha256: string | undefined },
+  run: JobRun,
+): Promise<void> => {
+  const bytes = await readVolume(links, from, run.signal);
+  const expected = () => sha256 ?? bytes.sha256();
+  await writeVolume(links, { node, volume: { ...from.volume, pool }, as: 'image', ...bytes, sha256: expected }, run);
+};
+
+/** Copies the base image from another pool, and verifies it against the record. Returns false if no copy is usable. */
+const copyFromPool = async (deps: PoolsDeps, { image, record, node, pool }: Request, run: JobRun): Promise<boolean> => {
+  let failures = 0;
+  for await (const { copy: from } of lookUpCopies(deps, { image, isSelected: () => true }, run.signal)) {
+    if (!from) continue;
+    const error = await copyBaseImage(deps, { from, node, pool, sha256: record.baseSha256 }, run).then(
+      () => null,
+      toAppError,
+    );
+    if (error === null) return true;
+    if (run.signal.aborted || error.code === 'POOL_FULL') throw error;
+    run.log(`the copy of image ${image.name} from node ${from.node} failed: ${error.message}`, 'note');
+    failures += 1;
+    if (failures === MAX_FAILED_COPIES) break;
+  }
+  return false;
+};
+
+/** Imports the source again. A node that cannot import gets a copy from a node that can. */
+const importAgain = async (deps: PoolsDeps, { image, record, node, pool }: Request, run: JobRun): Promise<void> => {
+  const url = record.isUrlComplete === true ? record.url : null;
+  const hint = `Start a node that has a copy of the image. If all copies are lost, delete image ${image.name} and create it again.`;
+  if (url === null && record.file === null)
+    throw new AppError('FILE_UNAVAILABLE', {
+      message: `no reachable node has an intact copy of image ${image.name}`,
+      hint,
+    });
+  const target = await chooseImportTarget(deps, { node, pool: pool.name }, run.signal).catch(() =>
+    chooseImportTarget(deps, {}, run.signal),
+  );
+  const imported = await importOnNode(deps, { ...target, record, url }, run).catch((thrown: unknown) => {
+    const { code, message } = toAppError(thrown);
+    if (code !== 'FILE_CORRUPT' || url === null) throw thrown;
+    const reason = `no reachable node has a copy of image ${image.name}, and the file at ${url} has changed`;
+    throw new AppError('FILE_CORRUPT', { message: `${reason} (${message})`, hint });
+  });
+  const from = { node: target.node, volume: baseImageVolume(image, target.pool) };
+  if (target.node !== node || target.pool.name !== pool.name)
+    await copyBaseImage(deps, { from, node, pool, sha256: imported.baseSha256 }, run);
 };

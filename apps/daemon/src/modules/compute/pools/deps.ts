@@ -14,7 +14,7 @@ import type { PoolRecord, PoolsStore } from './store';
 /** The part of the service context that the storage pool service uses. */
 export type PoolsContext = Pick<
   ServiceContext,
-  'clock' | 'config' | 'etcd' | 'resources' | 'events' | 'gate' | 'proxySettings' | 'signal'
+  'clock' | 'config' | 'etcd' | 'resources' | 'events' | 'gate' | 'observer' | 'proxySettings' | 'signal'
 >;
 
 /** The other services that the storage pool service uses. */

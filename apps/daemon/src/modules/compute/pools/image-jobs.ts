@@ -4,7 +4,7 @@
  */
 
 import type { FileContent } from '@quorate/core/api/files';
-import { type ImageFormat, imageFileName } from '@quorate/core/api/images';
+import { imageFileName, type SourceFormat } from '@quorate/core/api/images';
 import { LOCAL_POOL } from '@quorate/core/api/pools';
 import { IMAGE_HEADER_BYTES, validateImageHeader } from '@quorate/core/compute/image-header';
 import { isInService } from '@quorate/core/compute/node';
@@ -16,12 +16,14 @@ import { openDownload } from '@quorate/kit/outgoing-request';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import { isRetryableVmJobError } from '../vm-job';
-import { baseImageVolume, type ReadyImage, readImageBytes } from './base-images';
 import { formatNames, getDirectories, listPools, type PoolsDeps, queryDirectory } from './deps';
+import { chooseImportTarget, importOnNode, isNodeImportAvailable } from './node-import';
+import { baseImageVolume, type ReadyImage, readImageBytes, toReadyImage } from './ready-image';
 import type { ImageRecord } from './store';
 import { type VolumeBytes, writeVolume } from './volume-transfer';
 
-type ImportPayload = { readonly name: string; readonly url: string | null; readonly format: ImageFormat | null };
+type ImportPayload = { readonly name: string; readonly url: string | null; readonly format: SourceFormat | null };
+type FileImageRecord = ImageRecord & { readonly file: string; readonly sha256: string };
 
 const CLEANUP_TIMEOUT_MS = 5_000;
 /**
@@ -61,45 +63,40 @@ const writeOwnedRecord = async (
  */
 const deleteFileAndRecord = async (
   deps: PoolsDeps,
-  { name, file, sha256 }: ImageRecord,
+  { name, file, range, sha256 }: ImageRecord,
   run: JobRun,
 ): Promise<boolean> => {
-  const isShared = (await deps.store.images.read(run.signal)).find('file', file).some((image) => image.name !== name);
-  if (file === imageFileName(name) && !isShared && (await readOwnedRecord(deps, name, run)) !== null)
-    await deps.files.drop({ name: file, sha256 }, run.signal);
+  const fileSha256 = range?.fileSha256 ?? sha256;
+  if (file === imageFileName(name) && fileSha256 !== null) {
+    const isShared = (await deps.store.images.read(run.signal)).find('file', file).some((image) => image.name !== name);
+    if (!isShared && (await readOwnedRecord(deps, name, run)) !== null)
+      await deps.files.drop({ name: file, sha256: fileSha256 }, run.signal);
+  }
   return writeOwnedRecord(deps, { name, change: null }, run);
 };
 
 /**
- * Runs the job `image.import`, which downloads the file if necessary and validates it. If the image is rejected, its
- * record and its own file are deleted.
+ * Runs the job `image.import`. If the image is rejected, its record and its own file are deleted.
  */
-export const importImage = async (deps: PoolsDeps, { name, url, format }: ImportPayload, run: JobRun) => {
+export const importImage = async (deps: PoolsDeps, payload: ImportPayload, run: JobRun) => {
+  const { name, url } = payload;
   const record = (await readOwnedRecord(deps, name, run))?.value;
   const deletedError = new AppError('CONFLICT', { message: `image ${name} was deleted or rejected during the import` });
   if (record === undefined) throw deletedError;
   if (record.phase === 'ready') return { name, ...record.content };
   try {
-    const found = await deps.files.find(record.file, run.signal);
-    const isAvailable = found?.isWhole === true && found.sha256 === record.sha256;
-    const file = isAvailable ? found : url === null ? null : await download(deps, { record, url }, run);
-    if (file === null) throw new AppError('NOT_FOUND', { message: `the image file ${record.file} no longer exists` });
-    run.progress({ percent: null, words: 'inspecting the image' });
-    const head: Uint8Array[] = [];
-    for await (const chunk of deps.files.read(file, Math.min(IMAGE_HEADER_BYTES, file.sizeBytes), run.signal))
-      head.push(Buffer.from(chunk));
-    const content = {
-      ...validateImageHeader(Buffer.concat(head), { name, sizeBytes: file.sizeBytes, declaredFormat: format }),
-      sizeBytes: file.sizeBytes,
-    };
-    const image = { ...record, ...content };
-    if (image.format === 'qcow2')
-      await checkImageOnNodes({ ...deps, bytes: (signal) => readImageBytes(deps, image, signal) }, image, run);
-    if (!(await writeOwnedRecord(deps, { name, change: { phase: 'ready', content } }, run))) throw deletedError;
+    const { file, sha256, range, sha512 } = record;
+    const isPlainFile = file !== null && sha256 !== null && range === undefined && sha512 === undefined;
+    const usesReplica = isPlainFile && (url !== null || !(await isNodeImportAvailable(deps, run.signal)));
+    const change = usesReplica
+      ? await importOnReplica(deps, { ...payload, record: { ...record, file, sha256 } }, run)
+      : await importIntoPool(deps, { record, url }, run);
+    if (!(await writeOwnedRecord(deps, { name, change: { ...change, phase: 'ready' } }, run))) throw deletedError;
+    const { content } = change;
     deps.events.record({
       type: 'image.added',
       subject: name,
-      detail: `Imported a ${formatBytes(content.sizeBytes)} ${content.format} image with SHA-256 ${record.sha256}`,
+      detail: `Imported a ${formatBytes(content.sizeBytes)} ${content.format} image with SHA-256 ${change.sha256}`,
     });
     return { name, ...content };
   } catch (thrown) {
@@ -110,9 +107,56 @@ export const importImage = async (deps: PoolsDeps, { name, url, format }: Import
   }
 };
 
+/** Has a node import the image, and returns the changes to its record. */
+const importIntoPool = async (
+  deps: PoolsDeps,
+  { record, url }: { readonly record: ImageRecord; readonly url: string | null },
+  run: JobRun,
+) => {
+  const { name, disk, range, defaults } = record;
+  const target =
+    disk === undefined
+      ? await chooseImportTarget(deps, record.target ?? {}, run.signal)
+      : { node: disk.node, pool: disk.volume.pool };
+  const imported = await importOnNode(deps, { ...target, record, url }, run);
+  const { sha256, baseSha256, firmware, ...content } = imported;
+  run.log(`stored the image in storage pool ${target.pool.name} on node ${target.node}`, 'note');
+  // An image that is only a part of a file, such as an OVA archive, does not prevent the deletion of that file.
+  const file = range === undefined || record.file === imageFileName(name) ? record.file : null;
+  const detected = defaults?.arch === 'aarch64' ? 'uefi' : firmware;
+  return { sha256, baseSha256, content, file, defaults: { ...defaults, firmware: defaults?.firmware ?? detected } };
+};
+
+/**
+ * Imports a qcow2, raw or ISO image as a replicated file, as version 0.3.2 does. This is needed during a rolling
+ * upgrade, and in a cluster that has no node with QEMU yet.
+ */
+const importOnReplica = async (
+  deps: PoolsDeps,
+  { name, url, format, record }: ImportPayload & { readonly record: FileImageRecord },
+  run: JobRun,
+) => {
+  const found = await deps.files.find(record.file, run.signal);
+  const isAvailable = found?.isWhole === true && found.sha256 === record.sha256;
+  const file = isAvailable ? found : url === null ? null : await download(deps, { record, url }, run);
+  if (file === null) throw new AppError('NOT_FOUND', { message: `the image file ${record.file} no longer exists` });
+  run.progress({ percent: null, words: 'inspecting the image' });
+  const head: Uint8Array[] = [];
+  const headRange = { from: 0, to: Math.min(IMAGE_HEADER_BYTES, file.sizeBytes) };
+  for await (const chunk of deps.files.read(file, headRange, run.signal)) head.push(Buffer.from(chunk));
+  const content = {
+    ...validateImageHeader(Buffer.concat(head), { name, sizeBytes: file.sizeBytes, declaredFormat: format }),
+    sizeBytes: file.sizeBytes,
+  };
+  const image = { ...record, ...content };
+  if (image.format === 'qcow2')
+    await checkImageOnNodes({ ...deps, bytes: (signal) => readImageBytes(deps, image, signal) }, image, run);
+  return { sha256: record.sha256, content };
+};
+
 const download = async (
   deps: PoolsDeps,
-  { record, url }: { readonly record: ImageRecord; readonly url: string },
+  { record, url }: { readonly record: FileImageRecord; readonly url: string },
   run: JobRun,
 ): Promise<FileContent> => {
   const { files, proxySettings } = deps;
@@ -195,13 +239,13 @@ export const deleteImage = async (deps: PoolsDeps, name: string, run: JobRun) =>
   const { signal } = run;
   const record = (await readOwnedRecord(deps, name, run))?.value;
   if (record === undefined) return { name };
-  const { content } = record;
+  const image = toReadyImage(record);
   const bases = (await listPools(deps, signal)).flatMap((pool) =>
-    content === null
+    image === null
       ? []
       : getDirectories(pool).map((directory) => ({
           directory,
-          volume: baseImageVolume({ ...record, ...content }, pool.place),
+          volume: baseImageVolume(image, pool.place),
         })),
   );
   for (const { directory, volume } of bases) {

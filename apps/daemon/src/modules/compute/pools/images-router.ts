@@ -3,6 +3,7 @@
 import { scopeAllows } from '@quorate/core/access/role';
 import {
   AddImageInputSchema,
+  CopyImageInputSchema,
   DeleteImageInputSchema,
   ImageSchema,
   ImageTaskSchema,
@@ -47,7 +48,7 @@ export const imagesRouter = t.router({
         method: 'POST',
         path: '/v1/images',
         status: 202,
-        summary: 'Start a job that imports an image from an uploaded file or a URL',
+        summary: 'Start a job that imports an image from an uploaded file, a URL or a stopped VM',
       },
     })
     .input(AddImageInputSchema.strict())
@@ -67,6 +68,20 @@ export const imagesRouter = t.router({
         });
       return ctx.services.images.add(input, mutation);
     }),
+
+  copy: operatorProcedure
+    .meta({
+      rest: {
+        ...rest,
+        method: 'POST',
+        path: '/v1/images/{name}/copy',
+        status: 202,
+        summary: 'Start a job that copies an image to a storage pool',
+      },
+    })
+    .input(CopyImageInputSchema.strict())
+    .output(ImageTaskSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.images.copy(input, toMutationContext(ctx, signal))),
 
   delete: operatorProcedure
     .meta({

@@ -4,22 +4,25 @@
  */
 import {
   type AddImageInput,
+  type CopyImageInput,
   type DeleteImageInput,
   type Image,
   type ImageTask,
-  imageFileName,
   type ListImagesOutput,
   TINY_IMAGE,
 } from '@quorate/core/api/images';
+import { LOCAL_POOL } from '@quorate/core/api/pools';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getLabelFields } from '@quorate/core/resources/metadata';
+import { requireFeature } from '@quorate/core/versions/features';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import { buildVmJob } from '../vm-job';
 import type { StoredVm } from '../vms/store';
-import { imageNotFoundError, tinyImage } from './base-images';
-import { formatNames, type PoolsDeps } from './deps';
+import { findPool, formatNames, type PoolsDeps } from './deps';
 import { importImage } from './image-jobs';
+import { hasSameSource, resolveSource } from './image-sources';
+import { findReadyImage, imageNotFoundError, tinyImage } from './ready-image';
 import type { ImageRecord } from './store';
 
 const MAX_IMAGES = 500;
@@ -37,6 +40,8 @@ export const createImagesApi = (deps: PoolsDeps) => {
       file,
       url,
       content,
+      defaults = {},
+      disk,
       jobId,
       createdAt,
       createdBy,
@@ -51,6 +56,8 @@ export const createImagesApi = (deps: PoolsDeps) => {
         ...(content ?? NOT_INSPECTED),
         vms: listVmsUsingImage(name, vms),
       },
+      defaults,
+      ...(disk === undefined ? {} : { sourceVm: disk.vm }),
       ...getLabelFields(metadata),
       phase: phase !== 'ready' && (await deps.queue.jobFactory.isOver(jobId, signal)) ? 'failed' : phase,
       jobId: phase === 'ready' ? null : jobId,
@@ -74,6 +81,8 @@ export const createImagesApi = (deps: PoolsDeps) => {
       (await list(signal)).images.find((entry) => entry.name === name) ?? Promise.reject(imageNotFoundError(name)),
     /** Starts an import. Throws `INVALID_INPUT`, `NOT_FOUND`, `CONFLICT`, `FILE_CORRUPT` or `QUOTA_EXCEEDED`. */
     add: (input: AddImageInput, mutation: AuditedMutationContext): Promise<ImageTask> => add(deps, input, mutation),
+    /** Starts copying an image to a storage pool. Throws `NOT_FOUND` or `CONFLICT`. */
+    copy: (input: CopyImageInput, mutation: AuditedMutationContext): Promise<ImageTask> => copy(deps, input, mutation),
     /** Starts a deletion. Throws `NOT_FOUND`, `IN_USE` or `CONFIRMATION_REQUIRED`. */
     remove: (input: DeleteImageInput, mutation: AuditedMutationContext): Promise<ImageTask> =>
       remove(deps, input, mutation),
@@ -85,31 +94,31 @@ const listVmsUsingImage = (image: string, vms: readonly StoredVm[]): string[] =>
     [...spec.disks, spec.iso].some((entry) => entry?.image === image) ? [spec.name] : [],
   );
 
-const resolveSource = async ({ files }: PoolsDeps, { name, file, url, sha256 }: AddImageInput, signal: AbortSignal) => {
-  if (file === undefined && url !== undefined && sha256 !== undefined) {
-    const { origin, pathname } = new URL(url);
-    return { file: imageFileName(name), sha256, url: origin + pathname };
-  }
-  if (file === undefined || url !== undefined)
-    throw new AppError('INVALID_INPUT', {
-      message: 'an image requires either a file, or a URL and its SHA-256 checksum',
+const requireFreeSlot = async ({ store }: PoolsDeps, signal: AbortSignal): Promise<void> => {
+  if ((await store.images.read(signal)).all().length >= MAX_IMAGES)
+    throw new AppError('QUOTA_EXCEEDED', {
+      message: `the limit of ${MAX_IMAGES} images has been reached`,
+      hint: 'Delete an image with "quorate image delete NAME".',
     });
-  const found = await files.find(file, signal);
-  if (found === null)
+};
+
+const copy = async (
+  deps: PoolsDeps,
+  { name, node, pool = LOCAL_POOL }: CopyImageInput,
+  { actor, audit, signal }: AuditedMutationContext,
+): Promise<ImageTask> => {
+  requireFeature('node-images', deps.observer.feed.get().members);
+  await findReadyImage(deps, name, signal);
+  if (!(await findPool(deps, pool, signal)).nodes.includes(node))
     throw new AppError('NOT_FOUND', {
-      message: `file ${file} does not exist`,
-      hint: 'Upload the file first with "quorate file put".',
+      message: `storage pool ${pool} has no node ${node}`,
+      hint: `Run "quorate pool show ${pool}" to list its nodes.`,
     });
-  if (!found.isWhole)
-    throw new AppError('CONFLICT', {
-      message: `the upload of ${file} is incomplete`,
-      hint: 'Finish the upload with "quorate file put" first.',
-    });
-  if (sha256 !== undefined && sha256 !== found.sha256)
-    throw new AppError('FILE_CORRUPT', {
-      message: `checksum mismatch: the SHA-256 of ${file} is ${found.sha256}, but ${sha256} was expected`,
-    });
-  return { file, sha256: found.sha256, url: null };
+  audit.change({ target: name, after: { node, pool } });
+  const { enqueue } = await deps.queue.jobFactory.prepare(buildVmJob('image.copy', { name, node, pool }), actor.name);
+  const jobId = await enqueue({ compares: [], ops: () => [] });
+  if (jobId === null) throw new AppError('INTERNAL', { message: 'the job queue rejected a job without conditions' });
+  return { name, jobId };
 };
 
 const add = async (
@@ -129,24 +138,19 @@ const add = async (
   for (;;) {
     const found = await images.get(name, signal);
     if (found !== null) {
-      const { phase, sha256, jobId } = found.value;
-      if (sha256 !== source.sha256 || (phase === 'ready' && !idempotency.isRetry)) throw existsError;
+      const { phase, jobId } = found.value;
+      if (!hasSameSource(found.value, source) || (phase === 'ready' && !idempotency.isRetry)) throw existsError;
       // If an earlier import or deletion has failed, the import starts again.
       const isReadyOrActive = phase === 'ready' || !(await jobFactory.isOver(jobId, signal));
       if (isReadyOrActive && phase === 'deleting') throw existsError;
       if (isReadyOrActive) return { name, jobId };
-    } else if ((await images.read(signal)).all().length >= MAX_IMAGES)
-      throw new AppError('QUOTA_EXCEEDED', {
-        message: `the limit of ${MAX_IMAGES} images has been reached`,
-        hint: 'Delete an image with "quorate image delete NAME".',
-      });
+    } else await requireFreeSlot(deps, signal);
     const record = {
       v: 1,
       name,
       phase: 'importing',
       ...source,
       content: null,
-      defaults: input.defaults,
       createdAt: new Date(deps.clock.now()).toISOString(),
       createdBy: actor.name,
     } as const;
@@ -199,12 +203,8 @@ const remove = async (
   }
 };
 
-/** An import that another job needs. `by` is the name of the user. `node` and `pool` say where the image is needed. */
-export type EnsureImageRequest = AddImageInput & {
-  readonly by: string;
-  readonly node?: string;
-  readonly pool?: string;
-};
+/** An import that another job needs. `by` is the name of the user. */
+export type EnsureImageRequest = AddImageInput & { readonly by: string };
 
 /**
  * Imports an image as part of the calling job, and returns when the image is ready. Progress is reported through `run`.
@@ -215,11 +215,17 @@ export type EnsureImageRequest = AddImageInput & {
  */
 export const ensureImage = async (deps: PoolsDeps, request: EnsureImageRequest, run: JobRun): Promise<void> => {
   const { images } = deps.store;
-  const { name, url = null, format = null, defaults, by } = request;
+  const { name, url = null, format = null, by } = request;
   const { signal } = run;
   for (;;) {
     const found = await images.get(name, signal);
-    if (found?.value.phase === 'ready') return;
+    if (found?.value.phase === 'ready') {
+      const differs = (field: 'sha256' | 'sha512') =>
+        request[field] && found.value[field] && request[field] !== found.value[field];
+      if (!differs('sha256') && !differs('sha512')) return;
+      throw new AppError('CONFLICT', { message: `image ${name} already exists with a different checksum` });
+    }
+    if (found === null) await requireFreeSlot(deps, signal);
     if (found?.value.jobId === run.id) return void (await importImage(deps, { name, url, format }, run));
     if (found !== null && !(await deps.queue.jobFactory.isOver(found.value.jobId, signal))) {
       run.progress({ percent: null, words: `waiting for the import of image ${name}` });
@@ -228,7 +234,7 @@ export const ensureImage = async (deps: PoolsDeps, request: EnsureImageRequest, 
     }
     const source = await resolveSource(deps, request, signal);
     const createdAt = new Date(deps.clock.now()).toISOString();
-    const record = { v: 1, name, phase: 'importing', ...source, content: null, defaults, createdAt } as const;
+    const record = { v: 1, name, phase: 'importing', ...source, content: null, createdAt } as const;
     const then = [images.put({ ...record, metadata: found?.value.metadata, createdBy: by, jobId: run.id })];
     await commit(deps, { compares: [images.unchanged(name, found?.modRevision ?? 0n)], then }, { signal });
   }

@@ -1,4 +1,5 @@
 /** The API operations on storage pools. */
+
 import {
   type CreatePoolInput,
   type DeletePoolInput,
@@ -18,6 +19,7 @@ import { type AuditedMutationContext, commit } from '../../../platform/store/txn
 import { buildVmJob, VM_JOB_RETRY } from '../vm-job';
 import type { StoredVm } from '../vms/store';
 import { findPool, formatNames, type KnownPool, listPools, type PoolsDeps, poolNotFoundError } from './deps';
+import { findImagesOnlyIn } from './image-copies';
 import { probePool, unmarkPool } from './probe';
 import { listPoolVolumes } from './scan';
 import { createSpaceCache, type ReadSpace } from './space-cache';
@@ -217,6 +219,16 @@ const requireUnused = async (
   if (backedUpVms.length > 0)
     throw new AppError('IN_USE', {
       message: `storage pool ${name} contains backups of ${formatNames([...new Set(backedUpVms)])}`,
+    });
+  const images = await findImagesOnlyIn(
+    deps,
+    ({ pool, node }) => pool === name && (nodes === null || (node !== null && nodes.includes(node))),
+    signal,
+  );
+  if (images.length > 0)
+    throw new AppError('IN_USE', {
+      message: `storage pool ${name} may contain the only copy of these images: ${formatNames(images)}`,
+      hint: 'Copy each image to another storage pool with "quorate image copy", or delete it.',
     });
   return allocationGuard;
 };

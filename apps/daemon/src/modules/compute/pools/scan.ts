@@ -4,6 +4,7 @@
  */
 import { TINY_IMAGE } from '@quorate/core/api/images';
 import type { PoolScanResult, PoolVolume } from '@quorate/core/api/pools';
+import { baseImageName } from '@quorate/core/compute/image-calls';
 import { poolCalls } from '@quorate/core/compute/pool-calls';
 import { getOwnedVolumes } from '@quorate/core/compute/vm';
 import { withTimeout } from '@quorate/kit/abort';
@@ -11,7 +12,6 @@ import type { Stored } from '../../../platform/store/records';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import { listBackupFiles } from '../backups/store';
-import { baseImageName } from './base-images';
 import {
   type Directory,
   findPool,
@@ -22,6 +22,7 @@ import {
   queryDirectory,
 } from './deps';
 import { listVolumesOnNode, type NodeListing } from './list-volumes';
+import { toReadyImage } from './ready-image';
 import { type ScanRecord, toScanId } from './store';
 
 type Owner = NonNullable<PoolVolume['owner']>;
@@ -60,9 +61,7 @@ const readKnownVolumes = async (
     deps.backups.all(signal),
   ]);
   const bases = new Map(
-    images.flatMap(({ value: record }) =>
-      record.content === null ? [] : [[record.name, baseImageName({ ...record, ...record.content })] as const],
-    ),
+    images.flatMap(({ value }) => toReadyImage(value) ?? []).map((image) => [image.name, baseImageName(image)]),
   );
   const baseImageEntry = (image: string, name: string, node: string | null): KnownVolume => ({
     name,

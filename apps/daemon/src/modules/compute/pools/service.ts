@@ -2,7 +2,8 @@
  * The storage pool service, which manages pools and the images that are copied into them. It does not keep a list of
  * each pool's volumes, but asks the nodes. See DESIGN.md.
  */
-import { ImageFormatSchema, ImageNameSchema } from '@quorate/core/api/images';
+
+import { ImageNameSchema, SourceFormatSchema } from '@quorate/core/api/images';
 import { ComputeNameSchema } from '@quorate/core/compute/vm';
 import { z } from 'zod';
 import type { JobRun } from '../../jobs/job-kind';
@@ -10,7 +11,8 @@ import { createVmBackupsStore } from '../backups/store';
 import { defineVmJobKind } from '../vm-job';
 import { createVmsStore } from '../vms/store';
 import { createImageProvider } from './base-images';
-import { listPools, type PoolsContext, type PoolsServiceDeps } from './deps';
+import { findPool, listPools, type PoolsContext, type PoolsServiceDeps } from './deps';
+import { findImagesOnlyIn } from './image-copies';
 import { deleteImage, importImage } from './image-jobs';
 import { createImagesApi, type EnsureImageRequest, ensureImage } from './images';
 import { createPools } from './pools';
@@ -31,8 +33,12 @@ export const createPoolsService = (context: PoolsContext, services: PoolsService
   };
   const { links } = deps;
   const { usable, getFreeBytes, ...pools } = createPools(deps);
+  const provider = createImageProvider(deps);
   return {
-    ...createImageProvider(deps),
+    ...provider,
+    /** Returns the names of the images whose last copy may be on a node. */
+    imagesOnlyOn: (node: string, signal: AbortSignal) =>
+      findImagesOnlyIn(deps, ({ via }) => via.every((name) => name === node), signal),
     /** Imports an image within the calling job. See `ensureImage`. */
     ensureImage: (request: EnsureImageRequest, run: JobRun) => ensureImage(deps, request, run),
     usable,
@@ -56,10 +62,19 @@ export const createPoolsService = (context: PoolsContext, services: PoolsService
       }),
       defineVmJobKind({
         kind: 'image.import',
-        schema: z.object({ name: ImageNameSchema, url: z.string().nullable(), format: ImageFormatSchema.nullable() }),
+        schema: z.object({ name: ImageNameSchema, url: z.string().nullable(), format: SourceFormatSchema.nullable() }),
         retry: { attempts: 6, first: 1_000, factor: 2, cap: 30_000 },
         timeoutMs: DAY_MS,
         run: (payload, run) => importImage(deps, payload, run),
+      }),
+      defineVmJobKind({
+        kind: 'image.copy',
+        schema: z.object({ name: ImageNameSchema, node: z.string(), pool: ComputeNameSchema }),
+        timeoutMs: DAY_MS,
+        run: async ({ name, node, pool }, run) => {
+          await provider.provideImage({ image: name, node, pool: (await findPool(deps, pool, run.signal)).place }, run);
+          return { name, node, pool };
+        },
       }),
       defineVmJobKind({
         kind: 'image.delete',

@@ -3,8 +3,8 @@
  * record.
  */
 import { Sha256Schema } from '@quorate/core/api/files';
-import { ImageDefaultsSchema, ImageFormatSchema } from '@quorate/core/api/images';
-import { PoolLocationSchema } from '@quorate/core/compute/vm';
+import { ImageDefaultsSchema, ImageFormatSchema, SourceFormatSchema } from '@quorate/core/api/images';
+import { PoolLocationSchema, VolumeSchema } from '@quorate/core/compute/vm';
 import type { Compare, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import {
@@ -68,9 +68,23 @@ const ImageRecordSchema = z.object({
   metadata: StoredMetadataSchema,
   name: z.string(),
   phase: z.enum(['importing', 'ready', 'deleting']),
-  sha256: Sha256Schema,
-  file: z.string(),
+  /** The checksum of the source. It is null during an import that was requested without it. */
+  sha256: Sha256Schema.nullable(),
+  sha512: z.string().optional(),
+  /** The checksum of the base image. It is absent if a replica imported the image, which keeps the file as it is. */
+  baseSha256: Sha256Schema.optional(),
+  /** The replicated file that contains the source, or null if the cluster does not keep the source. */
+  file: z.string().nullable(),
+  /** The part of the file that is the source, in bytes. */
+  range: z.object({ fileSha256: Sha256Schema, offset: z.number(), length: z.number() }).optional(),
+  /** The URL of the source, without credentials and query string. `isUrlComplete` means that it had neither. */
   url: z.string().nullable(),
+  isUrlComplete: z.boolean().optional(),
+  /** The disk from which the image was saved. */
+  disk: z.object({ vm: z.string(), node: z.string(), volume: VolumeSchema }).optional(),
+  declaredFormat: SourceFormatSchema.optional(),
+  /** Where the request asked for the first copy. */
+  target: z.object({ node: z.string().optional(), pool: z.string().optional() }).optional(),
   content: z
     .object({ format: ImageFormatSchema, sizeBytes: z.number(), virtualBytes: z.number().nullable() })
     .nullable(),
@@ -89,7 +103,7 @@ export const imageResource = {
   reportSchema: z.never(),
   getName: ({ name }) => name,
   getSpec: ({ sha256, file, url }) => ({ sha256, file, url }),
-  indexes: { file: ({ file }) => [file] },
+  indexes: { file: ({ file }) => (file === null ? [] : [file]) },
 } satisfies ResourceDefinition<ImageRecord, never, 'file'>;
 
 /** Creates the reads and the transaction parts for one kind of record. */

@@ -29,13 +29,15 @@ type Target = NodeVolume & Pick<z.input<typeof volumeStreams.write.input>, 'as'>
 const DIGEST_BYTES = 32;
 const MAX_RESPONSE_CHARS = 16_384;
 
-const connectionLostError = (node: string, cause?: unknown): AppError =>
+/** Builds the error for a stream to a node that ended too early. */
+export const connectionLostError = (node: string, cause?: unknown): AppError =>
   new AppError('NODE_UNREACHABLE', {
     message: `the connection to node ${node} was lost during a volume transfer`,
     cause,
   });
 
-const readChunks = async function* (stream: Duplex, node: string): AsyncGenerator<Buffer> {
+/** Reads a stream from a node, and reports a failure as `NODE_UNREACHABLE`. */
+export const readChunks = async function* (stream: Duplex, node: string): AsyncGenerator<Buffer> {
   try {
     yield* stream;
   } catch (cause) {

@@ -14,7 +14,7 @@ import { createResourceApi, type ResourceApi, type ResourceView } from '../../..
 import type { Resource } from '../../../platform/resources/resource-store';
 import { createNetworksStore, getNetworkSpec } from '../networks/store';
 import type { NodeRecord, NodesStore } from '../nodes/store';
-import { tinyImage } from '../pools/base-images';
+import { tinyImage } from '../pools/ready-image';
 import { createPoolsStore, type ImageRecord, imageResource, poolResource } from '../pools/store';
 import { getLastFenceBefore, isConfirmed } from '../vms/confirm-restored-records';
 import { getConditions } from '../vms/queries';

@@ -146,8 +146,8 @@ export const createInternalFiles = (deps: FilesDeps) => {
         ? null
         : { name, sha256: file.sha256, sizeBytes: file.sizeBytes, isWhole: file.record.phase !== 'uploading' };
     },
-    read: (file: FileContent, to: number, signal: AbortSignal) =>
-      readPart(deps, { file, part: { sha256: file.sha256, from: 0, to } }, signal),
+    read: (file: FileContent, range: { readonly from: number; readonly to: number }, signal: AbortSignal) =>
+      readPart(deps, { file, part: { sha256: file.sha256, ...range } }, signal),
     /** Stores a file, and resolves when a majority of the voters has it. Throws the same errors as an upload. */
     put: async (
       requested: FileContent,

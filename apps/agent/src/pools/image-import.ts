@@ -1,0 +1,238 @@
+/**
+ * Imports an image into a storage pool on this node. The source is stored and verified before any program parses it.
+ * It is then decompressed, validated and converted in a private directory of the pool, and only a complete base image
+ * gets its final name.
+ */
+import { createHash } from 'node:crypto';
+import { chmod, open, rename, truncate } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import type { Readable } from 'node:stream';
+import { addAbortSignal } from 'node:stream';
+import type { ImageFormat } from '@quorate/core/api/images';
+import {
+  baseImageName,
+  type ImportedImage,
+  type ImportMessage,
+  type ImportRequest,
+  imageImportStream,
+} from '@quorate/core/compute/image-calls';
+import { readQcow2Header } from '@quorate/core/compute/image-header';
+import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
+import { createExternalGate } from '@quorate/kit/external-gate';
+import { openDownload } from '@quorate/kit/outgoing-request';
+import type { ProxySettings } from '@quorate/kit/proxy-settings';
+import { findStandaloneQcow2Problem, validateDiskHeader } from '@quorate/qemu/disk-header';
+import type { DiskTool } from '@quorate/qemu/disk-tool';
+import { findQcow2End } from '@quorate/qemu/import/allocation';
+import { detectDiskFirmware, detectIsoFirmware, HEAD_BYTES } from '@quorate/qemu/import/boot-layout';
+import { detectCompression, detectImage, invalidImageError, requireLength } from '@quorate/qemu/import/formats';
+import { type ImageTools, openImageTools } from '@quorate/qemu/import/image-tools';
+import type { AgentContext } from '../context';
+import type { PoolDriver, Workspace } from './directory';
+import { hashFile, withImageFile, writeSparseFile } from './import-files';
+import { createDuplex } from './streams';
+
+type ImportDeps = {
+  readonly getDriver: (pool: PoolLocation) => PoolDriver;
+  readonly tool: DiskTool;
+  readonly searchPath: string;
+  readonly proxySettings: ProxySettings;
+};
+/** One import. Each step replaces the file at `path` with its result. */
+type Import = ImportDeps &
+  ImportRequest & {
+    readonly workspace: Workspace;
+    readonly path: string;
+    readonly signal: AbortSignal;
+    readonly report: (words: string, percent?: number) => void;
+  };
+type Content = { readonly sizeBytes: number; readonly content: AsyncIterable<Buffer> };
+
+/** Zeros use no space in a sparse file, so the free space alone does not limit the output of a decompressor. */
+const MAX_DECOMPRESSED_BYTES = 2 * 2 ** 40;
+/** The space that a qcow2 file may need for metadata, in addition to an estimate of its size. */
+const METADATA_MARGIN = { bytes: 4 * 2 ** 20, fraction: 0.01 };
+
+/** Registers the stream that imports an image. */
+export const registerImageImport = ({ serve }: Pick<AgentContext, 'serve'>, deps: ImportDeps): void =>
+  serve(imageImportStream, async (request, linkSignal) => {
+    const { stream, input, output } = createDuplex();
+    const closed = new AbortController();
+    stream.once('close', () => closed.abort());
+    const signal = AbortSignal.any([linkSignal, closed.signal]);
+    const send = (message: ImportMessage): void =>
+      void (output.writable && output.write(`${JSON.stringify(message)}\n`));
+    let lastReport = '';
+    const report = (words: string, percent?: number): void => {
+      if (lastReport !== `${words} ${percent}`) send({ kind: 'progress', words, percent: percent ?? null });
+      lastReport = `${words} ${percent}`;
+    };
+    const run = async (workspace: Workspace): Promise<ImportedImage> => {
+      const task = { ...deps, ...request, workspace, path: join(workspace.dir, 'image'), signal, report };
+      const sourceSha256 = await storeSource(task, addAbortSignal(signal, input));
+      const tools = await openImageTools({ searchPath: deps.searchPath, sample: task.path }, signal);
+      send({ kind: 'note', text: `confinement of the image tools: ${tools.confinement}` });
+      return finishImport(task, tools, sourceSha256);
+    };
+    void deps
+      .getDriver(request.pool)
+      .withWorkspace(run)
+      .then(
+        (image) => send({ kind: 'result', image }),
+        (thrown: unknown) => {
+          const { code, message, hint, data } = toAppError(thrown);
+          send({ kind: 'error', code, message, hint, data });
+        },
+      )
+      .finally(() => {
+        input.resume();
+        output.end();
+      });
+    return stream;
+  });
+
+const withMargin = (bytes: number): number => Math.ceil(bytes * (1 + METADATA_MARGIN.fraction)) + METADATA_MARGIN.bytes;
+
+/** Stores the source at `task.path`, and returns its SHA-256. */
+const storeSource = async (task: Import, input: Readable): Promise<string> => {
+  const { source } = task;
+  if (source.kind === 'disk') return mergeDisk(task, source.volume);
+  if (source.kind === 'stream') {
+    const content = input.iterator({ destroyOnReturn: false });
+    return receiveVerified(task, { sizeBytes: source.sizeBytes, content }, 'receiving the image');
+  }
+  // A replica requests a download only while its own gate is open, and closes the stream when its gate closes.
+  const gate = createExternalGate();
+  gate.set(true);
+  const download = await openDownload({ ...source, proxySettings: task.proxySettings, signal: gate.pass(task.signal) });
+  try {
+    return await receiveVerified(task, download, `downloading the image from ${new URL(source.url).host}`);
+  } finally {
+    download.close();
+  }
+};
+
+const receiveVerified = async (task: Import, { sizeBytes, content }: Content, words: string): Promise<string> => {
+  const { name, workspace } = task;
+  if (sizeBytes === 0) throw invalidImageError(name, 'is empty');
+  await workspace.claim(sizeBytes);
+  const sha256 = createHash('sha256');
+  const sha512 = task.sha512 === null ? null : createHash('sha512');
+  const hashed = async function* (): AsyncGenerator<Buffer> {
+    let received = 0;
+    for await (const chunk of content) {
+      sha256.update(chunk);
+      sha512?.update(chunk);
+      received += chunk.length;
+      task.report(words, Math.min(100, Math.floor((100 * received) / sizeBytes)));
+      yield chunk;
+      if (received >= sizeBytes) return;
+    }
+    throw new AppError('NODE_UNREACHABLE', { message: `the transfer of image ${name} was interrupted` });
+  };
+  await writeSparseFile(workspace, task.path, hashed());
+  const digest = sha256.digest('hex');
+  const checksums = [
+    { algorithm: 'SHA-256', expected: task.sha256, actual: digest },
+    { algorithm: 'SHA-512', expected: task.sha512, actual: sha512?.digest('hex') },
+  ];
+  for (const { algorithm, expected, actual } of checksums)
+    if (expected !== null && expected !== actual)
+      throw new AppError('FILE_CORRUPT', {
+        message: `checksum mismatch: the ${algorithm} of ${name} is ${actual}, but ${expected} was expected`,
+        hint: 'Check that the checksum belongs to this version of the file. For a compressed file, use the checksum of the compressed file.',
+      });
+  return digest;
+};
+
+/** Copies a VM's disk together with its base image. QEMU's file lock makes this fail if the VM is running. */
+const mergeDisk = async ({ getDriver, tool, workspace, path, report, signal }: Import, volume: Volume) => {
+  const driver = getDriver(volume.pool);
+  if ((await driver.fileSize(volume.name)) === null)
+    throw new AppError('NOT_FOUND', { message: `volume ${volume.name} does not exist` });
+  const from = { ...volume, path: driver.getPath(volume.name) };
+  await validateDiskHeader(from);
+  await workspace.claim(withMargin(await tool.measure(from, signal)));
+  const onPercent = (percent: number) => report('copying the disk', percent);
+  await tool.convert({ from, to: { path, format: 'qcow2' }, base: null }, { signal, onPercent });
+  await chmod(path, 0o644);
+  return hashFile(path, signal);
+};
+
+/** Decompresses the file if it is compressed. Returns true if the file was replaced. */
+const decompress = async (task: Import, tools: ImageTools): Promise<boolean> => {
+  const compression = detectCompression(await withImageFile(task, (file) => file.read(0, 8)));
+  if (compression === null) return false;
+  task.report(`decompressing the image (${compression})`);
+  const bounded = async function* (content: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    let bytes = 0;
+    for await (const chunk of content) {
+      bytes += chunk.length;
+      if (bytes > MAX_DECOMPRESSED_BYTES)
+        throw invalidImageError(task.name, `decompresses to more than ${formatBytes(MAX_DECOMPRESSED_BYTES)}`);
+      yield chunk;
+    }
+  };
+  const path = join(dirname(task.path), 'decompressed');
+  await tools.decompress(task, compression, (content) => writeSparseFile(task.workspace, path, bounded(content)));
+  await rename(path, task.path);
+  return true;
+};
+
+/** Validates the file, and converts it unless it is a qcow2, raw or ISO image. */
+const convert = async (task: Import, tools: ImageTools): Promise<{ format: ImageFormat; isConverted: boolean }> => {
+  task.report('inspecting the image');
+  const { format, rawBytes } = await withImageFile(task, (file) => detectImage(file, task.declaredFormat));
+  if (format === 'qcow2') {
+    await tools.check(task);
+    await withImageFile(task, async (file) => requireLength(file, await findQcow2End(file)));
+  }
+  if (format === 'qcow2' || format === 'raw' || format === 'iso') return { format, isConverted: false };
+  if (rawBytes !== null) {
+    await truncate(task.path, rawBytes);
+    return { format: 'raw', isConverted: true };
+  }
+  const image = { ...task, format };
+  const output = { path: join(dirname(task.path), 'converted'), maxBytes: withMargin(await tools.measure(image)) };
+  await task.workspace.claim(output.maxBytes);
+  task.report(`converting the image from ${format} to qcow2`);
+  await tools.convert(image, output);
+  await chmod(output.path, 0o644);
+  await rename(output.path, task.path);
+  return { format: 'qcow2', isConverted: true };
+};
+
+/** Returns the sizes and the firmware of a finished base image. */
+const describeImage = (task: Import, tools: ImageTools, format: ImageFormat) =>
+  withImageFile(task, async (file) => {
+    const { sizeBytes } = file;
+    if (format === 'iso') return { sizeBytes, virtualBytes: null, firmware: await detectIsoFirmware(file) };
+    const head = await file.read(0, HEAD_BYTES);
+    if (format === 'raw') return { sizeBytes, virtualBytes: sizeBytes, firmware: detectDiskFirmware(head) };
+    // The output of a conversion is not trusted either.
+    const problem = await findStandaloneQcow2Problem(task.path);
+    if (problem !== null) throw invalidImageError(task.name, problem);
+    const firmware = detectDiskFirmware(await tools.readHead(task));
+    return { sizeBytes, virtualBytes: readQcow2Header(head)?.virtualBytes ?? null, firmware };
+  });
+
+const finishImport = async (task: Import, tools: ImageTools, sha256: string): Promise<ImportedImage> => {
+  const { name, path, signal } = task;
+  const wasCompressed = await decompress(task, tools);
+  const { format, isConverted } = await convert(task, tools);
+  const description = await describeImage(task, tools, format);
+  task.report('saving the image');
+  const file = await open(path, 'r');
+  const [baseSha256] = await Promise.all([
+    wasCompressed || isConverted ? hashFile(path, signal) : sha256,
+    file
+      .chmod(0o400)
+      .then(() => file.sync())
+      .finally(() => file.close()),
+  ]);
+  signal.throwIfAborted();
+  await task.workspace.publish(path, baseImageName({ name, sha256, format }));
+  return { sha256, baseSha256, format, ...description };
+};

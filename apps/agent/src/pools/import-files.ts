@@ -1,0 +1,87 @@
+/** Writes and reads the temporary files of an image import, with memory that does not depend on their size. */
+import { createHash } from 'node:crypto';
+import { createReadStream } from 'node:fs';
+import { open } from 'node:fs/promises';
+import type { ImageFile } from '@quorate/qemu/import/allocation';
+import type { Workspace } from './directory';
+
+const BUFFER_BYTES = 2 ** 20;
+/** Blocks of this size that contain only zeros are not written, so that the file is sparse. */
+const BLOCK_BYTES = 65_536;
+/** The free space is checked again each time that this much data has been written. */
+const CLAIM_BYTES = 16 * 2 ** 20;
+
+/**
+ * Writes `content` to a new sparse file that all users may read.
+ *
+ * @throws AppError `POOL_FULL` before the file would use the pool's reserve, and the errors of `content`.
+ */
+export const writeSparseFile = async (
+  { claim }: Workspace,
+  path: string,
+  content: AsyncIterable<Buffer>,
+): Promise<void> => {
+  const file = await open(path, 'wx');
+  const buffer = Buffer.alloc(BUFFER_BYTES);
+  const zeros = Buffer.alloc(BLOCK_BYTES);
+  let position = 0;
+  let filled = 0;
+  let claimedBytes = 0;
+  const write = async (start: number, end: number): Promise<void> => {
+    if (claimedBytes < end - start) {
+      await claim(CLAIM_BYTES);
+      claimedBytes = CLAIM_BYTES;
+    }
+    claimedBytes -= end - start;
+    for (let done = start; done < end; )
+      done += (await file.write(buffer, done, end - done, position + done)).bytesWritten;
+  };
+  const flush = async (): Promise<void> => {
+    let start = 0;
+    for (let offset = 0; offset + BLOCK_BYTES <= filled; offset += BLOCK_BYTES) {
+      if (!zeros.equals(buffer.subarray(offset, offset + BLOCK_BYTES))) continue;
+      await write(start, offset);
+      start = offset + BLOCK_BYTES;
+    }
+    await write(start, filled);
+    position += filled;
+    filled = 0;
+  };
+  try {
+    for await (const chunk of content)
+      for (let offset = 0; offset < chunk.length; ) {
+        const copied = chunk.copy(buffer, filled, offset);
+        offset += copied;
+        filled += copied;
+        if (filled === BUFFER_BYTES) await flush();
+      }
+    await flush();
+    await file.truncate(position);
+    await file.chmod(0o644);
+  } finally {
+    await file.close();
+  }
+};
+
+/** Returns the SHA-256 of a file in hexadecimal. */
+export const hashFile = async (path: string, signal: AbortSignal): Promise<string> => {
+  const hash = createHash('sha256');
+  for await (const chunk of createReadStream(path, { highWaterMark: BUFFER_BYTES, signal })) hash.update(chunk);
+  return hash.digest('hex');
+};
+
+/** Opens a file for the parsers of image formats while `use` runs. `name` identifies the file in messages. */
+export const withImageFile = async <T>(
+  { name, path }: { readonly name: string; readonly path: string },
+  use: (file: ImageFile) => Promise<T>,
+): Promise<T> => {
+  const file = await open(path, 'r');
+  try {
+    const { size: sizeBytes } = await file.stat();
+    const read = async (offset: number, bytes: number): Promise<Buffer> =>
+      (await file.read(Buffer.alloc(bytes), 0, bytes, Math.min(offset, sizeBytes))).buffer;
+    return await use({ name, sizeBytes, read });
+  } finally {
+    await file.close();
+  }
+};

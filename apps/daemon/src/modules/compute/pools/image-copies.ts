@@ -1,0 +1,67 @@
+/**
+ * Finds the base images of an image. Records do not list them, because a list would be wrong after a disk was replaced
+ * or a pool was not mounted. The nodes are asked instead.
+ */
+import { volumeCalls } from '@quorate/core/compute/pool-calls';
+import { withTimeout } from '@quorate/kit/abort';
+import { type Directory, getDirectories, listPools, type PoolsDeps, queryDirectory } from './deps';
+import { baseImageVolume, type ReadyImage, toReadyImage } from './ready-image';
+import type { NodeVolume } from './volume-transfer';
+
+/** A directory in which a base image may be stored. `node` is null for the directory of a shared pool. */
+export type PoolDirectory = { readonly pool: string; readonly node: string | null };
+/** `copy` is null if the directory has no base image, and undefined if none of its nodes responded. */
+type Lookup = PoolDirectory & { readonly copy: NodeVolume | null | undefined };
+
+const LOOKUP_TIMEOUT_MS = 5_000;
+const CONCURRENT_LOOKUPS = 16;
+
+/** Looks for an image in the selected directories, in batches, so that a caller can stop at the first copy. */
+export const lookUpCopies = async function* (
+  deps: PoolsDeps,
+  { image, isSelected }: { image: ReadyImage; isSelected: (place: Directory & PoolDirectory) => boolean },
+  signal: AbortSignal,
+): AsyncGenerator<Lookup> {
+  const directories = (await listPools(deps, signal))
+    .flatMap((pool) =>
+      getDirectories(pool).map((directory) => ({ ...directory, pool: pool.place.name, at: pool.place })),
+    )
+    .filter(isSelected);
+  const lookUp = async (directory: (typeof directories)[number]): Promise<Lookup> => {
+    const volume = baseImageVolume(image, directory.at);
+    const copy = await queryDirectory(deps, directory, async (node) => {
+      const options = { signal: withTimeout(signal, LOOKUP_TIMEOUT_MS) };
+      const { sizeBytes } = await deps.links.call({ node, call: volumeCalls.inspect }, { volume }, options);
+      return sizeBytes === null ? null : { node, volume };
+    }).catch(() => undefined);
+    signal.throwIfAborted();
+    return { pool: directory.pool, node: directory.node, copy };
+  };
+  for (let start = 0; start < directories.length; start += CONCURRENT_LOOKUPS)
+    yield* await Promise.all(directories.slice(start, start + CONCURRENT_LOOKUPS).map(lookUp));
+};
+
+/**
+ * Returns the names of the images whose last copy would be lost if the cluster lost the given directories. An image
+ * with a replicated file is never lost. An image from a URL can be, because the server may no longer have that file.
+ */
+export const findImagesOnlyIn = async (
+  deps: PoolsDeps,
+  isRemoved: (directory: PoolDirectory & Pick<Directory, 'via'>) => boolean,
+  signal: AbortSignal,
+): Promise<string[]> => {
+  const hasCopy = async (image: ReadyImage, inRemoved: boolean): Promise<boolean> => {
+    const isSelected = (directory: Directory & PoolDirectory) => isRemoved(directory) === inRemoved;
+    // A directory that cannot be read may have the last copy, but cannot be relied on to have another one.
+    for await (const { copy } of lookUpCopies(deps, { image, isSelected }, signal))
+      if (inRemoved ? copy !== null : copy) return true;
+    return false;
+  };
+  const images = (await deps.store.images.read(signal))
+    .all()
+    .flatMap(({ value }) => (value.phase === 'ready' && value.file === null ? (toReadyImage(value) ?? []) : []));
+  const names = await Promise.all(
+    images.map(async (image) => ((await hasCopy(image, true)) && !(await hasCopy(image, false)) ? [image.name] : [])),
+  );
+  return names.flat();
+};
