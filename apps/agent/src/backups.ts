@@ -10,9 +10,11 @@ import { freemem } from 'node:os';
 import { join } from 'node:path';
 import { backupCalls, MAX_BOOT_TEST_OUTPUT_CHARS } from '@quorate/core/compute/backup-calls';
 import type { VmDisk, VmSpec, Volume } from '@quorate/core/compute/vm';
+import { getAttachedDisks } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { createMutex } from '@quorate/kit/mutex';
+import { diskNode } from '@quorate/qemu/arguments';
 import { type BootTestResult, bootTestRunName, runBootTest } from '@quorate/qemu/boot-test';
 import { validateDiskHeader } from '@quorate/qemu/disk-header';
 import { onlineDisks } from '@quorate/qemu/disks';
@@ -99,13 +101,18 @@ const takeBackup = async (
     else wasFrozen = await vm.guestAgent.whileFrozen(start, signal);
   };
   const copy = async (targets: readonly string[]): Promise<void> => {
-    const sizes = qmp && (await onlineDisks(qmp, targets.length).query()).map((image) => image['virtual-size']);
-    for (const [index, { volume }] of spec.disks.entries()) {
-      // A stopped VM's disks are copied here. For a running VM, QEMU fills the empty target files below.
+    const live = { diskNodes: [] as string[], targets: [] as string[] };
+    for (const [index, { volume, slot }] of getAttachedDisks(spec).entries()) {
+      // A disk that no process has open is copied here. For the others, QEMU fills the empty target files below.
+      const node = diskNode(slot);
+      const [image] = qmp !== null && vm.diskNodes.includes(node) ? await onlineDisks(qmp, [node]).query() : [];
       const to = { path: targets[index] ?? '', format: 'qcow2' } as const;
-      if (sizes === null) await validateDiskHeader({ ...volume, path: pools.getPath(volume) });
-      if (sizes !== null) await pools.tool.create({ ...to, sizeBytes: sizes[index] ?? 0, base: null }, signal);
-      else
+      if (image === undefined) await validateDiskHeader({ ...volume, path: pools.getPath(volume) });
+      if (image !== undefined) {
+        await pools.tool.create({ ...to, sizeBytes: image['virtual-size'], base: null }, signal);
+        live.diskNodes.push(node);
+        live.targets.push(to.path);
+      } else
         await pools.tool.convert(
           { from: { path: pools.getPath(volume), format: volume.format }, to, base: null },
           { signal, onPercent },
@@ -114,7 +121,7 @@ const takeBackup = async (
     if (qmp === null || runName === null) return;
     if (qemu === null) throw new AppError('QEMU_MISSING', { message: 'QEMU is not installed on this node' });
     await copyRunningDisks(
-      { ...vm, qmp, runName, launcher, targets, program: qemu.system, aroundStart },
+      { ...vm, ...live, qmp, runName, launcher, program: qemu.system, aroundStart },
       { signal, onPercent },
     );
   };

@@ -1,5 +1,6 @@
 /** The names that a VM's QEMU command line uses for its files and disks. `machine/` builds the command line. */
 import type { VmSpec } from '@quorate/core/compute/vm';
+import { getDiskLayout } from '@quorate/core/compute/vm-disks';
 import { getHardware, isSameHardware } from '@quorate/core/compute/vm-hardware';
 import { haveBootSettingsChanged } from '@quorate/core/compute/vm-settings';
 
@@ -8,6 +9,8 @@ export const FILES = {
   monitor: 'qmp.sock',
   /** A QMP monitor for administrators and their tools. Each monitor serves one client, and the agent uses the first. */
   spareMonitor: 'qmp-spare.sock',
+  /** The QMP monitor through which the agent passes files to QEMU. Hardware version 1 does not have it. */
+  fileMonitor: 'qmp-files.sock',
   serial: 'serial.sock',
   vnc: 'vnc.sock',
   /** The channel to the QEMU guest agent. Hardware version 1 does not have it. */
@@ -21,13 +24,17 @@ export const FILES = {
   hostShutdownMarker: 'host-stops',
 } as const;
 
-/** Returns the QMP block node name of the disk at `index` in the VM's spec. */
-export const diskNode = (index: number): string => `disk${index}`;
+/** Returns the QMP block node name of the disk in a slot. */
+export const diskNode = (slot: number): string => `disk${slot}`;
+
+const describeStorage = (spec: VmSpec): string =>
+  JSON.stringify([getDiskLayout(spec), spec.iso?.image, spec.secondIso?.image]);
 
 /** Returns true if a QEMU process that was started with one spec also matches the other spec. */
 export const isSameVmConfig = (a: VmSpec, b: VmSpec): boolean =>
   a.cloudInit?.changeId === b.cloudInit?.changeId &&
   // A VM that was migrated to this node while the node ran 0.3.2 has memory padding in its spec, which is ignored here.
   isSameHardware(getHardware(a), getHardware(b)) &&
+  describeStorage(a) === describeStorage(b) &&
   JSON.stringify(a.nics) === JSON.stringify(b.nics) &&
   !haveBootSettingsChanged(a, b);

@@ -7,27 +7,36 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { validateDiskHeader } from './disk-header';
 
 /**
- * Returns the backing volume of each disk, or null for a disk without one. Also validates the seed and the ISO.
- * @throws AppError `IMAGE_INVALID`, or `POOL_UNUSABLE` if a file cannot be opened.
+ * Returns the backing volume of a disk, or null if it has none.
+ * @throws AppError `IMAGE_INVALID`, or `POOL_UNUSABLE` if the file cannot be opened.
  */
+export const resolveBacking = async (
+  { volume, image }: Pick<VmDisk, 'volume' | 'image'>,
+  getPath: (volume: Volume) => string,
+): Promise<Volume | null> => {
+  const { name, pool } = volume;
+  const base = await validateDiskHeader({ ...volume, path: getPath(volume) }).catch((error: Error) => {
+    throw isAppError(error)
+      ? error
+      : new AppError('POOL_UNUSABLE', {
+          message: `cannot read volume ${name} in storage pool ${pool.name}: ${error.message}`,
+        });
+  });
+  if (base === null || (image !== null && base.name.startsWith(`image-${image}@`))) return base && { pool, ...base };
+  throw new AppError('IMAGE_INVALID', {
+    message: `volume ${name} has the backing file ${base.name}, which is not the image of this disk`,
+  });
+};
+
+/** Calls `resolveBacking` for each attached disk. Also validates the seed and the ISO images. */
 export const resolveBackingVolumes = async (
-  { disks, seed, iso }: VmSpec,
+  spec: VmSpec,
   getPath: (volume: Volume) => string,
 ): Promise<readonly (Volume | null)[]> => {
-  const resolveBacking = async ({ volume, image }: Pick<VmDisk, 'volume' | 'image'>): Promise<Volume | null> => {
-    const { name, pool } = volume;
-    const base = await validateDiskHeader({ ...volume, path: getPath(volume) }).catch((error: Error) => {
-      throw isAppError(error)
-        ? error
-        : new AppError('POOL_UNUSABLE', {
-            message: `cannot read volume ${name} in storage pool ${pool.name}: ${error.message}`,
-          });
-    });
-    if (base === null || (image !== null && base.name.startsWith(`image-${image}@`))) return base && { pool, ...base };
-    throw new AppError('IMAGE_INVALID', {
-      message: `volume ${name} has the backing file ${base.name}, which is not the image of this disk`,
-    });
-  };
-  const readOnlyVolumes = [seed, iso?.volume].flatMap((volume) => (volume ? [{ volume, image: null }] : []));
-  return (await Promise.all([...disks, ...readOnlyVolumes].map(resolveBacking))).slice(0, disks.length);
+  const { disks, seed, iso, secondIso } = spec;
+  const readOnlyVolumes = [seed, iso?.volume, secondIso?.volume].flatMap((volume) =>
+    volume ? [{ volume, image: null }] : [],
+  );
+  const bases = await Promise.all([...disks, ...readOnlyVolumes].map((disk) => resolveBacking(disk, getPath)));
+  return bases.slice(0, disks.length);
 };

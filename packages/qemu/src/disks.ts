@@ -89,9 +89,8 @@ export const offlineDisks = (
   };
 };
 
-/** Returns the disk operations for a running VM with `count` disks, which use QMP. */
-export const onlineDisks = (qmp: Qmp, count: number): Disks => {
-  const devices = Array.from({ length: count }, (_, index) => diskNode(index));
+/** Returns the disk operations for these block nodes of a running VM, which use QMP. */
+export const onlineDisks = (qmp: Qmp, devices: readonly string[]): Disks => {
   const job = (command: string, tag: string) =>
     runJob(qmp, command, { tag, devices, ...(command === 'snapshot-delete' ? {} : { vmstate: diskNode(0) }) });
   return {
@@ -101,7 +100,7 @@ export const onlineDisks = (qmp: Qmp, count: number): Disks => {
         (node) => blocks.find(({ inserted }) => inserted?.['node-name'] === node)?.inserted?.image ?? [],
       );
     },
-    resize: async (index, size) => void (await qmp.run('block_resize', { 'node-name': diskNode(index), size })),
+    resize: async (index, size) => void (await qmp.run('block_resize', { 'node-name': devices[index], size })),
     snapshot: (name) => job('snapshot-save', name),
     deleteSnapshot: (name) => job('snapshot-delete', name),
     revert: (name) => job('snapshot-load', name),
@@ -134,11 +133,11 @@ export const finishJob = async (qmp: Qmp, id: string, signal?: AbortSignal): Pro
   return job?.error ?? null;
 };
 
-/** Returns the disk whose I/O error paused the guest. `index` is -1 if it is not one of the disks in the VM's spec. */
-export const findFailedDisk = async (qmp: Qmp): Promise<{ readonly index: number; readonly isFull: boolean }> => {
+/** Returns the disk whose I/O error paused the guest. `slot` is -1 if it is not one of the disks in the VM's spec. */
+export const findFailedDisk = async (qmp: Qmp): Promise<{ readonly slot: number; readonly isFull: boolean }> => {
   const found = BlocksSchema.parse(await qmp.run('query-block')).find((block) => (block['io-status'] ?? 'ok') !== 'ok');
   return {
-    index: Number(/^disk(\d+)$/.exec(found?.inserted?.['node-name'] ?? '')?.[1] ?? -1),
+    slot: Number(/^disk(\d+)$/.exec(found?.inserted?.['node-name'] ?? '')?.[1] ?? -1),
     isFull: found?.['io-status'] === 'nospace',
   };
 };

@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events';
 import { chmodSync, closeSync, constants, fstatSync, openSync, rmSync } from 'node:fs';
-import { createConnection, createServer, type Socket } from 'node:net';
+import { createServer, Socket } from 'node:net';
 import { basename, dirname } from 'node:path';
 
 /** The Linux flag for a descriptor that refers to a file without opening it for I/O. */
@@ -14,12 +14,11 @@ const O_PATH = 0o10_000_000;
  * Connects to a Unix socket. Symbolic links are rejected, because QEMU can write to some socket directories. System
  * errors are passed through.
  */
-export const connectSocket = async (path: string): Promise<Socket> => {
+export const connectSocket = async (path: string, socket = new Socket()): Promise<Socket> => {
   const fd = openSync(path, O_PATH | constants.O_NOFOLLOW);
   try {
     if (!fstatSync(fd).isSocket()) throw new Error(`${path} is not a socket`);
-    const socket = createConnection(`/proc/self/fd/${fd}`);
-    await once(socket, 'connect');
+    await once(socket.connect(`/proc/self/fd/${fd}`), 'connect');
     // The caller detects a failure through the `close` event.
     return socket.on('error', () => undefined);
   } finally {

@@ -6,7 +6,8 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ProcessState, VmSpec } from '@quorate/core/compute/vm';
-import { FILES } from '@quorate/qemu/arguments';
+import { findDifferingSlots, findDisk } from '@quorate/core/compute/vm-disks';
+import { FILES, isSameVmConfig } from '@quorate/qemu/arguments';
 import { findFailedDisk } from '@quorate/qemu/disks';
 import type { QemuProcess } from '@quorate/qemu/process';
 import type { Qmp } from '@quorate/qemu/qmp';
@@ -44,7 +45,8 @@ export type ObservedState = {
 /** A QEMU process that the agent is tracking. */
 export type ActiveRun = {
   readonly process: QemuProcess;
-  readonly run: NonNullable<LocalVmRecord['run']>;
+  /** A change that is applied to the running process replaces this value. */
+  run: NonNullable<LocalVmRecord['run']>;
   readonly samples: SampleBuffer;
   /** Aborted when the process has exited or the agent stops. */
   readonly tracking: AbortController;
@@ -60,10 +62,22 @@ export type ActiveRun = {
   exitHandled: Promise<void> | null;
 };
 
+/** Returns the fields of a VM's status that say how its process differs from its spec. */
+export const compareWithRun = (activeRun: ActiveRun | null, spec: VmSpec) => {
+  if (activeRun === null) return { isRestartNeeded: false };
+  const { run } = activeRun;
+  const pendingDiskSlots = findDifferingSlots(run.spec, spec);
+  return {
+    isRestartNeeded: !isSameVmConfig(run.spec, spec),
+    ...(pendingDiskSlots && { pendingDiskSlots }),
+    ...(run.bootIso && { bootIso: run.bootIso.image }),
+  };
+};
+
 /** Returns the state of a VM that QEMU has paused after a disk error, with the affected volume or pool. */
 export const describeDiskError = async (qmp: Qmp, spec: VmSpec | undefined): Promise<ObservedState> => {
-  const { index, isFull } = await findFailedDisk(qmp);
-  const volume = spec?.disks[index]?.volume;
+  const { slot, isFull } = await findFailedDisk(qmp);
+  const volume = spec && findDisk(spec, slot)?.volume;
   if (volume === undefined) return { state: 'io-error', detail: "one of the VM's files cannot be read", isNews: true };
   if (isFull) return { state: 'out-of-space', detail: `storage pool ${volume.pool.name} is full`, isNews: true };
   return {
@@ -87,6 +101,7 @@ export const releaseRunResources = async (
       for (const file of [
         FILES.monitor,
         FILES.spareMonitor,
+        FILES.fileMonitor,
         FILES.serial,
         FILES.vnc,
         FILES.guestAgent,

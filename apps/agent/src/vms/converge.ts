@@ -8,6 +8,7 @@ import type { DesiredVm } from '@quorate/core/compute/vm-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import type { VmContext } from './deps';
+import { applyStorage } from './live-storage';
 import type { ManagedVm } from './managed-vm';
 import { interruptForForcedStop, start, stop } from './power';
 import type { VmTable } from './table';
@@ -23,12 +24,16 @@ const MAX_START_DELAY_MS = 2_000;
 type Attempt = { readonly desired: DesiredVm; readonly abort: AbortController };
 
 /**
- * Applies a spec and a power state to a VM, which may be running. The caller holds the VM's lock. A running process is
- * not reconfigured, so its status shows `isRestartNeeded` if the spec differs. It is safe to repeat.
+ * Applies a spec and a power state to a VM, which may be running. The caller holds the VM's lock. What cannot be
+ * applied to a running process shows as `isRestartNeeded` in its status. It is safe to repeat.
  *
  * @throws The errors of `start` and `stop`, or the error of writing the record.
  */
-const applyDesiredState = async (vm: ManagedVm, { spec, power }: DesiredVm, signal: AbortSignal): Promise<void> => {
+export const applyDesiredState = async (
+  vm: ManagedVm,
+  { spec, power }: Pick<DesiredVm, 'power' | 'spec'>,
+  signal: AbortSignal,
+): Promise<void> => {
   // Only a stored VM has a status in which a failure can be reported.
   if (power === null || !vm.isStored) await vm.save({ spec });
   if (power?.state === 'running') await start(vm, spec, signal);
@@ -36,6 +41,7 @@ const applyDesiredState = async (vm: ManagedVm, { spec, power }: DesiredVm, sign
     await vm.trySave({ spec });
     await stop(vm, { waitMs: power.waitMs, isForced: power.isForced }, signal);
   }
+  await applyStorage(vm, signal);
 };
 
 /** Creates the handler of `vm.converge`. Each call makes at most one attempt for each VM. */

@@ -4,7 +4,17 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { possibleMemorySizes } from '@quorate/core/compute/guest-memory';
-import { getNicAddresses, type VmSnapshot, type VmSpec } from '@quorate/core/compute/vm';
+import { getNicAddresses, type VmDisk, type VmSnapshot, type VmSpec } from '@quorate/core/compute/vm';
+import {
+  findDisk,
+  getAllDisks,
+  getAttachedDisks,
+  getAttachedSlots,
+  getDiskLayout,
+  type SlottedDisk,
+  withChangedDisk,
+  withSnapshotDisks,
+} from '@quorate/core/compute/vm-disks';
 import {
   decodeHardware,
   describeHardware,
@@ -15,7 +25,8 @@ import {
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
-import { resolveBackingVolumes } from '@quorate/qemu/disk-chain';
+import { diskNode } from '@quorate/qemu/arguments';
+import { resolveBacking } from '@quorate/qemu/disk-chain';
 import { type Disks, findSnapshot, offlineDisks, onlineDisks } from '@quorate/qemu/disks';
 import { resumeGuest } from '@quorate/qemu/migration';
 import type { Qmp } from '@quorate/qemu/qmp';
@@ -23,21 +34,40 @@ import { poolFullError, withPoolFullError } from './full-pool';
 import type { ManagedVm } from './managed-vm';
 import { acquireClaim, launch, requireQemu } from './power';
 
-/** Returns access to the VM's disks: through QMP if the VM has a process, and through qemu-img otherwise. */
+/** Returns access to disks that no process has open. */
+const openOffline = async ({ context }: ManagedVm, disks: readonly VmDisk[]): Promise<Disks> => {
+  // Validate the headers first, because qemu-img also opens the files that a header names.
+  for (const disk of disks) await resolveBacking(disk, context.getPath);
+  const files = disks.map(({ volume }) => ({ path: context.getPath(volume), format: volume.format }));
+  return offlineDisks(requireQemu(context).img, files, context.signal);
+};
+
+/**
+ * Returns access to the disks that a new snapshot would contain: those of the VM's process through QMP, or the attached
+ * disks of a stopped VM through qemu-img.
+ */
 const openDisks = async (vm: ManagedVm): Promise<Disks> => {
-  const { context, activeRun, record } = vm;
-  const files = record.spec.disks.map(({ volume }) => ({ path: context.getPath(volume), format: volume.format }));
-  if (activeRun === null) {
-    // Validate the headers first, because qemu-img also opens the files that a header names.
-    await resolveBackingVolumes(record.spec, context.getPath);
-    return offlineDisks(requireQemu(context).img, files, context.signal);
-  }
+  const { activeRun, record } = vm;
+  if (activeRun === null) return openOffline(vm, record.spec.disks);
   if (vm.status().state === 'unresponsive')
     vm.throwInvalidState('the disks are not accessible because QEMU is not responding');
   return onlineDisks(
     vm.requireMonitor('the disks are not accessible because QEMU is not responding'),
-    activeRun.run.spec.disks.length,
+    getAttachedSlots(activeRun.run.spec).map(diskNode),
   );
+};
+
+/** Returns the slots of the disks that `openDisks` covers, in the same order. */
+const getOpenedSlots = ({ activeRun, record }: ManagedVm): number[] =>
+  getAttachedSlots(activeRun?.run.spec ?? record.spec);
+
+/** Returns access to any attached or unused disk, the disk's index in `disks`, and the disk's current image. */
+const openDisk = async (vm: ManagedVm, disk: SlottedDisk) => {
+  const position = getOpenedSlots(vm).indexOf(disk.slot);
+  const isOnline = vm.activeRun !== null && position >= 0;
+  const disks = await (isOnline ? openDisks(vm) : openOffline(vm, [disk]));
+  const index = isOnline ? position : 0;
+  return { disks, index, image: (await disks.query())[index] };
 };
 
 /** Returns the exact machine type that a QEMU process emulates, such as "pc-i440fx-7.2". */
@@ -45,7 +75,7 @@ export const queryMachineType = async (qmp: Qmp): Promise<string> =>
   String(await qmp.run('qom-get', { path: '/machine', property: 'type' })).replace(/-machine$/, '');
 
 /**
- * Enlarges the disk at index `disk`. Does not change a disk that already has this size.
+ * Enlarges the disk in the slot `disk`. Does not change a disk that already has this size.
  *
  * @throws AppError `NOT_FOUND` if the disk does not exist, `VM_STATE` if it is already larger, or `POOL_FULL`.
  */
@@ -53,18 +83,18 @@ export const resizeDisk = async (
   vm: ManagedVm,
   { disk, sizeBytes }: { readonly disk: number; readonly sizeBytes: number },
 ): Promise<void> => {
-  const disks = await openDisks(vm);
   const { spec } = vm.record;
-  const size = (await disks.query())[disk]?.['virtual-size'];
-  if (size === undefined) throw new AppError('NOT_FOUND', { message: `VM ${spec.name} has no disk ${disk}` });
+  const found = findDisk(spec, disk);
+  const opened = found && (await openDisk(vm, found));
+  const size = opened?.image?.['virtual-size'];
+  if (opened === undefined || size === undefined)
+    throw new AppError('NOT_FOUND', { message: `VM ${spec.name} has no disk ${disk}` });
   if (size > sizeBytes)
     throw new AppError('VM_STATE', {
       message: `disk ${disk} of VM ${spec.name} is already ${formatBytes(size)}, and disks cannot be shrunk`,
     });
-  if (size < sizeBytes) await withPoolFullError(vm, () => disks.resize(disk, sizeBytes));
-  await vm.trySave({
-    spec: { ...spec, disks: spec.disks.map((entry, index) => (index === disk ? { ...entry, sizeBytes } : entry)) },
-  });
+  if (size < sizeBytes) await withPoolFullError(vm, () => opened.disks.resize(opened.index, sizeBytes));
+  await vm.trySave({ spec: withChangedDisk(spec, disk, { sizeBytes }) });
 };
 
 /**
@@ -101,6 +131,7 @@ export const createSnapshot = async (vm: ManagedVm, name: string, signal: AbortS
         settings: getVmSettings(activeRun.run.spec),
       }
     : {};
+  const captured = activeRun?.run.spec ?? record.spec;
   try {
     await withPoolFullError(vm, () => disks.snapshot(name));
     signal.throwIfAborted();
@@ -112,15 +143,17 @@ export const createSnapshot = async (vm: ManagedVm, name: string, signal: AbortS
     name,
     createdAt: new Date(context.clock.now()).toISOString(),
     hasMemory: activeRun !== null,
+    ...(getVmSettings(captured).hardwareVersion > 1 && { disks: getDiskLayout(captured) }),
     ...memoryFields,
   };
 };
 
-/** Deletes a snapshot from the VM's disks, if any of them contains it. */
+/** Deletes a snapshot from every attached or unused disk that contains it. */
 export const deleteSnapshot = async (vm: ManagedVm, name: string): Promise<void> => {
-  const disks = await openDisks(vm);
-  if ((await disks.query()).some((image) => findSnapshot(image, name) !== undefined))
-    await withPoolFullError(vm, () => disks.deleteSnapshot(name));
+  const others = getAllDisks(vm.record.spec).filter(({ slot }) => !getOpenedSlots(vm).includes(slot));
+  for (const disks of [await openDisks(vm), await openOffline(vm, others)])
+    if ((await disks.query()).some((image) => findSnapshot(image, name) !== undefined))
+      await withPoolFullError(vm, () => disks.deleteSnapshot(name));
 };
 
 /**
@@ -146,7 +179,8 @@ const snapshotMemoryBytes = (
 
 /**
  * Reverts the VM to a snapshot. The current process is always terminated, because it may have panicked or have
- * different hardware. With `hasMemory`, the VM then runs in a new process, and otherwise it stays stopped.
+ * different hardware. With `hasMemory`, the VM then runs in a new process, and otherwise it stays stopped. The
+ * snapshot's disks are attached, and all other disks become unused and keep their data.
  *
  * @throws AppError `NOT_FOUND` if a disk lacks the snapshot, or `VM_STATE` if the saved memory needs different
  *   hardware.
@@ -156,11 +190,12 @@ export const revertToSnapshot = async (
   { name, hasMemory }: { readonly name: string; readonly hasMemory: boolean },
   signal: AbortSignal,
 ) => {
-  const { spec } = vm.record;
-  const images = await (await openDisks(vm)).query();
-  if (images.length === 0 || images.some((image) => findSnapshot(image, name) === undefined))
+  const saved = vm.record.spec.snapshots.find((entry) => entry.name === name);
+  const spec = saved === undefined ? vm.record.spec : withSnapshotDisks(vm.record.spec, saved);
+  const images = [];
+  for (const disk of getAttachedDisks(spec)) images.push((await openDisk(vm, disk)).image);
+  if (images.length === 0 || images.some((image) => image === undefined || findSnapshot(image, name) === undefined))
     throw new AppError('NOT_FOUND', { message: `the disks of VM ${spec.name} do not contain snapshot ${name}` });
-  const saved = spec.snapshots.find((entry) => entry.name === name);
   // Memory that was saved with other NICs is discarded. The guest in it is configured for the old network, and QEMU
   // cannot load the state of a NIC that was on a bridge into a NIC in a NAT network.
   const hasOtherNics = saved?.nics !== undefined && !isDeepStrictEqual(saved.nics, getNicAddresses(spec.nics));
@@ -171,6 +206,7 @@ export const revertToSnapshot = async (
     memory === undefined ? spec.memoryBytes : snapshotMemoryBytes(spec, { name, hardware: memory.hardware });
   signal.throwIfAborted();
   await vm.terminate({ state: 'stopped' });
+  await vm.trySave({ spec });
   const revertDisks = async (disks: Disks): Promise<void> => {
     await withPoolFullError(vm, () => disks.revert(name));
     // A snapshot also restores the disk size, but disks must never shrink.
@@ -192,7 +228,7 @@ export const revertToSnapshot = async (
   const onStarted = async (qmp: Qmp): Promise<void> => {
     // Reverting writes to the disks, so an HA VM needs its claim first.
     await acquireClaim(vm, signal);
-    await revertDisks(onlineDisks(qmp, spec.disks.length));
+    await revertDisks(onlineDisks(qmp, getAttachedSlots(spec).map(diskNode)));
     await resumeGuest(qmp, signal);
   };
   // The memory needs the hardware version and the settings that it was saved with. The VM then shows a pending change.

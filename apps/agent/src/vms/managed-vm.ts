@@ -9,7 +9,7 @@ import { vmRequests } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { createMutex } from '@quorate/kit/mutex';
-import { FILES, isSameVmConfig } from '@quorate/qemu/arguments';
+import { FILES } from '@quorate/qemu/arguments';
 import { describeExit, logSize } from '@quorate/qemu/exit-report';
 import {
   connectMonitor,
@@ -21,7 +21,14 @@ import {
 import type { Qmp } from '@quorate/qemu/qmp';
 import { createSerial, type Serial } from '@quorate/qemu/serial';
 import { z } from 'zod';
-import { type ActiveRun, describeDiskError, type ObservedState, QEMU_STATES, releaseRunResources } from './active-run';
+import {
+  type ActiveRun,
+  compareWithRun,
+  describeDiskError,
+  type ObservedState,
+  QEMU_STATES,
+  releaseRunResources,
+} from './active-run';
 import type { VmContext } from './deps';
 import { withReservedSpace } from './full-pool';
 import type { LocalVmRecord } from './record';
@@ -72,14 +79,13 @@ export class ManagedVm {
   status(): VmStatus {
     const { spec, state, since, detail, move } = this.record;
     const reportedState = move === null ? (this.transientState ?? state) : 'migrating';
-    const isRestartNeeded = this.activeRun !== null && !isSameVmConfig(this.activeRun.run.spec, spec);
     return {
       id: spec.id,
       state: reportedState,
       since,
       pid: this.activeRun?.process.pid ?? null,
       detail: reportedState === state ? detail : null,
-      isRestartNeeded,
+      ...compareWithRun(this.activeRun, spec),
       change: this.record.change,
       guestAgent: this.activeRun?.guestAgent?.getReport(),
     };

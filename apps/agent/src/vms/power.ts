@@ -6,7 +6,8 @@ import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { bootMemoryBytes } from '@quorate/core/compute/guest-memory';
-import type { ProcessState, VmSpec } from '@quorate/core/compute/vm';
+import type { ProcessState, VmIso, VmSpec } from '@quorate/core/compute/vm';
+import { findDisk } from '@quorate/core/compute/vm-disks';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { isTimeout, raceAbort, withTimeout } from '@quorate/kit/abort';
 import { FILES } from '@quorate/qemu/arguments';
@@ -22,6 +23,7 @@ import type { Qmp } from '@quorate/qemu/qmp';
 import { releaseRunResources } from './active-run';
 import type { VmContext } from './deps';
 import { isPoolFull, poolFullError } from './full-pool';
+import { applyInitialDiskLimits, watchStorage, withBootIso } from './live-storage';
 import type { ManagedVm } from './managed-vm';
 import { startSampling } from './periodic-tasks';
 
@@ -55,6 +57,8 @@ type LaunchOptions = {
   readonly memoryBytes?: number;
   /** True if the process receives its state from a migration. */
   readonly isIncoming?: boolean;
+  /** The ISO image to boot from. An incoming process uses the image that the migration mark names. */
+  readonly bootIso?: VmIso | undefined;
   /** Runs after QEMU has started with the guest paused. By default, the guest is resumed. */
   readonly onStarted?: (qmp: Qmp) => Promise<void>;
 };
@@ -68,7 +72,7 @@ type LaunchOptions = {
 export const launch = async (
   vm: ManagedVm,
   spec: VmSpec,
-  { signal, board = null, memoryBytes, isIncoming = false, onStarted }: LaunchOptions,
+  { signal, board = null, memoryBytes, isIncoming = false, onStarted, ...options }: LaunchOptions,
 ): Promise<void> => {
   const { context, dir } = vm;
   const { system, accel, version } = selectEmulator(requireQemu(context), spec);
@@ -76,7 +80,8 @@ export const launch = async (
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `this node cannot hold the HA lease that VM ${spec.name} requires`,
     });
-  const run = { name: `quorate-vm-${spec.name}-${randomBytes(3).toString('hex')}`, boot: context.boot, spec };
+  const bootIso = isIncoming ? vm.record.move?.bootIso : options.bootIso;
+  const run = { name: `quorate-vm-${spec.name}-${randomBytes(3).toString('hex')}`, boot: context.boot, spec, bootIso };
   const disks = spec.disks.map(({ volume }) => context.getPath(volume));
   const others = context.runs();
   vm.setTransientState('starting');
@@ -85,7 +90,7 @@ export const launch = async (
     rmSync(join(dir, FILES.hostShutdownMarker), { force: true });
     // The record is flushed before QEMU starts, so that the next agent finds the process if this agent dies.
     await vm.save({ spec, run, ...vm.stateFields({ state: isIncoming ? 'migrating' : 'running' }) });
-    const bases = await resolveBackingVolumes(spec, context.getPath);
+    const bases = await resolveBackingVolumes(withBootIso(spec, bootIso), context.getPath);
     // A guest that is migrated here keeps the seed that it booted with.
     if (!isIncoming) await context.updateSeed(spec, signal);
     const { args } = await context.networks.connect(spec, { dir, uid: null }, signal);
@@ -95,7 +100,7 @@ export const launch = async (
     const command = [
       system,
       ...buildQemuArguments({
-        spec: sized,
+        spec: withBootIso(sized, bootIso),
         accel,
         getPath: context.getPath,
         bases,
@@ -117,6 +122,8 @@ export const launch = async (
     isLaunched = true;
     const qmp = qemuProcess === null ? null : await waitForFirstResponse(vm.attach(qemuProcess, run), signal);
     if (qmp === null) throw new AppError('QEMU_FAILED', { message: 'QEMU has exited' });
+    await applyInitialDiskLimits(qmp, spec);
+    watchStorage(vm, qmp, { isReattached: false });
     if (!startsImmediately) await (onStarted === undefined ? claimAndResume(vm, signal) : onStarted(qmp));
     startSampling(vm);
   } catch (error) {
@@ -204,6 +211,7 @@ export const reattach = async (vm: ManagedVm): Promise<boolean> => {
     const qmp = await vm.attach(qemuProcess, run);
     if (qmp === null) return;
     startSampling(vm);
+    watchStorage(vm, qmp, { isReattached: true });
     if ((await vm.refreshState()) !== 'prelaunch' || vm.record.move !== null) return;
     // The previous agent died during a start. It is unknown whether that agent had acquired the claim.
     await (run.spec.ha
@@ -258,14 +266,14 @@ const tryRestart = async (vm: ManagedVm, isLast: boolean, signal: AbortSignal): 
  *
  * @throws AppError `VM_STATE` if the VM has a process that is neither running nor panicked, or any error of `launch`.
  */
-export const start = async (vm: ManagedVm, spec: VmSpec, signal: AbortSignal): Promise<void> => {
+export const start = async (vm: ManagedVm, spec: VmSpec, signal: AbortSignal, bootIso?: VmIso): Promise<void> => {
   const { state } = vm.status();
   if (state === 'running') return vm.save({ spec });
   // QEMU would resume a panicked guest where it stopped, so the process is replaced.
   if (state === 'panicked') await vm.terminate({ state: 'stopped' });
   if (vm.activeRun?.exitHandled === null) vm.throwInvalidState('resume the VM, or stop it first');
   await vm.activeRun?.exitHandled;
-  await launch(vm, spec, { signal });
+  await launch(vm, spec, { signal, bootIso });
 };
 
 /** `state` overrides the VM's status, which shows only `migrating` during a migration. */
@@ -389,9 +397,7 @@ export const resume = async (vm: ManagedVm, signal: AbortSignal): Promise<void> 
       : 'only a VM that was paused manually or by a disk error can be resumed';
   const qmp = requireMonitorInState(vm, ['running', 'paused', 'out-of-space', 'io-error'], reason);
   const volume =
-    vm.record.state === 'out-of-space'
-      ? vm.activeRun?.run.spec.disks[(await findFailedDisk(qmp)).index]?.volume
-      : undefined;
+    vm.record.state === 'out-of-space' ? findDisk(vm.record.spec, (await findFailedDisk(qmp)).slot)?.volume : undefined;
   if (volume !== undefined && (await isPoolFull(vm, volume)))
     throw poolFullError(vm, `storage pool ${volume.pool.name} is still full`);
   await resumeGuest(qmp, signal);

@@ -5,7 +5,7 @@
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MigrationMarkSchema } from '@quorate/core/compute/migration-calls';
-import { ChangeResultSchema, PROCESS_STATES, VmIdSchema, VmSpecSchema } from '@quorate/core/compute/vm';
+import { ChangeResultSchema, PROCESS_STATES, VmIdSchema, VmIsoSchema, VmSpecSchema } from '@quorate/core/compute/vm';
 import { FencedSchema } from '@quorate/core/compute/vm-calls';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Logger } from '@quorate/kit/logger';
@@ -25,9 +25,10 @@ const RecordSchema = z.object({
   change: ChangeResultSchema.optional(),
   /**
    * The current run. It is written before a process starts, and cleared when the process is known to have exited.
-   * `boot` is the host's boot ID at the start.
+   * `boot` is the host's boot ID at the start. `spec` describes the process. `bootIso` is in the first CD drive instead
+   * of the spec's image, and comes first in the boot order.
    */
-  run: z.object({ name: z.string(), boot: z.string(), spec: VmSpecSchema }).nullable(),
+  run: z.object({ name: z.string(), boot: z.string(), spec: VmSpecSchema, bootIso: VmIsoSchema.optional() }).nullable(),
   /**
    * The last observed state. While a process exists, QEMU is queried for the state, and the record only tells when the
    * state began and whether it was reported.

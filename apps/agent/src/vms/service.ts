@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { seedCalls } from '@quorate/core/compute/seed-calls';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls, vmStreams } from '@quorate/core/compute/vm-calls';
+import { getAttachedSlots } from '@quorate/core/compute/vm-disks';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { processStartTime } from '@quorate/kit/process-info';
 import { diskNode, FILES } from '@quorate/qemu/arguments';
@@ -14,7 +15,7 @@ import { readGuestMemoryBytes } from '@quorate/qemu/process';
 import type { Qmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
 import type { AgentContext, CallContext } from '../context';
-import { createConverger } from './converge';
+import { applyDesiredState, createConverger } from './converge';
 import type { VmContext, VmDeps } from './deps';
 import { createSnapshot, deleteSnapshot, resizeDisk, revertToSnapshot } from './disk-operations';
 import type { GuestAgent } from './guest-agent';
@@ -41,6 +42,7 @@ export type LockedVm = {
   readonly runName: string | null;
   readonly qmp: Qmp | null;
   readonly guestAgent: GuestAgent | undefined;
+  /** The block nodes of the disks that the process has open. */
   readonly diskNodes: readonly string[];
   readonly dir: string;
 };
@@ -113,7 +115,7 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
             runName: activeRun?.run.name ?? null,
             qmp: activeRun?.qmp ?? null,
             guestAgent: activeRun?.guestAgent,
-            diskNodes: spec.disks.map((_, index) => diskNode(index)),
+            diskNodes: activeRun === null ? [] : getAttachedSlots(activeRun.run.spec).map(diskNode),
             dir,
           },
           lockSignal,
@@ -136,8 +138,11 @@ const registerChangeCalls = ({ handle }: ServiceContext, { find, get, change }: 
     });
 
   handle(vmCalls.define, (input, call) => changeAndGetStatus(input, call, (vm) => vm.save({ spec: input.spec })));
+  handle(vmCalls.apply, (input, call) =>
+    changeAndGetStatus(input, call, (vm, signal) => applyDesiredState(vm, { spec: input.spec, power: null }, signal)),
+  );
   handle(vmCalls.start, (input, call) =>
-    changeAndGetStatus(input, call, (vm, signal) => start(vm, input.spec, signal)),
+    changeAndGetStatus(input, call, (vm, signal) => start(vm, input.spec, signal, input.bootIso)),
   );
   handle(vmCalls.stop, async (input, call) => {
     if (input.isForced) await interruptForForcedStop(get(input.id), input);

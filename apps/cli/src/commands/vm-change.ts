@@ -26,7 +26,7 @@ import { createDisconnectReporter } from './watch';
 type RunChangeOptions = TaskOptions & {
   readonly request: (api: Api, callOptions: { readonly signal: AbortSignal }) => Promise<unknown>;
   /** Formats the message that is printed after the change was applied. */
-  readonly formatSuccess: (change: VmChange) => string;
+  readonly formatSuccess: (change: VmChange) => Promise<string> | string;
 };
 type ChangeId = Pick<VmChange, 'generation' | 'name'>;
 
@@ -64,7 +64,8 @@ export const runChange = async (session: Session, options: RunChangeOptions): Pr
       session.terminal.err(`Stopped waiting. The change to VM ${name} stays requested.\n`);
     throw error;
   }
-  printResult(session, change, () => `${options.formatSuccess(change)}\n`);
+  const message = await options.formatSuccess(change);
+  printResult(session, change, () => `${message}\n`);
 };
 
 /** The `quorate vm wait` command. */

@@ -104,10 +104,17 @@ const resolveNics = (
   return nics.map((nic, index) => (index === 0 && forwards !== undefined ? { ...nic, forwards } : nic));
 };
 
+const parseDataDisk = (text: string) => {
+  const [size = '', pool] = text.split(',');
+  return { sizeBytes: parseSize('--data-disk', size), pool };
+};
+
 type DiskAndPlacementOptions = {
   readonly image?: string;
   readonly iso?: string;
+  readonly secondIso?: string;
   readonly disk?: string;
+  readonly dataDisk?: readonly string[];
   readonly node?: string;
   readonly pool?: string;
 };
@@ -137,7 +144,9 @@ export const vmCreateCommand: CommandFactory = (run) =>
       .argument('<name>', 'name of the new VM')
       .option('--image <image>', 'catalog image such as debian/13, or an imported disk image (default: an empty disk)')
       .option('--iso <image>', 'ISO image to insert into the CD-ROM drive')
-      .option('--disk <size>', 'size of the disk, such as 20G (the default depends on the image)'),
+      .option('--disk <size>', 'size of the disk, such as 20G (the default depends on the image)')
+      .option('--data-disk <size[,pool]>', 'additional empty disk, such as 100G or 100G,nas; can be repeated', collect)
+      .option('--second-iso <image>', 'ISO image for the second CD drive, such as drivers for Windows'),
   )
     .option(
       '--node <node>',
@@ -161,7 +170,9 @@ export const vmCreateCommand: CommandFactory = (run) =>
           ...parseHardwareOptions(options),
           image,
           iso,
+          secondIso: options.secondIso,
           diskBytes,
+          disks: options.dataDisk && [{}, ...options.dataDisk.map(parseDataDisk)],
           node,
           pool,
           ...parsePlacementOptions(options),
@@ -196,6 +207,7 @@ export const vmSetCommand: CommandFactory = (run) =>
   )
     .option('--no-ha', 'disable high availability')
     .option('--iso <image>', 'ISO image to insert into the CD-ROM drive, or "none" to eject the current image')
+    .option('--second-iso <image>', 'ISO image to insert into the second CD drive, or "none" to eject it')
     .action(
       run(
         async (
@@ -204,7 +216,7 @@ export const vmSetCommand: CommandFactory = (run) =>
             PlacementOptions &
             HardwareOptions &
             NetworkOptions &
-            Pick<DiskAndPlacementOptions, 'iso'>,
+            Pick<DiskAndPlacementOptions, 'iso' | 'secondIso'>,
           [name = ''],
         ) => {
           validateInput(NamedVmSchema, { name }, 'vm set');
@@ -217,6 +229,7 @@ export const vmSetCommand: CommandFactory = (run) =>
             ...parsePlacementOptions(options),
             nics: resolveNics(options, currentNics),
             iso: options.iso === 'none' ? null : options.iso,
+            secondIso: options.secondIso === 'none' ? null : options.secondIso,
           };
           if (Object.values(changes).every((value) => value === undefined))
             throw new AppError('INVALID_INPUT', {

@@ -1,5 +1,5 @@
 /** Commands that change the power state of a VM. */
-import { NamedVmSchema, RebootVmInputSchema, StopVmInputSchema } from '@quorate/core/api/vms';
+import { NamedVmSchema, RebootVmInputSchema, StartVmInputSchema, StopVmInputSchema } from '@quorate/core/api/vms';
 import { parseDurationMs } from '@quorate/core/config/duration';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
@@ -44,16 +44,18 @@ const simpleCommand =
     );
 
 const startCommand: CommandFactory = (run) =>
-  defineVmChangeCommand('start', 'Start a VM.', ['quorate vm start web1']).action(
-    run((session, { wait }: TaskOptions, [name = '']) => {
-      const input = validateInput(NamedVmSchema, { name }, 'vm start');
-      return runChange(session, {
-        wait,
-        request: (api, callOptions) => api.vms.start.mutate(input, callOptions),
-        formatSuccess: ({ node }) => `VM ${name} is running on node ${node}.`,
-      });
-    }),
-  );
+  defineVmChangeCommand('start', 'Start a VM.', ['quorate vm start web1', 'quorate vm start web1 --boot-iso rescue'])
+    .option('--boot-iso <image>', 'boot from this ISO image until the VM is stopped')
+    .action(
+      run((session, { wait, bootIso }: TaskOptions & { readonly bootIso?: string }, [name = '']) => {
+        const input = validateInput(StartVmInputSchema, { name, bootIso }, 'vm start');
+        return runChange(session, {
+          wait,
+          request: (api, callOptions) => api.vms.start.mutate(input, callOptions),
+          formatSuccess: ({ node }) => `VM ${name} is running on node ${node}.`,
+        });
+      }),
+    );
 
 const stopVm = (session: Session, { wait, timeout, force }: ShutdownOptions, name: string): Promise<void> => {
   const input = validateInput(StopVmInputSchema, { name, wait: parseTimeout(timeout), force }, 'vm stop');

@@ -12,6 +12,7 @@ import {
 } from '@quorate/core/api/vms';
 import { type VmState, VmStateSchema } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import { listVmDisks } from '@quorate/core/text/vm-disks';
 import { Option } from 'commander';
 import type { Session } from '../session';
 import { formatBytes } from '../view/format';
@@ -34,6 +35,7 @@ import { vmWaitCommand } from './vm-change';
 import { vmCloudInitCommand } from './vm-cloud-init';
 import { vmCreateCommand, vmSetCommand } from './vm-config';
 import { consoleCommand, logsCommand } from './vm-console';
+import { vmDiskCommand } from './vm-disk';
 import { POWER_COMMANDS } from './vm-power';
 import { vmSnapshotCommand } from './vm-snapshot';
 import { defineVmTaskCommand, parseSize, runTask, type TaskOptions, VM_ARGUMENT, YES_OPTION } from './vm-task';
@@ -100,14 +102,14 @@ const resizeCommand: CommandFactory = (run) =>
     ['quorate vm resize web1 40G', 'quorate vm resize web1 +10G'],
   )
     .argument('<size>', 'new size of the disk, such as 40G, or the amount to add, such as +10G')
-    .option('--disk <n>', 'number of the disk, as shown by "quorate vm show"', '0')
+    .option('--disk <n>', 'slot of the disk, as shown by "quorate vm disk list"', '0')
     .action(
       run(async (session, options: TaskOptions & { readonly disk: string }, [name = '', size = '']) => {
         const disk = parseWholeNumber('--disk', options.disk);
         const amount = parseSize('disk size', size.replace(/^\+/, ''));
         // The API takes the final size, so a retried request cannot add the amount twice.
         const currentBytes = size.startsWith('+')
-          ? ((await getVm(session, name, 'vm resize')).disks[disk]?.sizeBytes ?? 0)
+          ? (listVmDisks(await getVm(session, name, 'vm resize')).find(({ slot }) => slot === disk)?.sizeBytes ?? 0)
           : 0;
         const sizeBytes = Math.ceil(currentBytes / MIB) * MIB + amount;
         const input = validateInput(ResizeVmInputSchema, { name, disk, sizeBytes }, 'vm resize');
@@ -236,6 +238,7 @@ export const vmCommand = defineCommandGroup('vm', 'Manage virtual machines (VMs)
   migrateCommand,
   vmExplainCommand,
   cloneCommand,
+  vmDiskCommand,
   vmSnapshotCommand,
   vmBackupCommand,
 ]);

@@ -11,6 +11,7 @@ import type { Terminal } from '../terminal';
 import { formatBytes, formatSeconds, formatTimeAgo } from './format';
 import { getLabelLines, LABELS_COLUMN } from './labels';
 import { type DisplayOptions, formatKeyValues, formatNextPageHint, formatTable, sanitizeLine } from './table';
+import { getStorageLines } from './vm-disks';
 
 /** What a VM is doing while a job of each kind runs. */
 const ACTIVITIES: Readonly<Record<string, string>> = {
@@ -26,6 +27,8 @@ const ACTIVITIES: Readonly<Record<string, string>> = {
   'vm.resume': 'resuming',
   'vm.edit': 'updating',
   'vm.grow': 'resizing',
+  'vm.add-disk': 'adding disk',
+  'vm.delete-disk': 'deleting disk',
   'vm.snapshot': 'creating snapshot',
   'vm.revert': 'reverting',
   'vm.delete-snapshot': 'deleting snapshot',
@@ -131,9 +134,6 @@ const formatNicLine = ({ network, mac, address, guestAddresses, forwards }: Vm['
     ),
   ].join(', ');
 
-const formatDiskLine = ({ sizeBytes, pool, volume, image }: Vm['disks'][number]): string =>
-  `${formatBytes(sizeBytes)}, ${pool}/${volume}${image ? `, from image ${image}` : ''}`;
-
 const formatStateLine = (vm: Vm, nowMs: number): string => {
   const { state, since, detail, node } = vm;
   if (vm.isStale && state !== 'unknown')
@@ -174,8 +174,7 @@ export const formatVm = (vm: Vm, nowMs: number): string =>
     ['High availability', vm.ha ? 'enabled' : 'disabled'],
     ['vCPUs', String(vm.cpus)],
     ['Memory', formatBytes(vm.memoryBytes)],
-    ...vm.disks.map((disk, index) => [`Disk ${index}`, formatDiskLine(disk)] as const),
-    ['ISO image', vm.iso],
+    ...getStorageLines(vm),
     ...vm.nics.map((nic, index) => [`NIC ${index}`, formatNicLine(nic)] as const),
     ...vm.snapshots.map(
       ({ name, createdAt, hasMemory }) =>

@@ -9,6 +9,7 @@ import {
   CloudInitSummarySchema,
   ComputeNameSchema,
   ForwardSchema,
+  MAX_DISKS,
   VmSampleSchema,
   VmSnapshotSchema,
   VmStateSchema,
@@ -20,6 +21,7 @@ import { ConditionSchema, DescriptionSchema, LabelsSchema } from '../resources/m
 import { CloudInitSchema } from './cloud-init';
 import { JobErrorSchema, JobIdSchema } from './jobs';
 import { SearchSchema } from './search';
+import { DiskBytesSchema, DiskRequestSchema, VmDiskInfoSchema } from './vm-disks';
 import { WarningsSchema } from './warnings';
 
 const MIB = 2 ** 20;
@@ -32,7 +34,6 @@ const byteSizeSchema = (minMib: number, maxMib: number) =>
     .multipleOf(MIB, 'must be a multiple of 1 MiB, specified in bytes');
 const Cpus = z.number().int().min(1).max(255);
 const MemoryBytes = byteSizeSchema(16, 4 * 2 ** 20);
-const DiskBytes = byteSizeSchema(1, 64 * 2 ** 20);
 const ImageName = z.string().min(1).max(100);
 const Spread = z.array(ComputeNameSchema).max(MAX_SPREAD_VMS);
 
@@ -70,10 +71,14 @@ export const VmSchema = z.object({
   hasGuestAgent: z.boolean().optional(),
   cpus: z.number().int(),
   memoryBytes: z.number(),
-  disks: z.array(
-    z.object({ pool: z.string(), volume: z.string(), sizeBytes: z.number(), image: z.string().nullable() }),
-  ),
+  disks: z.array(VmDiskInfoSchema),
+  /** The detached disks. Absent if there are none. */
+  unusedDisks: z.array(VmDiskInfoSchema).optional(),
   iso: z.string().nullable(),
+  /** The image in the second CD drive. Absent if the drive is empty. */
+  secondIso: z.string().optional(),
+  /** Present while the VM runs from an ISO image that was given for one start. */
+  bootIso: z.string().optional(),
   /** Absent if the VM has no seed, was created by 0.3.2 or was restored from a backup. */
   cloudInit: CloudInitSummarySchema.omit({ changeId: true }).optional(),
   nics: z.array(
@@ -236,9 +241,18 @@ export const CreateVmInputSchema = z.object({
     'Image to create the disk from. A catalog image such as `debian/13` is downloaded on first use. If omitted, the disk is empty.',
   ),
   iso: ImageName.optional().describe('ISO image to attach to the CD-ROM drive.'),
-  diskBytes: DiskBytes.optional().describe(
+  diskBytes: DiskBytesSchema.optional().describe(
     'Disk size in bytes. The default depends on the image, and is 1 GiB without an image.',
   ),
+  disks: z
+    .array(DiskRequestSchema)
+    .min(1)
+    .max(MAX_DISKS)
+    .optional()
+    .describe(
+      'All disks of the VM, starting with the system disk. `image`, `diskBytes` and `pool` are short forms for the fields of the first entry.',
+    ),
+  secondIso: ImageName.optional().describe('ISO image for the second CD drive, such as drivers for Windows.'),
   cloudInit: CloudInitSchema.optional(),
   nics: Nics.optional().describe('NICs of the VM. Default: one NIC on the `default` network.'),
   forwardSsh: z
@@ -272,6 +286,7 @@ export const EditVmInputSchema = NamedVmSchema.extend({
   iso: ImageName.nullable()
     .optional()
     .describe('ISO image to attach to the CD-ROM drive. Use null to eject the current image.'),
+  secondIso: ImageName.nullable().optional().describe('ISO image for the second CD drive. Use null to eject it.'),
   nics: Nics.optional().describe(
     'The complete new list of NICs. A NIC that stays on the same network keeps its MAC and IP address.',
   ),
@@ -283,6 +298,11 @@ export const EditVmInputSchema = NamedVmSchema.extend({
   spread: Spread.optional().describe('The complete new list of VMs that should not share a node with this VM.'),
 });
 export type EditVmInput = z.output<typeof EditVmInputSchema>;
+
+export const StartVmInputSchema = NamedVmSchema.extend({
+  bootIso: ImageName.optional().describe('ISO image to boot from until the VM is stopped. The VM must be stopped.'),
+});
+export type StartVmInput = z.output<typeof StartVmInputSchema>;
 
 export const StopVmInputSchema = NamedVmSchema.extend({
   wait: DurationSchema.optional().describe(
@@ -302,8 +322,8 @@ export const RebootVmInputSchema = NamedVmSchema.extend({
 export type RebootVmInput = z.output<typeof RebootVmInputSchema>;
 
 export const ResizeVmInputSchema = NamedVmSchema.extend({
-  disk: z.number().int().min(0).default(0),
-  sizeBytes: DiskBytes,
+  disk: z.number().int().min(0).default(0).describe('Slot of the disk.'),
+  sizeBytes: DiskBytesSchema,
 });
 export type ResizeVmInput = z.output<typeof ResizeVmInputSchema>;
 export const VmSnapshotInputSchema = NamedVmSchema.extend({ snapshot: ComputeNameSchema });

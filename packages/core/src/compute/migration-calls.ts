@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import { agentRequest, nodeCall, nodeStream } from './link';
-import { MachineTypeSchema, VmIdSchema, VmSpecSchema, VolumeSchema } from './vm';
+import { MachineTypeSchema, VmIdSchema, VmIsoSchema, VmSpecSchema, VolumeSchema } from './vm';
 import { FencedSchema } from './vm-calls';
 
 const AttemptSchema = z.string().regex(/^[0-9a-f]{8}$/);
@@ -22,6 +22,8 @@ export const MigrationMarkSchema = z.object({
   volumes: z.array(VolumeSchema).max(256),
   /** The temporary volume, one of `volumes`, that receives the memory of a VM that a failed disk write has paused. */
   savedMemory: VolumeSchema.optional(),
+  /** The ISO image from which the migrated process has booted once, as the new process must open it. */
+  bootIso: VmIsoSchema.optional(),
 });
 export type MigrationMark = z.infer<typeof MigrationMarkSchema>;
 
@@ -59,7 +61,7 @@ const MemoryBytesSchema = z.number().int().positive().optional();
 
 const EmptySchema = z.object({});
 const AttemptInputSchema = FencedSchema.extend({ attempt: AttemptSchema });
-/** `disks` lists the indexes in the spec of the disks that are copied while the VM runs. */
+/** `disks` lists the slots of the disks that are copied while the VM runs. */
 const TransferInputSchema = AttemptInputSchema.extend({ disks: z.array(z.number().int().min(0)) });
 
 /** The calls of a migration, in the order in which the job makes them. */
@@ -97,7 +99,7 @@ export const migrationCalls = {
   settle: nodeCall('move.settle', z.object({ id: VmIdSchema }), z.object({ isSettled: z.boolean() })),
 };
 
-/** Identifies a transfer channel. `disk` is an index in the spec, or null for the memory. */
+/** Identifies a transfer channel. `disk` is a slot, or null for the memory. */
 const ChannelSchema = z.object({ id: VmIdSchema, attempt: AttemptSchema, disk: z.number().int().min(0).nullable() });
 /**
  * The two ends of a channel, which a replica connects. A channel carries QEMU's migration stream or NBD. If the mark

@@ -3,10 +3,10 @@
  */
 import { compareNatural } from '../cluster/natural-order';
 import type { MigrationHost } from './migration-calls';
-import type { PoolLocation, VmSpec, Volume } from './vm';
+import { getSlot, type PoolLocation, type VmSpec, type Volume } from './vm';
 import { getVmSettings } from './vm-settings';
 
-/** A volume to copy. `disk` is the disk's index in the spec, or null for the cloud-init seed. */
+/** A volume to copy. `disk` is the slot of an attached disk, or null for a volume that the guest does not write to. */
 type Copy = { readonly disk: number | null; readonly from: Volume; readonly to: Volume };
 /** The VM's spec after a migration, and the volumes to copy. */
 export type MigrationPlan = { readonly spec: VmSpec; readonly copies: readonly Copy[] };
@@ -29,19 +29,25 @@ export const planMigration = (
   { attempt, isSameNode, pool, isShared }: MigrationOptions,
 ): MigrationPlan => {
   const copies: Copy[] = [];
-  const planVolume = (from: Volume, disk: number | null): Volume => {
+  const planVolume = (from: Volume, disk: number | null, label = disk === null ? 'seed' : `disk${disk}`): Volume => {
     const targetPool = pool ?? from.pool;
     if (targetPool.name === from.pool.name && (isSameNode || isShared(targetPool.name))) return from;
     const to = {
       ...from,
       pool: targetPool,
-      name: `${spec.name}-${spec.id.slice(0, 8)}-${disk === null ? 'seed' : `disk${disk}`}-${attempt}.${from.format}`,
+      name: `${spec.name}-${spec.id.slice(0, 8)}-${label}-${attempt}.${from.format}`,
     };
     copies.push({ disk, from, to });
     return to;
   };
-  const disks = spec.disks.map((disk, index) => ({ ...disk, volume: planVolume(disk.volume, index) }));
-  return { spec: { ...spec, disks, seed: spec.seed && planVolume(spec.seed, null) }, copies };
+  const disks = spec.disks.map((disk, index) => ({ ...disk, volume: planVolume(disk.volume, getSlot(disk, index)) }));
+  const unused = spec.unusedDisks && {
+    unusedDisks: spec.unusedDisks.map((disk) => ({
+      ...disk,
+      volume: planVolume(disk.volume, null, `disk${disk.slot}`),
+    })),
+  };
+  return { spec: { ...spec, ...unused, disks, seed: spec.seed && planVolume(spec.seed, null) }, copies };
 };
 
 type Host = Omit<MigrationHost, 'protocol'>;

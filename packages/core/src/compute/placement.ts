@@ -12,6 +12,7 @@ import { findForwardConflict } from './network';
 import type { NodeState } from './node';
 import { hasAntiAffinity } from './placement-rules';
 import { getOwnedVolumes, type NetworkConfig, type PoolLocation, type VmSpec } from './vm';
+import { getInsertedIsos } from './vm-disks';
 
 /** A node as the scheduler sees it. */
 export type PlacementNode = CapableNode & {
@@ -275,7 +276,7 @@ export const findPinReason = (
     pools.some(
       ({ place, nodes }) => place.name === name && place.path === path && (path === null || nodes.includes(node)),
     );
-  const volume = [...getOwnedVolumes(spec), ...(spec.iso === null ? [] : [spec.iso.volume])].find(
+  const volume = [...getOwnedVolumes(spec), ...getInsertedIsos(spec).map((iso) => iso.volume)].find(
     ({ pool }) => !isKnown(pool),
   );
   if (volume !== undefined)

@@ -39,6 +39,8 @@ const TASK_TRAITS = {
   'vm.edit': ['opensNoDisk', 'acceptsAdoptedVm'],
   'vm.cloud-init': [],
   'vm.grow': ['acceptsAdoptedVm'],
+  'vm.add-disk': ['acceptsAdoptedVm'],
+  'vm.delete-disk': [],
   'vm.snapshot': [],
   'vm.revert': ['setsPowerState', 'delaysFailover'],
   'vm.delete-snapshot': [],

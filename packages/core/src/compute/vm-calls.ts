@@ -9,6 +9,7 @@ import {
   ComputeNameSchema,
   DesiredPowerSchema,
   VmIdSchema,
+  VmIsoSchema,
   VmSampleSchema,
   VmSnapshotSchema,
   VmSpecSchema,
@@ -94,13 +95,19 @@ export const vmCalls = {
   ),
   /** Stores the spec on disk. A running process is not affected. */
   define: nodeCall('vm.define', FencedSchema.extend({ spec: VmSpecSchema }), VmStatusSchema),
+  /** Stores the spec, and applies to a running process what needs no restart. A 0.3.2 node rejects this call. */
+  apply: nodeCall('vm.apply', FencedSchema.extend({ spec: VmSpecSchema }), VmStatusSchema),
   /** Deletes the VM's spec and console log, and keeps its volumes. Throws `VM_STATE` while the VM has a process. */
   undefine: nodeCall('vm.undefine', FencedSchema, z.object({})),
   /**
    * Stores the spec, starts the VM, and returns when the guest runs. From then on, the node restarts the VM after a
-   * power failure.
+   * power failure. With `bootIso`, the new process boots from that image.
    */
-  start: nodeCall('vm.start', FencedSchema.extend({ spec: VmSpecSchema }), VmStatusSchema),
+  start: nodeCall(
+    'vm.start',
+    FencedSchema.extend({ spec: VmSpecSchema, bootIso: VmIsoSchema.optional() }),
+    VmStatusSchema,
+  ),
   /**
    * Presses the ACPI power button and waits up to `waitMs` (0 skips the button). Then kills the process if `isForced`
    * is set, and throws `VM_SHUTDOWN_TIMEOUT` otherwise.
@@ -116,7 +123,7 @@ export const vmCalls = {
    * Resumes a paused VM. For a VM in the state `out-of-space`, throws `POOL_FULL` unless the pool has free space again.
    */
   resume: nodeCall('vm.resume', FencedSchema, VmStatusSchema),
-  /** Enlarges a disk of a running or stopped VM. `disk` is the disk's index in the spec. */
+  /** Enlarges a disk of a running or stopped VM. `disk` is the disk's slot. */
   resizeDisk: nodeCall(
     'vm.grow',
     FencedSchema.extend({ disk: z.number().int().min(0), sizeBytes: z.number().int().positive() }),

@@ -11,7 +11,7 @@ export type VmHardware = {
   readonly memoryBytes: number;
   readonly diskCount: number;
   readonly nicCount: number;
-  /** The name of the attached ISO image, or "none". */
+  /** The name of the attached ISO image, or "none". Always "none" from hardware version 2, whose drives are fixed. */
   readonly isoImage: string;
 };
 
@@ -19,12 +19,12 @@ const MIB = 2 ** 20;
 const STORED_FORMAT = /^processors: (\d+), memory: ([\d.]+) MiB, disks: (\d+), network cards: (\d+), ISO: (.*)$/;
 
 /** Returns the hardware that a VM with this spec has. */
-export const getHardware = ({ cpus, memoryBytes, disks, nics, iso }: VmSpec): VmHardware => ({
+export const getHardware = ({ cpus, memoryBytes, disks, nics, iso, hardwareVersion = 1 }: VmSpec): VmHardware => ({
   cpus,
   memoryBytes,
   diskCount: disks.length,
   nicCount: nics.length,
-  isoImage: iso?.image ?? 'none',
+  isoImage: (hardwareVersion === 1 ? iso?.image : undefined) ?? 'none',
 });
 
 /**

@@ -51,6 +51,18 @@ export const MAX_NICS = 8;
 export const DiskBusSchema = z.enum(['virtio', 'sata']);
 export const NicModelSchema = z.enum(['virtio', 'e1000e', 'e1000', 'vmxnet3']);
 
+/** Limits for the reads and writes of a disk together. The minimums keep a guest from timing out on every request. */
+export const DiskLimitsSchema = z.object({
+  bytesPerSecond: z
+    .number()
+    .int()
+    .min(2 ** 20, 'must be at least 1 MiB, specified in bytes')
+    .max(2 ** 40)
+    .optional(),
+  iops: z.number().int().min(10).max(10_000_000).optional(),
+});
+export type DiskLimits = z.infer<typeof DiskLimitsSchema>;
+
 /** A VM disk. `image` names the image that backs the disk, or is null for a standalone disk. */
 export const VmDiskSchema = z.object({
   volume: VolumeSchema,
@@ -65,8 +77,14 @@ export const VmDiskSchema = z.object({
     .string()
     .regex(/^[\w-]{1,20}$/)
     .optional(),
+  limits: DiskLimitsSchema.optional(),
 });
 export type VmDisk = z.infer<typeof VmDiskSchema>;
+export const SlottedDiskSchema = VmDiskSchema.required({ slot: true });
+
+/** An ISO image in a CD drive. `volume` is the copy of the image in the VM's pool. */
+export const VmIsoSchema = z.object({ image: BoundedTextSchema, volume: VolumeSchema });
+export type VmIso = z.infer<typeof VmIsoSchema>;
 
 const PortSchema = z.number().int().min(1).max(65_535);
 /** A port forward from a node to a guest in a NAT network. */
@@ -131,6 +149,11 @@ export const VmSnapshotSchema = z.object({
   fits: z.object({ hardware: z.string().max(256), board: MachineTypeSchema }).optional(),
   /** The settings of the process whose memory was saved. 0.3.2 did not record them. */
   settings: z.object(VM_SETTING_FIELDS).optional(),
+  /** The disks that contain the snapshot. Absent for hardware version 1. */
+  disks: z
+    .array(SlottedDiskSchema.pick({ slot: true }).extend({ bus: DiskBusSchema }))
+    .max(MAX_DISKS)
+    .optional(),
   /** The NICs that the guest in the saved memory has configured. 0.3.2 did not record them. */
   nics: z
     .array(VmNicSchema.pick({ mac: true, address: true }))
@@ -157,9 +180,11 @@ export const VmSpecSchema = z.object({
   cpus: z.number().int().positive(),
   memoryBytes: z.number().int().positive(),
   disks: z.array(VmDiskSchema).max(MAX_DISKS),
-  iso: z.object({ image: BoundedTextSchema, volume: VolumeSchema }).nullable(),
+  /** The detached disks. They keep their data and their slots, and move with the VM. */
+  unusedDisks: z.array(SlottedDiskSchema).max(MAX_DISKS).optional(),
+  iso: VmIsoSchema.nullable(),
   /** The image in the second CD drive, which hardware version 1 does not have. */
-  secondIso: z.object({ image: BoundedTextSchema, volume: VolumeSchema }).optional(),
+  secondIso: VmIsoSchema.optional(),
   /** The UEFI variable store. */
   firmwareVars: VolumeSchema.optional(),
   /** The persistent state of the TPM. */
@@ -192,9 +217,14 @@ export const VmSpecSchema = z.object({
 export type VmSpec = z.infer<typeof VmSpecSchema>;
 
 /** Returns the volumes that belong only to this VM and are deleted with it: its disks and its seed. */
-export const getOwnedVolumes = ({ disks, seed }: Pick<VmSpec, 'disks' | 'seed'>): readonly Volume[] => [
+export const getOwnedVolumes = ({
+  disks,
+  seed,
+  unusedDisks = [],
+}: Pick<VmSpec, 'disks' | 'seed' | 'unusedDisks'>): readonly Volume[] => [
   ...disks.map(({ volume }) => volume),
   ...(seed === null ? [] : [seed]),
+  ...unusedDisks.map(({ volume }) => volume),
 ];
 
 /**
@@ -270,6 +300,10 @@ export const VmStatusSchema = z.object({
   detail: z.string().nullable(),
   /** True if the spec has changed since the process started. The changes take effect after a stop and a start. */
   isRestartNeeded: z.boolean(),
+  /** The slots of the disks that are attached in the spec but not in the process, or the reverse. Absent if none. */
+  pendingDiskSlots: z.array(z.number().int()).max(MAX_DISKS).optional(),
+  /** The ISO image from which this process has booted once, while that image is still in the drive. */
+  bootIso: BoundedTextSchema.optional(),
   /** Absent if the node has not tried to apply a change to this VM. */
   change: ChangeResultSchema.optional(),
   /** Absent unless the QEMU guest agent in the VM responds. */

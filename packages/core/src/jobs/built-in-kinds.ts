@@ -56,6 +56,8 @@ export const BUILT_IN_KINDS = {
   'vm.cloud-init': { ...COMPUTE, command: 'quorate vm cloud-init set' },
   'vm.edit': { ...COMPUTE, command: 'quorate vm set' },
   'vm.grow': { ...COMPUTE, command: 'quorate vm resize' },
+  'vm.add-disk': { ...COMPUTE, command: 'quorate vm disk create' },
+  'vm.delete-disk': { ...COMPUTE, command: 'quorate vm disk delete', isDestructive: true },
   'vm.snapshot': { ...COMPUTE, command: 'quorate vm snapshot create' },
   'vm.revert': { ...COMPUTE, command: 'quorate vm snapshot revert', isDestructive: true },
   'vm.delete-snapshot': { ...COMPUTE, command: 'quorate vm snapshot delete', isDestructive: true },

@@ -3,6 +3,7 @@
  * device has the same address after a restart or a migration. The results suit both `-device` and QMP's `device_add`.
  */
 import { MAX_DISKS, MAX_NICS, type VmDisk, type VmNic } from '@quorate/core/compute/vm';
+import { getDiskBus, getDiskSerial } from '@quorate/core/compute/vm-disks';
 import { getVmSettings, type SomeVmSettings, type VmSettings } from '@quorate/core/compute/vm-settings';
 import { diskNode } from '../arguments';
 import { PAUSE_ON_DISK_ERROR, type Properties } from './options';
@@ -23,6 +24,8 @@ export const diskDeviceId = (slot: number): string => `disk-device${slot}`;
 export const nicDeviceId = (slot: number): string => `nic-device${slot}`;
 /** Returns the QEMU device ID of CD drive 0 or 1. */
 export const cdDeviceId = (drive: number): string => `cd-device${drive}`;
+/** Returns the block node name of the medium in CD drive 0 or 1. */
+export const cdNode = (drive: number): string => `iso${drive}`;
 
 /**
  * Returns the PCIe root ports of all slots, because ports cannot be added to a running VM. The seed's port follows those
@@ -48,10 +51,6 @@ const getBootIndex = (vm: SomeVmSettings, kind: VmSettings['bootOrder'][number],
   return position === -1 ? undefined : 100 * (position + 1) + slot;
 };
 
-/** Returns the bus of a disk, which defaults to that of the VM's profile. */
-export const getDiskBus = (vm: SomeVmSettings, { bus }: Pick<VmDisk, 'bus'>): NonNullable<VmDisk['bus']> =>
-  bus ?? (getVmSettings(vm).profile === 'linux' ? 'virtio' : 'sata');
-
 /** Returns the index of the additional SATA controller for a slot, or -1 for the built-in controller. */
 const getSataController = (slot: number): number => Math.floor((slot - BUILT_IN_SATA_DISKS) / SATA_PORTS);
 
@@ -76,7 +75,7 @@ export const buildDiskDevice = (vm: SomeVmSettings, disk: VmDisk, slot: number):
       : { driver: 'virtio-blk-pci', bus: `disk-port${slot}`, addr: '0' }),
     id: diskDeviceId(slot),
     drive: diskNode(slot),
-    serial: disk.serial ?? `quorate-disk${slot}`,
+    serial: getDiskSerial({ ...disk, slot }),
     bootindex: getBootIndex(vm, 'disk', slot),
     ...PAUSE_ON_DISK_ERROR,
   };

@@ -4,10 +4,11 @@
  */
 import { createHash } from 'node:crypto';
 import { getSlot, type VmSpec } from '@quorate/core/compute/vm';
+import { getDiskBus } from '@quorate/core/compute/vm-disks';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { FILES } from '../arguments';
 import { buildCpuOption } from './cpu';
-import { buildCdDevice, buildDiskDevice, buildRootPorts, buildSataControllers, getDiskBus } from './devices';
+import { buildCdDevice, buildDiskDevice, buildRootPorts, buildSataControllers, cdNode } from './devices';
 import { diskNodeOption, jsonOption, type MachineInput, type Properties, readOnlyNodeOption } from './options';
 
 const device = (properties: Properties): string[] => jsonOption('-device', properties);
@@ -37,6 +38,7 @@ export const buildVersion2 = (input: MachineInput): string[] => {
       name: 'org.qemu.guest_agent.0',
     }),
     ...onRootBus('6', { driver: 'i6300esb' }),
+    ...['-qmp', `unix:${FILES.fileMonitor},server=on,wait=off`],
     ...buildRootPorts().flatMap(device),
     ...buildStorage(input),
   ];
@@ -70,7 +72,7 @@ const buildStorage = (input: MachineInput): string[] => {
   });
   const cdDrives = [spec.iso, spec.secondIso].flatMap((iso, drive) =>
     iso
-      ? [...readOnlyNodeOption(input, `iso${drive}`, iso.volume), ...device(buildCdDevice(spec, drive, `iso${drive}`))]
+      ? [...readOnlyNodeOption(input, cdNode(drive), iso.volume), ...device(buildCdDevice(spec, drive, cdNode(drive)))]
       : device(buildCdDevice(spec, drive, undefined)),
   );
   const seed =

@@ -213,6 +213,8 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'vms.clone': '{"as":"web2"}',
   'vms.edit': '{"cpus":2}',
   'vms.stop': '{"wait":"30s","force":true}',
+  'vms.addDisk': '{"sizeBytes":10737418240}',
+  'vms.editDisk': '{"iops":5000}',
   'vms.resize': '{"sizeBytes":2147483648}',
   'kv.put': '{"value":"10.0.0.5"}',
   'pools.create': '{"name":"fast","path":"/srv/fast","nodes":["n1"]}',

@@ -5,6 +5,7 @@ import { compileSelector } from '@quorate/core/resources/label-selector';
 import { createFeed } from '@quorate/kit/feed';
 import type { ApiServices } from '../../platform/rpc/services';
 import { fakePlacement } from './fake-placement';
+import { fakeDiskOperations } from './fake-vm-disks';
 
 const MIB = 2 ** 20;
 const JOB_ID = '1k2j3h4g5f0a5m9x8c7v6b0001a';
@@ -185,6 +186,7 @@ export const fakeVms = (hasSampleData = false): ApiServices['vms'] => {
     pause: change(() => ({ state: 'paused' })),
     resume: change(() => running),
     resize: change(({ disks }, { sizeBytes }) => ({ disks: disks.map((disk) => ({ ...disk, sizeBytes })) })),
+    ...fakeDiskOperations(change),
     snapshot: change((vm, { snapshot }) => ({
       snapshots: [...vm.snapshots, { name: snapshot, createdAt: new Date().toISOString(), hasMemory: vm.pid !== null }],
     })),

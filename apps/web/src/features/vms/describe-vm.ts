@@ -71,6 +71,8 @@ const JOB_LABELS: Readonly<Record<string, readonly [inProgress: string, infiniti
   'vm.pause': ['Pausing', 'pause the VM'],
   'vm.resume': ['Resuming', 'resume the VM'],
   'vm.grow': ['Resizing a disk', 'resize a disk'],
+  'vm.add-disk': ['Adding a disk', 'add a disk'],
+  'vm.delete-disk': ['Deleting a disk', 'delete a disk'],
   'vm.snapshot': ['Creating a snapshot', 'create a snapshot'],
   'vm.revert': ['Reverting to a snapshot', 'revert to a snapshot'],
   'vm.delete-snapshot': ['Deleting a snapshot', 'delete a snapshot'],

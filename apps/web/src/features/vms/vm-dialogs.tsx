@@ -12,6 +12,7 @@ import {
   StopVmInputSchema,
 } from '@quorate/core/api/vms';
 import { ComputeNameSchema } from '@quorate/core/compute/vm';
+import { listVmDisks } from '@quorate/core/text/vm-disks';
 import {
   ArrowRightLeft,
   Camera,
@@ -365,10 +366,10 @@ export const DeleteDialog = ({ vm, onClose }: Props) => {
   );
 };
 
-/** Enlarges one of a VM's disks. `disk` is the index of the disk. */
+/** Enlarges one of a VM's disks. `disk` is the slot of the disk. */
 export const ResizeDiskDialog = ({ vm, disk = 0, onClose }: Props & { readonly disk?: number }) => {
   const api = useApi();
-  const currentBytes = vm.disks[disk]?.sizeBytes ?? 0;
+  const currentBytes = listVmDisks(vm).find(({ slot }) => slot === disk)?.sizeBytes ?? 0;
   const { form, control, values } = useApiForm({
     schema: ResizeVmInputSchema,
     defaultValues: { gib: String(Math.floor(currentBytes / GIB) + 1) },

@@ -7,7 +7,7 @@ import type { VmSnapshot } from '@quorate/core/compute/vm';
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { Camera, History, Network, Trash2, Undo2 } from 'lucide-react';
 import { useState } from 'react';
-import { ColumnHeads, LINK_CLASSES, RowButton } from '../../components/compute-components';
+import { ColumnHeads, LINK_CLASSES } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { EVENT_STYLES } from '../../components/event-styles';
 import { ListState } from '../../components/list-state';
@@ -17,7 +17,6 @@ import { TextWithTimes } from '../../components/text-with-times';
 import { RelativeTime, TimeText } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { POLL_MS, useComputeMutation } from '../../lib/compute-queries';
-import { formatBytes } from '../../lib/format';
 import { PAGINATED } from '../../lib/query-options';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
@@ -25,50 +24,17 @@ import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
 import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 import { getBlockedReason } from './describe-vm';
-import { ResizeDiskDialog, SnapshotDialog } from './vm-dialogs';
+import { SnapshotDialog } from './vm-dialogs';
+import { CdDrivesPanel, DisksPanel } from './vm-disks-panel';
 
-/** The Hardware tab, which lists the VM's disks and NICs. */
-export const HardwarePanels = ({ vm }: { readonly vm: Vm }) => {
-  const disabledReason = usePageContext().disabledReasonFor('operator') ?? getBlockedReason(vm, 'resize');
-  const [resizeDiskIndex, setResizeDiskIndex] = useState<number | null>(null);
-  return (
-    <>
-      <Panel title="Disks" note={vm.iso && `CD-ROM: ${vm.iso}`} flush>
-        <Table label="Disks" head={<ColumnHeads names={['Disk', 'Size', 'Pool', 'Image', 'Volume']} actions />}>
-          {vm.disks.map(({ volume, sizeBytes, pool, image }, index) => (
-            <tr key={volume}>
-              <RowHead>{index}</RowHead>
-              <Cell>
-                <span className="whitespace-nowrap">{formatBytes(sizeBytes)}</span>
-              </Cell>
-              <Cell>
-                <PageLink href={`/storage?pool=${pool}`} className={LINK_CLASSES}>
-                  {pool}
-                </PageLink>
-              </Cell>
-              <Cell>{image ?? <span className="text-faint">none</span>}</Cell>
-              <Cell>
-                <span className="font-mono text-xs whitespace-nowrap">{volume}</span>
-              </Cell>
-              <ActionsCell>
-                <RowButton
-                  verb="Resize…"
-                  name={`disk ${index}`}
-                  disabledReason={disabledReason}
-                  onClick={() => setResizeDiskIndex(index)}
-                />
-              </ActionsCell>
-            </tr>
-          ))}
-        </Table>
-      </Panel>
-      <NicsPanel vm={vm} />
-      {resizeDiskIndex !== null && (
-        <ResizeDiskDialog vm={vm} disk={resizeDiskIndex} onClose={() => setResizeDiskIndex(null)} />
-      )}
-    </>
-  );
-};
+/** The Hardware tab, which lists the VM's disks, CD drives and NICs. */
+export const HardwarePanels = ({ vm }: { readonly vm: Vm }) => (
+  <>
+    <DisksPanel vm={vm} />
+    <CdDrivesPanel vm={vm} />
+    <NicsPanel vm={vm} />
+  </>
+);
 
 const NicsPanel = ({ vm: { nics, node } }: { readonly vm: Vm }) => (
   <Panel title="Network interfaces" note="Edit the VM to change its NICs or port forwarding." flush={nics.length > 0}>
@@ -207,7 +173,7 @@ const SnapshotActionDialog = ({
     >
       <p>
         {isRevert
-          ? `All changes made since this snapshot are lost, unless another snapshot contains them. After the revert, the VM ${snapshot.hasMemory ? 'resumes from the saved memory state' : 'is stopped'}.`
+          ? `All changes made since this snapshot are lost, unless another snapshot contains them. After the revert, the VM ${snapshot.hasMemory ? 'resumes from the saved memory state' : 'is stopped'}. Disks that were added since the snapshot become unused and keep their data.`
           : "The VM's current state does not change, but you can no longer revert to this snapshot."}
       </p>
     </ConfirmDialog>

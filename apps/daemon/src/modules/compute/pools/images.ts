@@ -12,6 +12,7 @@ import {
   TINY_IMAGE,
 } from '@quorate/core/api/images';
 import { LOCAL_POOL } from '@quorate/core/api/pools';
+import { getAllDisks, getInsertedIsos } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getLabelFields } from '@quorate/core/resources/metadata';
 import { requireFeature } from '@quorate/core/versions/features';
@@ -91,7 +92,7 @@ export const createImagesApi = (deps: PoolsDeps) => {
 
 const listVmsUsingImage = (image: string, vms: readonly StoredVm[]): string[] =>
   vms.flatMap(({ value: { spec } }) =>
-    [...spec.disks, spec.iso].some((entry) => entry?.image === image) ? [spec.name] : [],
+    [...getAllDisks(spec), ...getInsertedIsos(spec)].some((entry) => entry.image === image) ? [spec.name] : [],
   );
 
 const requireFreeSlot = async ({ store }: PoolsDeps, signal: AbortSignal): Promise<void> => {

@@ -113,7 +113,7 @@ export const createPools = (deps: PoolsDeps) => {
 
 const listVmsUsingPool = (pool: string, vms: readonly StoredVm[]): readonly StoredVm[] =>
   vms.filter(({ value: { spec } }) =>
-    [...getOwnedVolumes(spec), spec.iso?.volume].some((volume) => volume?.pool.name === pool),
+    [...getOwnedVolumes(spec), spec.iso?.volume, spec.secondIso?.volume].some((volume) => volume?.pool.name === pool),
   );
 
 const summarizeScans = (scans: readonly ScanRecord[]): Pool['lastScan'] => {

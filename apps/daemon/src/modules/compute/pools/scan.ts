@@ -7,6 +7,7 @@ import type { PoolScanResult, PoolVolume } from '@quorate/core/api/pools';
 import { baseImageName } from '@quorate/core/compute/image-calls';
 import { poolCalls } from '@quorate/core/compute/pool-calls';
 import { getOwnedVolumes } from '@quorate/core/compute/vm';
+import { getAllDisks, getInsertedIsos } from '@quorate/core/compute/vm-disks';
 import { withTimeout } from '@quorate/kit/abort';
 import type { Stored } from '../../../platform/store/records';
 import { commit } from '../../../platform/store/txn';
@@ -87,7 +88,7 @@ const readKnownVolumes = async (
       // A job may be creating, migrating or deleting the VM's volumes.
       const isNeeded = task === null || task.isDone;
       const ownedVolumes = getOwnedVolumes(spec).filter((volume) => volume.pool.name === pool);
-      const imageUsers = [...spec.disks, ...(spec.iso === null ? [] : [spec.iso])].filter(
+      const imageUsers = [...getAllDisks(spec), ...getInsertedIsos(spec)].filter(
         ({ volume }) => isNeeded && volume.pool.name === pool,
       );
       return [

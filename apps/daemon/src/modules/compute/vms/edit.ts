@@ -1,21 +1,25 @@
 /** Edits a VM's settings (CPUs, memory, NICs, ISO image, high availability and start order) and resizes its disks. */
 import type { EditVmInput, ResizeVmInput } from '@quorate/core/api/vms';
-import { getNicAddresses, type VmSpec } from '@quorate/core/compute/vm';
+import { getNicAddresses } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { getAllDisks, withChangedDisk } from '@quorate/core/compute/vm-disks';
+import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { z } from 'zod';
 import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
 import { getCustomNetworkWarnings } from './cloud-init';
 import type { VmsDeps } from './deps';
+import { requireDisk } from './disks';
 import { planEditedSettings } from './hardware';
-import { requireImage } from './new-vm-image';
+import { validateIsos, withInsertedIsos } from './isos';
 import { createOperationFactory, defineOnNode } from './operation';
 import { getRequirements, planPlacementRules, readPlacementState } from './placement-state';
+import { validateDisks } from './plan-disks';
 import { requireStopped } from './queries';
 import { requireQuota } from './quota';
 import type { VmRecord } from './store';
-import { defineTaskHandler, type TaskHandler } from './tasks';
+import { defineTaskHandler, type TaskHandler, updateTaskRecord } from './tasks';
 
 /** Creates the API methods that edit a VM and resize a disk. */
 export const createEditOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
@@ -24,27 +28,17 @@ export const createEditOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
   return {
     edit: defineChange('vm.edit', (record, input: EditVmInput, signal) => planEdit(deps, { record, input }, signal)),
     resize: defineOperation('vm.grow', async ({ spec }, { disk, sizeBytes }: ResizeVmInput, signal) => {
-      const currentBytes = spec.disks[disk]?.sizeBytes;
-      if (currentBytes === undefined)
-        throw new AppError('NOT_FOUND', {
-          message: `VM ${spec.name} has no disk ${disk}`,
-          hint: 'Disks are numbered from 0.',
-        });
+      const currentBytes = requireDisk(spec, disk).sizeBytes;
       if (sizeBytes <= currentBytes)
         throw new AppError('INVALID_INPUT', {
           message: `the new size must be larger than the current disk size of ${formatBytes(currentBytes)}`,
           hint: 'Specify a larger size. Disks cannot be shrunk.',
         });
-      requireQuota(deps.config, await deps.store.inventory(signal), withResizedDisk(spec, { disk, sizeBytes }));
+      requireQuota(deps.config, await deps.store.inventory(signal), withChangedDisk(spec, disk, { sizeBytes }));
       return { payload: { disk, sizeBytes } };
     }),
   };
 };
-
-const withResizedDisk = (spec: VmSpec, { disk, sizeBytes }: Omit<ResizeVmInput, 'name'>): VmSpec => ({
-  ...spec,
-  disks: spec.disks.map((entry, index) => (index === disk ? { ...entry, sizeBytes } : entry)),
-});
 
 /**
  * Plans an edit. The new spec is recorded immediately, so that no other VM gets its addresses. Attaching an ISO
@@ -59,13 +53,12 @@ const planEdit = async (
   const { cpus = current.cpus, memoryBytes = current.memoryBytes, ha = current.ha } = input;
   const { inventory, nodes, planNics, place, pool, requireSizeFits } = await readPlacementState(deps, signal);
   if (ha !== current.ha) await requireStopped(deps, { record, to: 'change its high availability setting' }, signal);
-  const unsharedDisk = current.disks.find(({ volume }) => !pool(volume.pool.name).isShared);
+  const unsharedDisk = getAllDisks(current).find(({ volume }) => !pool(volume.pool.name).isShared);
   if (ha && unsharedDisk !== undefined)
     throw new AppError('INVALID_INPUT', {
       message: `high availability requires a shared storage pool, but VM ${current.name} has a disk in pool ${unsharedDisk.volume.pool.name}, which is not shared`,
       hint: `Migrate the VM to a shared pool first: "quorate vm migrate ${current.name} --pool POOL".`,
     });
-  if (typeof input.iso === 'string') await requireImage(deps, { name: input.iso, kind: 'iso' }, signal);
   const nics =
     input.nics === undefined
       ? current.nics
@@ -84,7 +77,10 @@ const planEdit = async (
     nics,
     snapshots,
     iso: input.iso === null ? null : current.iso,
+    secondIso: input.secondIso === null ? undefined : current.secondIso,
   };
+  validateDisks(spec, getAllDisks(spec));
+  await validateIsos(deps, { vm: spec, iso: input.iso, secondIso: input.secondIso }, signal);
   requireQuota(deps.config, inventory, spec);
   // Only capacity is checked. New rules may exclude the current node, because they apply to the VM's next placement.
   const isGrowing =
@@ -94,9 +90,9 @@ const planEdit = async (
   else if (isGrowing) requireSizeFits(spec);
   return {
     record: { ...record, spec },
-    payload: { iso: input.iso ?? null },
+    payload: { iso: input.iso ?? null, ...(input.secondIso && { secondIso: input.secondIso }) },
+    needsJob: typeof input.iso === 'string' || typeof input.secondIso === 'string',
     warnings: input.nics === undefined ? [] : getCustomNetworkWarnings(spec),
-    needsJob: typeof input.iso === 'string',
     allocationGuard: inventory.allocationGuard,
   };
 };
@@ -105,15 +101,13 @@ const planEdit = async (
 export const createEditHandlers = (deps: VmsDeps): readonly TaskHandler[] => [
   defineTaskHandler(deps, {
     kind: 'vm.edit',
-    shape: { iso: z.string().nullable() },
-    work: async ({ iso: image }, task) => {
-      const { spec, node } = task.record;
-      const pool = spec.disks[0]?.volume.pool;
-      if (image === null || pool === undefined) return defineOnNode(task, spec);
-      return defineOnNode(task, {
-        ...spec,
-        iso: { image, volume: await deps.pools.provideImage({ image, node, pool }, task.run) },
-      });
+    shape: { iso: z.string().nullable(), secondIso: z.string().optional() },
+    work: async (images, task) => {
+      const spec = await withInsertedIsos(deps, task, images);
+      if (getVmSettings(spec).hardwareVersion === 1) return defineOnNode(task, spec);
+      // The image is recorded before the guest gets it, so that it cannot be deleted while it is in the drive.
+      await updateTaskRecord(deps, { name: spec.name, run: task.run }, (record) => ({ ...record, spec }));
+      return void (await task.call(vmCalls.apply, { ...task.fenced, spec }));
     },
   }),
   defineTaskHandler(deps, {
@@ -121,7 +115,7 @@ export const createEditHandlers = (deps: VmsDeps): readonly TaskHandler[] => [
     shape: { disk: z.number(), sizeBytes: z.number() },
     work: async (resize, task) => {
       await task.call(vmCalls.resizeDisk, { ...task.fenced, ...resize });
-      return defineOnNode(task, withResizedDisk(task.record.spec, resize));
+      return defineOnNode(task, withChangedDisk(task.record.spec, resize.disk, { sizeBytes: resize.sizeBytes }));
     },
   }),
 ];

@@ -7,6 +7,7 @@ import type { MigrateVmInput, VmTask } from '@quorate/core/api/vms';
 import { migrationCalls } from '@quorate/core/compute/migration-calls';
 import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { ComputeNameSchema } from '@quorate/core/compute/vm';
+import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { requireFeature } from '@quorate/core/versions/features';
 import { withTimeout } from '@quorate/kit/abort';
@@ -57,7 +58,7 @@ const planTask = async (
   const { spec, node: from, wanted } = record;
   if (liveOnly) requireFeature('live-only-migration', deps.observer.feed.get().members);
   const { inventory, place, pool } = await readPlacementState(deps, signal);
-  const isNewPool = name !== undefined && spec.disks.some(({ volume }) => volume.pool.name !== name);
+  const isNewPool = name !== undefined && getAllDisks(spec).some(({ volume }) => volume.pool.name !== name);
   if (node === from && !isNewPool)
     throw new AppError('INVALID_INPUT', {
       message: `VM ${spec.name} is already on node ${from}`,
@@ -68,7 +69,7 @@ const planTask = async (
       message: `VM ${spec.name} has high availability enabled, which requires a shared storage pool, but pool ${name} is not shared`,
       hint: 'Choose a shared pool, or disable high availability for the VM.',
     });
-  const pools = spec.disks.map(({ volume }) => ({
+  const pools = getAllDisks(spec).map(({ volume }) => ({
     name: name ?? volume.pool.name,
     bytes: isNewPool || !pool(volume.pool.name).isShared ? 0 : null,
   }));
@@ -148,7 +149,8 @@ export const createMigrationHandler = (deps: VmsDeps) =>
     shape: PAYLOAD_SHAPE,
     work: async (route, task) => {
       const { record, run } = task;
-      const { id, name, disks } = record.spec;
+      const { id, name } = record.spec;
+      const disks = getAllDisks(record.spec);
       const settle = (node: string, signal: AbortSignal) =>
         deps.links.call({ node, call: migrationCalls.settle }, { id }, { signal });
       const isCommitted =

@@ -20,11 +20,20 @@ import {
   planMigration,
 } from '@quorate/core/compute/migration-plan';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
-import { hasProcess, isPausedByDisk, type VmSpec, type VmStatus, type Volume } from '@quorate/core/compute/vm';
+import {
+  hasProcess,
+  isPausedByDisk,
+  type VmIso,
+  type VmSpec,
+  type VmStatus,
+  type Volume,
+} from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { findDisk, getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { joinStreams } from '@quorate/kit/wire-stream';
 import type { VmsDeps } from './deps';
+import { provideIso, withInsertedIsos } from './isos';
 import { readPlacementState } from './placement-state';
 import { type TaskContext, updateTaskRecord } from './tasks';
 
@@ -54,8 +63,11 @@ type SourceProcess = {
   readonly memoryBytes: number;
   readonly hosts: readonly [MigrationHost, MigrationHost];
 };
-/** `recordPause` stores in the VM's record that this job pauses the VM. */
-type MarkingDeps = Pick<VmsDeps, 'generation' | 'links'> & { readonly recordPause: () => Promise<void> };
+/** `recordPause` stores in the VM's record that this job pauses the VM. `provideBootIso` copies an image to the target. */
+type MarkingDeps = Pick<VmsDeps, 'generation' | 'links'> & {
+  readonly recordPause: () => Promise<void>;
+  readonly provideBootIso?: (image: string) => Promise<VmIso>;
+};
 
 const SHUTDOWN_TIMEOUT_MS = 120_000;
 const PAUSE_REASON =
@@ -85,6 +97,7 @@ export const transferVm = async (
     isShared: (name) => pool(name).isShared,
   });
   const { spec, bases } = await provideImages(deps, { spec: plan.spec, node: to }, run);
+  const provideBootIso = (image: string) => provideIso(deps, { record: { spec, node: to }, run }, image);
   const recordPause = () =>
     updateTaskRecord(deps, { name: spec.name, run }, (current) => ({ ...current, pausedByJobId: run.id }));
   const {
@@ -93,7 +106,7 @@ export const transferVm = async (
     savedMemory,
     eventSuffix,
   } = await markNodes(
-    { links, generation: deps.generation, recordPause },
+    { links, generation: deps.generation, recordPause, provideBootIso },
     { ...migration, plan: { ...plan, spec } },
     task,
   );
@@ -114,8 +127,8 @@ export const transferVm = async (
     else
       await target(volumeCalls.create, {
         volume,
-        sizeBytes: spec.disks[disk]?.sizeBytes ?? 0,
-        base: bases[disk] ?? null,
+        sizeBytes: findDisk(spec, disk)?.sizeBytes ?? 0,
+        base: bases.get(disk) ?? null,
       });
   }
   if (!isSameNode) await target(migrationCalls.prepare, { ...step, luggage: handover, memoryBytes });
@@ -171,7 +184,8 @@ export const markNodes = async (
 
   const oldVolumes = copies.map((copy) => copy.from);
   const newVolumes = [...copies.map((copy) => copy.to), ...(savedMemory === undefined ? [] : [savedMemory])];
-  const mark = { attempt, generation: deps.generation };
+  const bootIso = live?.status.bootIso && (await deps.provideBootIso?.(live.status.bootIso));
+  const mark = { attempt, generation: deps.generation, ...(bootIso && { bootIso }) };
   // A 0.3.2 target starts its process with the memory size in the spec that it is given here.
   const targetSpec =
     live !== null && live.hosts[1].protocol < MIGRATION_PROTOCOL ? { ...spec, memoryBytes: live.memoryBytes } : spec;
@@ -292,22 +306,17 @@ export const resumeIfPausedByJob = async (
   }));
 };
 
-/** Copies the disks' base images and the ISO to the target. `bases` is indexed like the spec's disks. */
+/** Copies the disks' base images and the ISO images to the target. `bases` has the base of each disk, by slot. */
 const provideImages = async (
-  { pools }: VmsDeps,
+  deps: VmsDeps,
   { spec, node }: { readonly spec: VmSpec; readonly node: string },
   run: TaskContext['run'],
 ) => {
-  const bases = [];
-  for (const { image, volume } of spec.disks)
-    bases.push(image === null ? null : await pools.provideImage({ image, node, pool: volume.pool }, run));
-  const iso = spec.iso;
-  const pool = spec.disks[0]?.volume.pool;
-  if (iso === null || pool === undefined) return { spec, bases };
-  return {
-    spec: { ...spec, iso: { ...iso, volume: await pools.provideImage({ image: iso.image, node, pool }, run) } },
-    bases,
-  };
+  const bases = new Map<number, Volume>();
+  for (const { image, volume, slot } of getAllDisks(spec))
+    if (image !== null) bases.set(slot, await deps.pools.provideImage({ image, node, pool: volume.pool }, run));
+  const images = { iso: spec.iso?.image, secondIso: spec.secondIso?.image };
+  return { spec: await withInsertedIsos(deps, { record: { spec, node }, run }, images), bases };
 };
 
 type ChannelEndpoints = {

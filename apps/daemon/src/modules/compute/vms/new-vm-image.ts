@@ -114,9 +114,11 @@ const findDiskImage = async (deps: VmsDeps, { request, nodes }: NewVm, signal: A
   return { ...image, defaults: { ...image.defaults, ...entry.defaults } };
 };
 
-const getMinDiskBytes = (image: NewVmImage | null): number => Math.ceil((image?.virtualBytes ?? 0) / MIB) * MIB;
+/** Returns the smallest disk size in bytes that holds the image, or 0 without an image. */
+export const getMinDiskBytes = (image: NewVmImage | null): number => Math.ceil((image?.virtualBytes ?? 0) / MIB) * MIB;
 
-const requireDiskFits = (diskBytes: number, image: NewVmImage | null): void => {
+/** Throws `INVALID_INPUT` if the image does not fit into a disk of this size. */
+export const requireDiskFits = (diskBytes: number, image: NewVmImage | null): void => {
   const minBytes = getMinDiskBytes(image);
   if (diskBytes < minBytes)
     throw new AppError('INVALID_INPUT', {

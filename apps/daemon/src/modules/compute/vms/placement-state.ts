@@ -141,6 +141,7 @@ export const getRequirements = ({
   cpus,
   memoryBytes,
   disks,
+  unusedDisks = [],
   nics,
   placement,
   ...settings
@@ -148,7 +149,7 @@ export const getRequirements = ({
   name,
   cpus,
   memoryBytes,
-  pools: disks.map(({ volume }) => ({ name: volume.pool.name, bytes: null })),
+  pools: [...disks, ...unusedDisks].map(({ volume }) => ({ name: volume.pool.name, bytes: null })),
   nics,
   placement,
   capabilities: getRequiredCapabilities(settings),

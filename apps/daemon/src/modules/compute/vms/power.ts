@@ -2,15 +2,18 @@
  * Starts, stops, reboots, resets, pauses and resumes a VM. A start and a stop change the VM's spec. Their job handlers
  * serve failover, drains and clusters that still run 0.3.2. The job handler for reboots is in `reboot.ts`.
  */
-import type { RebootVmInput, StopVmInput } from '@quorate/core/api/vms';
+import type { RebootVmInput, StartVmInput, StopVmInput } from '@quorate/core/api/vms';
+import { requireHardwareVersion2 } from '@quorate/core/compute/hardware-rules';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { z } from 'zod';
 import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
 import type { VmsDeps } from './deps';
 import { hasLostItsNode, planOnAnotherNode } from './failover';
+import { provideIso, validateIsos } from './isos';
 import { createOperationFactory, type Named } from './operation';
 import { getRequirements, readPlacementState } from './placement-state';
+import { requireStopped } from './queries';
 import { requireRebootable } from './reboot';
 import { requireNotRunningElsewhere } from './running-elsewhere';
 import type { VmRecord } from './store';
@@ -29,6 +32,16 @@ const planStop = (record: VmRecord, { wait, force }: StopVmInput): ChangePlan =>
   };
 };
 
+const requireBootableFromIso = async (
+  deps: VmsDeps,
+  { record, bootIso }: { readonly record: VmRecord; readonly bootIso: string },
+  signal: AbortSignal,
+): Promise<void> => {
+  requireHardwareVersion2(record.spec, 'booting once from an ISO image');
+  await validateIsos(deps, { vm: record.spec, iso: bootIso }, signal);
+  await requireStopped(deps, { record, to: 'start it from an ISO image' }, signal);
+};
+
 /** Creates the operation that stops a VM with a job. A drain uses it, because a drain responds with jobs. */
 export const createStopJobOperation = (deps: VmsDeps) => createOperationFactory(deps)('vm.stop', planStop);
 
@@ -37,7 +50,10 @@ export const createPowerOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
   const defineOperation = createOperationFactory(deps);
   const defineChange = createChangeFactory(deps, hooks);
   return {
-    start: defineChange('vm.start', async (record, _input: Named, signal) => {
+    start: defineChange('vm.start', async (record, { bootIso }: StartVmInput, signal) => {
+      if (bootIso !== undefined) await requireBootableFromIso(deps, { record, bootIso }, signal);
+      // The image may have to be copied into the VM's pool first, which needs a job.
+      const bootOnce = bootIso === undefined ? {} : { payload: { bootIso }, needsJob: true };
       const starting: VmRecord = {
         ...record,
         wanted: 'running',
@@ -46,10 +62,10 @@ export const createPowerOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
       const power = { state: 'running' } as const;
       const { memoryBytes } = record.spec;
       if (await hasLostItsNode(deps, record, signal))
-        return { ...(await planOnAnotherNode(deps, { record: starting, memoryBytes }, signal)), power };
+        return { ...(await planOnAnotherNode(deps, { record: starting, memoryBytes }, signal)), ...bootOnce, power };
       const { inventory, place } = await readPlacementState(deps, signal);
       await place({ ...getRequirements(record.spec), node: record.node, acceptsOfflineNode: true });
-      return { record: starting, power, allocationGuard: inventory.allocationGuard };
+      return { ...bootOnce, record: starting, power, allocationGuard: inventory.allocationGuard };
     }),
     stop: defineChange('vm.stop', planStop),
     reboot: defineOperation('vm.reboot', async (record, { wait = SHUTDOWN_TIMEOUT_MS }: RebootVmInput, signal) => {
@@ -79,11 +95,12 @@ export const createPowerHandlers = (deps: VmsDeps): readonly TaskHandler[] => {
   return [
     defineTaskHandler(deps, {
       kind: 'vm.start',
-      shape: {},
-      work: async (_, task) => {
+      shape: { bootIso: z.string().optional() },
+      work: async ({ bootIso: image }, task) => {
+        const bootIso = image === undefined ? undefined : await provideIso(deps, task, image);
         await requireNotRunningElsewhere(deps, task.record, task.run.signal);
-        await task.call(vmCalls.start, { ...task.fenced, spec: task.record.spec });
-        return void (await recordEvent('vm.started', task));
+        await task.call(vmCalls.start, { ...task.fenced, spec: task.record.spec, bootIso });
+        return void (await recordEvent('vm.started', task, bootIso && ` from ISO image ${image}`));
       },
     }),
     defineTaskHandler(deps, {

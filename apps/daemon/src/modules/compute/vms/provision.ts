@@ -12,6 +12,7 @@ import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import {
   ComputeNameSchema,
   getOwnedVolumes,
+  getSlot,
   type PoolLocation,
   type VmSpec,
   type Volume,
@@ -26,8 +27,10 @@ import { confirmRecord, isConfirmed } from './confirm-restored-records';
 import { createOrRollBack } from './delete';
 import type { VmsDeps } from './deps';
 import { planNewSettings } from './hardware';
+import { validateIsos, withInsertedIsos } from './isos';
 import { applyImageDefaults, withDownloadedImage } from './new-vm-image';
 import { getRequirements, type PlacementState, planPlacementRules, readPlacementState } from './placement-state';
+import { planNewVmDisks, withFirstDiskFields } from './plan-disks';
 import { requireStopped } from './queries';
 import { requireQuota } from './quota';
 import { planRestoredVm } from './restore-plan';
@@ -118,8 +121,11 @@ const planCreate = async (deps: VmsDeps, request: CreateVmInput, context: Reques
   const seedPlan = await planNewSeed(deps, { name, cloudInit, image, nics }, context);
   if (!start) cluster.requireSizeFits(input);
   const settings = planNewSettings(deps, { input, image: (image ?? iso)?.defaults, nodes: cluster.nodes });
+  await validateIsos(deps, { vm: { ...settings, name }, secondIso: input.secondIso }, signal);
   const pool = await choosePool(input, cluster);
-  const pools = [{ name: pool.name, bytes: 0 }];
+  const first = { pool, sizeBytes: input.diskBytes, image: image?.name ?? null };
+  const plannedDisks = await planNewVmDisks(deps, { input, settings, cluster, first }, signal);
+  const pools = plannedDisks.map((disk) => ({ name: disk.pool.name, bytes: 0 }));
   const node = await cluster.place({
     name,
     cpus,
@@ -132,7 +138,10 @@ const planCreate = async (deps: VmsDeps, request: CreateVmInput, context: Reques
     capabilities: getRequiredCapabilities(settings),
   });
   const { fields, volume } = newVmIdentity(deps, name, context);
-  const disks = [{ volume: volume(pool, 'disk0', 'qcow2'), sizeBytes: input.diskBytes, image: image?.name ?? null }];
+  const disks = plannedDisks.map(({ pool: diskPool, ...disk }, slot) => ({
+    ...disk,
+    volume: volume(diskPool, `disk${slot}`, 'qcow2'),
+  }));
   const seed = seedPlan.summary === undefined ? null : volume(pool, 'seed', 'raw');
   const access = {
     loginUser: seedPlan.user,
@@ -143,7 +152,12 @@ const planCreate = async (deps: VmsDeps, request: CreateVmInput, context: Reques
   requireQuota(deps.config, cluster.inventory, spec);
   return {
     records: [withMetadata(newStoredVm(spec, node, start), { labels: input.labels, description: input.description })],
-    payload: { iso: iso?.name ?? null, ...seedPlan.payload, hasDefaultSize: request.diskBytes === undefined },
+    payload: {
+      iso: iso?.name ?? null,
+      ...(input.secondIso && { secondIso: input.secondIso }),
+      ...seedPlan.payload,
+      hasDefaultSize: request.diskBytes === undefined,
+    },
     secrets: Object.keys(seedPlan.payload),
     warnings: seedPlan.warnings,
     allocationGuard: cluster.inventory.allocationGuard,
@@ -183,12 +197,13 @@ const planClone = async (
   const { fields, volume } = newVmIdentity(deps, as, context);
   const disks = originalSpec.disks.map((disk, index) => ({
     ...disk,
-    volume: volume(disk.volume.pool, `disk${index}`, disk.volume.format),
+    volume: volume(disk.volume.pool, `disk${getSlot(disk, index)}`, disk.volume.format),
   }));
   const spec = {
     ...originalSpec,
     ...fields,
     disks,
+    unusedDisks: undefined,
     nics,
     seed: originalSpec.seed && volume(originalSpec.seed.pool, 'seed', originalSpec.seed.format),
   };
@@ -258,7 +273,11 @@ export const createProvisioning = (deps: VmsDeps, watch: (task: VmTask) => void)
   return {
     /** Creates a VM. Throws `CONFLICT`, `NOT_FOUND`, `IMAGE_INVALID`, `QUOTA_EXCEEDED`, and placement errors. */
     create: (input: CreateVmInput, context: RequestContext) =>
-      submit({ name: input.name, kind: 'vm.create' }, () => planCreate(deps, input, context), context),
+      submit(
+        { name: input.name, kind: 'vm.create' },
+        () => planCreate(deps, withFirstDiskFields(input), context),
+        context,
+      ),
     /** Restores a backup as a new VM. Throws the same errors as `create`. */
     restore: (input: RestoreVmBackupInput, context: RequestContext) =>
       submit({ name: input.as, kind: 'vm.restore' }, () => planRestore(deps, input, context), context),
@@ -300,22 +319,25 @@ const defineProvisioningHandler = <Shape extends z.ZodRawShape>(
 export const createProvisioningHandlers = (deps: VmsDeps, watch: (task: VmTask) => void): readonly TaskHandler[] => [
   defineProvisioningHandler(deps, {
     kind: 'vm.create',
-    shape: { iso: z.string().nullable(), ...SEED_PAYLOAD_SHAPE, hasDefaultSize: z.boolean().optional() },
-    work: async ({ iso, hasDefaultSize = false, ...seed }, planned) => {
+    shape: {
+      iso: z.string().nullable(),
+      secondIso: z.string().optional(),
+      ...SEED_PAYLOAD_SHAPE,
+      hasDefaultSize: z.boolean().optional(),
+    },
+    work: async ({ iso, secondIso, hasDefaultSize = false, ...seed }, planned) => {
       // The replica that accepted the request may have died, so this replica also watches for a failure of the job.
       watch({ name: planned.record.spec.name, node: planned.record.node, jobId: planned.run.id });
       const task = await withDownloadedImage(deps, planned, hasDefaultSize);
       const { record, run, call } = task;
       const provideImage = (image: string, { pool }: Volume) =>
         deps.pools.provideImage({ image, node: record.node, pool }, run);
-      let { spec } = record;
-      for (const { volume, sizeBytes, image } of spec.disks) {
+      for (const { volume, sizeBytes, image } of record.spec.disks) {
         const base = image === null ? null : await provideImage(image, volume);
         await call(volumeCalls.create, { volume, sizeBytes, base });
-        if (iso === null || spec.iso !== null) continue;
-        spec = { ...spec, iso: { image: iso, volume: await provideImage(iso, volume) } };
-        await updateTaskRecord(deps, { name: spec.name, run }, (current) => ({ ...current, spec }));
       }
+      const spec = await withInsertedIsos(deps, task, { iso, secondIso });
+      if (iso || secondIso) await updateTaskRecord(deps, { name: spec.name, run }, (current) => ({ ...current, spec }));
       await writeNewSeed(task, seed);
       await defineAndStart(deps, task, spec);
     },

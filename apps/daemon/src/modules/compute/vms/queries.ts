@@ -18,6 +18,7 @@ import type { VmsDeps } from './deps';
 import { getQuota, trackUsedAmounts } from './quota';
 import { describeSshAccess } from './ssh-forward';
 import { toReadyCondition } from './status';
+import { toStorageFields } from './storage-fields';
 import type { VmRecord, VmReport, VmResource } from './store';
 import { findVm, getPendingJob, isJobActive, throwVmNotFound } from './tasks';
 
@@ -185,14 +186,8 @@ export const toVm = async (deps: VmsDeps, vm: VmResource, signal: AbortSignal): 
     node,
     ...toStatusFields(deps, vm),
     placementProblem: findPlacementProblem(deps, vm),
-    disks: spec.disks.map(({ volume, sizeBytes, image }) => ({
-      pool: volume.pool.name,
-      volume: volume.name,
-      sizeBytes,
-      image,
-    })),
+    ...toStorageFields(spec, getReport(deps, vm)),
     cloudInit: spec.cloudInit,
-    iso: spec.iso?.image ?? null,
     nics: spec.nics.map((nic) => ({
       ...nic,
       network: nic.network.name,

@@ -21,10 +21,10 @@ const formatAmount = (resource: keyof Amounts, amount: number): string =>
 
 const sumAmounts = (specs: readonly VmSpec[]): Amounts => {
   const total = { vms: specs.length, cpus: 0, memoryBytes: 0, diskBytes: 0 };
-  for (const { cpus, memoryBytes, disks } of specs) {
+  for (const { cpus, memoryBytes, disks, unusedDisks = [] } of specs) {
     total.cpus += cpus;
     total.memoryBytes += memoryBytes;
-    for (const { sizeBytes } of disks) total.diskBytes += sizeBytes;
+    for (const { sizeBytes } of [...disks, ...unusedDisks]) total.diskBytes += sizeBytes;
   }
   return total;
 };

@@ -19,6 +19,7 @@ import {
   NamedVmSchema,
   RebootVmInputSchema,
   ResizeVmInputSchema,
+  StartVmInputSchema,
   StopVmInputSchema,
   VmChangeProgressSchema,
   VmChangeSchema,
@@ -38,6 +39,7 @@ import { type RestMeta, t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
 import { streamUntil } from '../../../platform/rpc/stream';
 import { openConsole } from '../consoles/router';
+import { diskRoutes } from './disks-router';
 import type { VmsService } from './service';
 
 declare module '../../../platform/rpc/services' {
@@ -165,8 +167,8 @@ export const vmsRouter = t.router({
   )
     .input(SetCloudInitInputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vms.setCloudInit(input, toMutationContext(ctx, signal))),
-  start: changeProcedure('POST', `${VM_PATH}/start`, 'Start a VM')
-    .input(VmNameInput)
+  start: changeProcedure('POST', `${VM_PATH}/start`, 'Start a VM, optionally from an ISO image')
+    .input(StartVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.start(input, toMutationContext(ctx, signal))),
   stop: changeProcedure('POST', `${VM_PATH}/stop`, 'Shut down a VM gracefully (ACPI), or power it off with `force`')
     .input(StopVmInputSchema.strict())
@@ -190,6 +192,7 @@ export const vmsRouter = t.router({
   resize: taskProcedure('POST', `${VM_PATH}/resize`, 'Increase the size of a VM disk')
     .input(ResizeVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.resize(input, toMutationContext(ctx, signal))),
+  ...diskRoutes,
   snapshot: taskProcedure('PUT', SNAPSHOT_PATH, 'Create a VM snapshot, including memory if the VM is running')
     .input(SnapshotInput)
     .mutation(({ ctx, input, signal }) => ctx.services.vms.snapshot(input, toMutationContext(ctx, signal))),

@@ -21,6 +21,7 @@ import { createCloudInitHandler, createCloudInitOperation } from './cloud-init';
 import { startConverging } from './converge';
 import { createDeleteHandler, createDeleteOperation } from './delete';
 import type { VmsContext, VmsDeps, VmsServiceDeps } from './deps';
+import { createDiskHandlers, createDiskOperations } from './disks';
 import { createEditHandlers, createEditOperations } from './edit';
 import { startFailoverLoop } from './failover';
 import { createVmLocator } from './locator';
@@ -79,6 +80,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
     ...createProvisioningHandlers(deps, watch),
     ...createPowerHandlers(deps),
     ...createEditHandlers(deps),
+    ...createDiskHandlers(deps),
     ...createSnapshotHandlers(deps),
     createDeleteHandler(deps),
     createRebootHandler(deps),
@@ -106,6 +108,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
       ...power,
       ...createEditOperations(deps, hooks),
       setCloudInit: createCloudInitOperation(deps),
+      ...createDiskOperations(deps, hooks),
       ...createSnapshotOperations(deps),
       ...createDeleteOperation(deps),
       migrate,

@@ -2,6 +2,7 @@
 import type { VmSnapshotInput } from '@quorate/core/api/vms';
 import { ComputeNameSchema, type VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { withSnapshotDisks } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { toDesiredState } from './confirm-restored-records';
@@ -70,9 +71,14 @@ export const createSnapshotHandlers = (deps: VmsDeps): readonly TaskHandler[] =>
         await requireNotRunningElsewhere(deps, task.record, task.run.signal);
         // Send the spec first, because a canceled edit may not have reached the node. If that edit enabled HA, the VM
         // would otherwise run without a claim.
-        const withSpec = await defineOnNode(task, { ...task.record.spec, revertedBy: task.run.id });
+        const spec = { ...task.record.spec, revertedBy: task.run.id };
+        await defineOnNode(task, spec);
         const status = await task.call(vmCalls.revert, { ...task.fenced, name, hasMemory }, 'revert');
-        return (record) => ({ ...withSpec(record), wanted: toDesiredState(status) });
+        return (record) => ({
+          ...record,
+          spec: withSnapshotDisks(spec, requireSnapshot(spec, name)),
+          wanted: toDesiredState(status),
+        });
       },
     }),
     defineTaskHandler(deps, {

@@ -1,6 +1,7 @@
 /** Summarizes all VMs for the dashboard's overview: their states, their resources and their running tasks. */
 import type { Pool } from '@quorate/core/api/pools';
 import type { VmSummary } from '@quorate/core/api/vms';
+import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { getOpenChange } from './change-state';
 import type { VmsDeps } from './deps';
@@ -42,7 +43,7 @@ export const createVmSummary = (deps: VmsDeps) => {
       const state = getVmState(deps, vm);
       summary.byState[state] = (summary.byState[state] ?? 0) + 1;
       if (getSilence(deps, node) !== null) summary.stale += 1;
-      summary.storageBytes.allocated += sum(spec.disks.map(({ sizeBytes }) => sizeBytes));
+      summary.storageBytes.allocated += sum(getAllDisks(spec).map(({ sizeBytes }) => sizeBytes));
       const usage = getUsage(deps, vm);
       summary.cpus.used += ((usage?.cpuPercent ?? 0) / 100) * spec.cpus;
       summary.memoryBytes.used += usage?.memoryBytes ?? 0;

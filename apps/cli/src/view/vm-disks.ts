@@ -1,0 +1,40 @@
+/** Formats the disks of a VM. */
+import type { Vm } from '@quorate/core/api/vms';
+import { describeDiskLimits, describeDiskState, type ListedDisk, listVmDisks } from '@quorate/core/text/vm-disks';
+import { formatBytes } from './format';
+import { type DisplayOptions, formatTable } from './table';
+
+/** Formats the table of `quorate vm disk list`. */
+export const formatVmDisks = (vm: Vm, display: DisplayOptions): string =>
+  formatTable<ListedDisk>(
+    [
+      { title: 'DISK', cell: ({ slot }) => String(slot) },
+      { title: 'SIZE', cell: ({ sizeBytes }) => formatBytes(sizeBytes) },
+      { title: 'POOL', cell: ({ pool }) => pool },
+      { title: 'BUS', cell: ({ bus }) => bus ?? 'virtio' },
+      { title: 'SERIAL', cell: ({ serial }) => serial ?? '-' },
+      { title: 'LIMITS', cell: (disk) => describeDiskLimits(disk) ?? '-' },
+      { title: 'STATE', cell: describeDiskState },
+    ],
+    listVmDisks(vm),
+    display,
+  );
+
+const formatDiskLine = (disk: ListedDisk): string =>
+  [
+    formatBytes(disk.sizeBytes),
+    `${disk.pool}/${disk.volume}`,
+    disk.image && `from image ${disk.image}`,
+    describeDiskLimits(disk),
+    (disk.isPending || !disk.isAttached) && describeDiskState(disk),
+  ]
+    .filter(Boolean)
+    .join(', ');
+
+/** Returns the lines of `quorate vm show` about disks and CD drives. */
+export const getStorageLines = (vm: Vm) => [
+  ...listVmDisks(vm).map((disk) => [`Disk ${disk.slot}`, formatDiskLine(disk)] as const),
+  ['ISO image', vm.iso] as const,
+  ['Second ISO image', vm.secondIso ?? null] as const,
+  ['Booted from', vm.bootIso ? `ISO image ${vm.bootIso}, until the VM is stopped` : null] as const,
+];

@@ -1,0 +1,48 @@
+/** Validates the ISO images for a VM's CD drives, and copies them into the pool of the VM's first disk. */
+import { requireHardwareVersion2 } from '@quorate/core/compute/hardware-rules';
+import type { VmIso, VmSpec } from '@quorate/core/compute/vm';
+import type { SomeVmSettings } from '@quorate/core/compute/vm-settings';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { JobRun } from '../../jobs/job-kind';
+import type { VmsDeps } from './deps';
+import { requireImage } from './new-vm-image';
+
+/** The names of the images to insert. Null or undefined inserts nothing. */
+type IsoNames = Partial<Record<'iso' | 'secondIso', string | null | undefined>>;
+type Destination = { readonly record: { readonly spec: VmSpec; readonly node: string }; readonly run: JobRun };
+
+/**
+ * Checks that the images can be inserted into a VM's drives.
+ *
+ * @throws The errors of `requireImage`, and AppError `INVALID_INPUT` if the VM has no second drive.
+ */
+export const validateIsos = async (
+  deps: VmsDeps,
+  { vm, iso, secondIso }: IsoNames & { readonly vm: SomeVmSettings & { readonly name: string } },
+  signal: AbortSignal,
+): Promise<void> => {
+  if (secondIso) requireHardwareVersion2(vm, 'a second CD drive');
+  for (const name of [iso, secondIso]) if (name) await requireImage(deps, { name, kind: 'iso' }, signal);
+};
+
+/** Makes an ISO image available to a VM on its node, and returns the image with its volume. */
+export const provideIso = async (
+  { pools }: VmsDeps,
+  { record: { spec, node }, run }: Destination,
+  image: string,
+): Promise<VmIso> => {
+  const pool = spec.disks[0]?.volume.pool;
+  if (pool === undefined) throw new AppError('VM_STATE', { message: `VM ${spec.name} has no disk` });
+  return { image, volume: await pools.provideImage({ image, node, pool }, run) };
+};
+
+/** Makes the images available to a VM on its node, and returns the VM's spec with these images in its drives. */
+export const withInsertedIsos = async (
+  deps: VmsDeps,
+  destination: Destination,
+  { iso, secondIso }: IsoNames,
+): Promise<VmSpec> => ({
+  ...destination.record.spec,
+  ...(iso && { iso: await provideIso(deps, destination, iso) }),
+  ...(secondIso && { secondIso: await provideIso(deps, destination, secondIso) }),
+});

@@ -1,0 +1,230 @@
+'use client';
+
+// The dialogs that add, change, detach and delete a VM's disks, and that change or boot from a CD.
+
+import { AddVmDiskInputSchema, EditVmDiskInputSchema } from '@quorate/core/api/vm-disks';
+import { EditVmInputSchema, StartVmInputSchema, type Vm } from '@quorate/core/api/vms';
+import type { ListedDisk } from '@quorate/core/text/vm-disks';
+import { Disc3, Play, Plus, Save, Trash2, Unplug } from 'lucide-react';
+import type { z } from 'zod';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { FormSelect, FormText } from '../../components/form/fields';
+import { FormDialog } from '../../components/form/form-dialog';
+import { toOptional } from '../../components/form/form-rules';
+import { useApiForm } from '../../components/form/use-api-form';
+import { useApi } from '../../lib/api-context';
+import { useComputeMutation, useImages, usePools } from '../../lib/compute-queries';
+import { formatBytes } from '../../lib/format';
+import { DISK_MESSAGE, gibToBytes, MIB } from './vm-draft';
+
+type Props = { readonly vm: Vm; readonly onClose: () => void };
+type DiskProps = Props & { readonly disk: ListedDisk };
+
+const BUS_OPTIONS = [
+  { value: 'virtio', label: 'VirtIO' },
+  { value: 'sata', label: 'SATA (no hot-plug)' },
+] as const;
+
+const toOptions = (entries: readonly { readonly name: string }[]) =>
+  entries.map(({ name }) => ({ value: name, label: name }));
+
+const useIsoOptions = () =>
+  toOptions((useImages().data?.images ?? []).filter(({ format, phase }) => format === 'iso' && phase === 'ready'));
+
+/** Creates an empty disk and attaches it. */
+export const AddDiskDialog = ({ vm, onClose }: Props) => {
+  const api = useApi();
+  const pools = usePools().data?.pools ?? [];
+  const { form, control } = useApiForm({
+    schema: AddVmDiskInputSchema,
+    defaultValues: { gib: '10', pool: vm.disks[0]?.pool ?? 'local', bus: vm.disks[0]?.bus ?? 'virtio' },
+    toInput: ({ gib, pool, bus }) => ({ name: vm.name, sizeBytes: gibToBytes(gib), pool, bus }),
+    fields: { sizeBytes: 'gib' },
+    messages: { gib: DISK_MESSAGE },
+  });
+  const add = useComputeMutation({
+    run: (input: z.input<typeof AddVmDiskInputSchema>, idempotency) => api.vms.addDisk.mutate(input, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <FormDialog
+      form={form}
+      title={`Add a disk to ${vm.name}`}
+      description="A running VM gets a VirtIO disk immediately, and a SATA disk at its next start."
+      verb="Add disk"
+      icon={Plus}
+      mutation={add}
+      errorTitle="Failed to add the disk"
+      onSubmit={(input) => add.mutate(input)}
+      onClose={onClose}
+    >
+      <FormText control={control} name="gib" label="Size (GiB)" inputMode="decimal" />
+      <FormSelect control={control} name="pool" label="Storage pool" options={toOptions(pools)} />
+      <FormSelect control={control} name="bus" label="Bus" options={BUS_OPTIONS} />
+    </FormDialog>
+  );
+};
+
+/** Changes the limits and the bus of a disk. */
+export const EditDiskDialog = ({ vm, disk: { slot, bus = 'virtio', limits }, onClose }: DiskProps) => {
+  const api = useApi();
+  const { form, control } = useApiForm({
+    schema: EditVmDiskInputSchema,
+    defaultValues: {
+      bus,
+      mibPerSecond: limits?.bytesPerSecond === undefined ? '' : String(limits.bytesPerSecond / MIB),
+      iops: String(limits?.iops ?? ''),
+    },
+    toInput: (values) => ({
+      name: vm.name,
+      disk: slot,
+      bus: values.bus,
+      bytesPerSecond: values.mibPerSecond === '' ? null : Math.round(Number(values.mibPerSecond) * MIB),
+      iops: values.iops === '' ? null : Number(values.iops),
+    }),
+    fields: { bytesPerSecond: 'mibPerSecond' },
+    messages: { mibPerSecond: 'Enter at least 1 MiB/s, or leave the field empty.' },
+  });
+  const edit = useComputeMutation({
+    run: (input: z.input<typeof EditVmDiskInputSchema>, idempotency) => api.vms.editDisk.mutate(input, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <FormDialog
+      form={form}
+      title={`Edit disk ${slot} of ${vm.name}`}
+      description="Limits apply immediately, and an empty field means no limit. A new bus applies at the next start."
+      verb="Save"
+      icon={Save}
+      mutation={edit}
+      errorTitle="Failed to update the disk"
+      onSubmit={(input) => edit.mutate(input)}
+      onClose={onClose}
+    >
+      <FormText control={control} name="mibPerSecond" label="Bandwidth limit (MiB/s)" inputMode="decimal" />
+      <FormText control={control} name="iops" label="IOPS limit" inputMode="numeric" />
+      <FormSelect control={control} name="bus" label="Bus" options={BUS_OPTIONS} />
+    </FormDialog>
+  );
+};
+
+/** Detaches an attached disk, or attaches an unused disk. */
+export const DiskAttachmentDialog = ({ vm: { name }, disk: { slot, isAttached, bus }, onClose }: DiskProps) => {
+  const api = useApi();
+  const verb = isAttached ? 'Detach' : 'Attach';
+  const change = useComputeMutation({
+    run: (_input: undefined, idempotency) =>
+      api.vms[isAttached ? 'detachDisk' : 'attachDisk'].mutate({ name, disk: slot }, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <ConfirmDialog
+      title={`${verb} disk ${slot} of ${name}?`}
+      verb={verb}
+      icon={isAttached ? Unplug : Plus}
+      name={null}
+      variant={isAttached ? 'danger' : 'primary'}
+      disabledReason={null}
+      busy={change.isPending}
+      failure={change.failure}
+      errorTitle={`Failed to ${verb.toLowerCase()} the disk`}
+      onConfirm={() => change.mutate(undefined)}
+      onClose={onClose}
+    >
+      <p>
+        {isAttached
+          ? 'Unmount the disk in the guest first. The VM keeps the data as an unused disk.'
+          : 'The disk gets the same slot and serial number as before.'}
+        {bus === 'sata' && ' SATA disks cannot be hot-plugged, so the change applies at the next start.'}
+      </p>
+    </ConfirmDialog>
+  );
+};
+
+/** Deletes an unused disk. */
+export const DeleteDiskDialog = ({ vm: { name }, disk: { slot, sizeBytes }, onClose }: DiskProps) => {
+  const api = useApi();
+  const remove = useComputeMutation({
+    run: (_input: undefined, idempotency) =>
+      api.vms.deleteDisk.mutate({ name, disk: slot, confirm: name }, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <ConfirmDialog
+      title={`Delete disk ${slot} of ${name}?`}
+      verb="Delete disk"
+      icon={Trash2}
+      name={name}
+      disabledReason={null}
+      busy={remove.isPending}
+      failure={remove.failure}
+      errorTitle="Failed to delete the disk"
+      onConfirm={() => remove.mutate(undefined)}
+      onClose={onClose}
+    >
+      <p>This permanently deletes all data on this {formatBytes(sizeBytes)} disk.</p>
+    </ConfirmDialog>
+  );
+};
+
+/** Inserts an ISO image into a CD drive, or ejects it. `drive` is the field of the VM that names the image. */
+export const ChangeCdDialog = ({ vm, drive, onClose }: Props & { readonly drive: 'iso' | 'secondIso' }) => {
+  const api = useApi();
+  const options = [{ value: '', label: 'Empty' }, ...useIsoOptions()];
+  const { form, control } = useApiForm({
+    schema: EditVmInputSchema,
+    defaultValues: { image: vm[drive] ?? '' },
+    toInput: ({ image }) => ({ name: vm.name, [drive]: toOptional(image) ?? null }),
+    fields: { [drive]: 'image' },
+  });
+  const edit = useComputeMutation({
+    run: (input: z.input<typeof EditVmInputSchema>, idempotency) => api.vms.edit.mutate(input, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <FormDialog
+      form={form}
+      title={`Change the CD of ${vm.name}`}
+      description={`The change applies ${vm.hardwareVersion === 1 ? 'at the next start' : 'immediately'}.`}
+      verb="Save"
+      icon={Disc3}
+      mutation={edit}
+      errorTitle="Failed to change the CD"
+      onSubmit={(input) => edit.mutate(input)}
+      onClose={onClose}
+    >
+      <FormSelect control={control} name="image" label="ISO image" options={options} />
+    </FormDialog>
+  );
+};
+
+/** Starts a stopped VM from an ISO image, without changing its configuration. */
+export const BootIsoDialog = ({ vm: { name }, onClose }: Props) => {
+  const api = useApi();
+  const options = [{ value: '', label: 'Select an image' }, ...useIsoOptions()];
+  const { form, control } = useApiForm({
+    schema: StartVmInputSchema,
+    defaultValues: { bootIso: '' },
+    toInput: ({ bootIso }) => ({ name, bootIso }),
+    messages: { bootIso: 'Select an ISO image.' },
+  });
+  const start = useComputeMutation({
+    run: (input: z.input<typeof StartVmInputSchema>, idempotency) => api.vms.start.mutate(input, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <FormDialog
+      form={form}
+      title={`Start ${name} from an ISO image`}
+      description="The VM boots from this image until it is stopped. The next start uses the normal boot order."
+      verb="Start"
+      icon={Play}
+      mutation={start}
+      errorTitle="Failed to start the VM"
+      onSubmit={(input) => start.mutate(input)}
+      onClose={onClose}
+    >
+      <FormSelect control={control} name="bootIso" label="ISO image" options={options} />
+    </FormDialog>
+  );
+};

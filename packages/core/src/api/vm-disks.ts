@@ -1,0 +1,74 @@
+/** API schemas for the disks of a VM. A disk is identified by its slot, which never changes. */
+import { z } from 'zod';
+import { ComputeNameSchema, DiskBusSchema, DiskLimitsSchema, MAX_DISKS } from '../compute/vm';
+
+const MIB = 2 ** 20;
+
+/** The size of a disk in bytes, from 1 MiB to 64 TiB. */
+export const DiskBytesSchema = z
+  .number()
+  .int()
+  .min(MIB, 'must be at least 1 MiB, specified in bytes')
+  .max(64 * 2 ** 20 * MIB)
+  .multipleOf(MIB, 'must be a multiple of 1 MiB, specified in bytes');
+
+/** A disk of a VM. The optional fields are missing in the responses of 0.3.2 replicas. */
+export const VmDiskInfoSchema = z.object({
+  /** If this is missing, the slot is the disk's index in the list. */
+  slot: z.number().int().optional(),
+  pool: z.string(),
+  volume: z.string(),
+  sizeBytes: z.number(),
+  image: z.string().nullable(),
+  bus: DiskBusSchema.optional(),
+  /** The serial number that the guest sees. Disks of hardware version 1 have none. */
+  serial: z.string().optional(),
+  limits: DiskLimitsSchema.optional(),
+  /** True if the running guest does not have this attached disk yet, or has not released this unused disk yet. */
+  isPending: z.boolean().optional(),
+});
+export type VmDiskInfo = z.infer<typeof VmDiskInfoSchema>;
+
+const Bus = DiskBusSchema.optional();
+
+/** A disk to create. */
+export const DiskRequestSchema = z.strictObject({
+  sizeBytes: DiskBytesSchema.optional().describe(
+    'Disk size in bytes. Default: the size of the image, or 1 GiB without an image.',
+  ),
+  image: z.string().min(1).max(100).optional().describe('Image to create the disk from. Default: an empty disk.'),
+  pool: ComputeNameSchema.optional().describe("Storage pool for the disk. Default: the pool of the VM's first disk."),
+  bus: Bus.describe("Bus of the disk. Default: the bus of the VM's profile. A SATA disk cannot be hot-plugged."),
+  limits: DiskLimitsSchema.strict().optional().describe('Limits for reads and writes together. Default: no limits.'),
+});
+export type DiskRequest = z.output<typeof DiskRequestSchema>;
+
+export const AddVmDiskInputSchema = z.object({ name: ComputeNameSchema, ...DiskRequestSchema.shape });
+export type AddVmDiskInput = z.output<typeof AddVmDiskInputSchema>;
+
+export const VmDiskInputSchema = z.object({
+  name: ComputeNameSchema,
+  disk: z
+    .number()
+    .int()
+    .min(0)
+    .max(MAX_DISKS - 1)
+    .describe('Slot of the disk.'),
+});
+export type VmDiskInput = z.output<typeof VmDiskInputSchema>;
+
+export const EditVmDiskInputSchema = VmDiskInputSchema.extend({
+  bus: Bus.describe('Bus of the disk. The change takes effect at the next start.'),
+  bytesPerSecond: DiskLimitsSchema.shape.bytesPerSecond
+    .nullable()
+    .describe('Limit for the bytes read and written per second. Use null to remove the limit.'),
+  iops: DiskLimitsSchema.shape.iops
+    .nullable()
+    .describe('Limit for the read and write operations per second. Use null to remove the limit.'),
+});
+export type EditVmDiskInput = z.output<typeof EditVmDiskInputSchema>;
+
+export const DeleteVmDiskInputSchema = VmDiskInputSchema.extend({
+  confirm: z.string().max(64).optional().describe("The VM name, as confirmation. The disk's data is destroyed."),
+});
+export type DeleteVmDiskInput = z.output<typeof DeleteVmDiskInputSchema>;

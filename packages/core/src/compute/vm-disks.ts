@@ -1,0 +1,90 @@
+/**
+ * Pure functions about the disks and CD drives of a VM. A disk keeps its slot from its creation to its deletion, also
+ * while it is detached, so the slot identifies the disk within its VM.
+ */
+import { getSlot, type VmDisk, type VmIso, type VmSnapshot, type VmSpec } from './vm';
+import { getVmSettings, type SomeVmSettings } from './vm-settings';
+
+/** A disk whose slot is explicit. */
+export type SlottedDisk = VmDisk & { readonly slot: number };
+type Disks = Pick<VmSpec, 'disks' | 'unusedDisks'>;
+
+/** The disk in this slot holds the memory of snapshots, so it cannot be detached. */
+export const FIRST_DISK_SLOT = 0;
+
+/** Returns the attached disks. A disk without a slot, as in a spec of 0.3.2, is in the slot with its index. */
+export const getAttachedDisks = ({ disks }: Pick<VmSpec, 'disks'>): SlottedDisk[] =>
+  disks.map((disk, index) => ({ ...disk, slot: getSlot(disk, index) }));
+
+/** Returns the attached and the unused disks, ordered by slot. */
+export const getAllDisks = (spec: Disks): SlottedDisk[] =>
+  [...getAttachedDisks(spec), ...(spec.unusedDisks ?? [])].sort((a, b) => a.slot - b.slot);
+
+/** Returns the slots of the attached disks. */
+export const getAttachedSlots = (spec: Pick<VmSpec, 'disks'>): number[] =>
+  getAttachedDisks(spec).map(({ slot }) => slot);
+
+/** Returns the attached or unused disk in a slot, or undefined. */
+export const findDisk = (spec: Disks, slot: number): SlottedDisk | undefined =>
+  getAllDisks(spec).find((disk) => disk.slot === slot);
+
+/** Returns a spec that has exactly `disks`. Those that are not in `attachedSlots` are unused. */
+export const withDisks = (spec: VmSpec, disks: readonly SlottedDisk[], attachedSlots: readonly number[]): VmSpec => {
+  const sorted = [...disks].sort((a, b) => a.slot - b.slot);
+  const unusedDisks = sorted.filter(({ slot }) => !attachedSlots.includes(slot));
+  return {
+    ...spec,
+    disks: sorted.filter(({ slot }) => attachedSlots.includes(slot)),
+    unusedDisks: unusedDisks.length === 0 ? undefined : unusedDisks,
+  };
+};
+
+/** Returns a spec in which the attached or unused disk in `slot` has the given fields. */
+export const withChangedDisk = (spec: VmSpec, slot: number, changes: Partial<Omit<VmDisk, 'slot'>>): VmSpec => ({
+  ...spec,
+  disks: spec.disks.map((disk, index) => (getSlot(disk, index) === slot ? { ...disk, ...changes } : disk)),
+  ...(spec.unusedDisks && {
+    unusedDisks: spec.unusedDisks.map((disk) => (disk.slot === slot ? { ...disk, ...changes } : disk)),
+  }),
+});
+
+/** Returns the slots of the disks that a snapshot contains. A snapshot without a list contains only the first disk. */
+export const getSnapshotSlots = ({ disks }: Pick<VmSnapshot, 'disks'>): number[] =>
+  disks?.map(({ slot }) => slot) ?? [FIRST_DISK_SLOT];
+
+/**
+ * Returns the spec after a revert: the snapshot's disks are attached to the buses that they had, and all other disks
+ * are unused.
+ */
+export const withSnapshotDisks = (spec: VmSpec, snapshot: Pick<VmSnapshot, 'disks'>): VmSpec => {
+  // Hardware version 1 has a fixed set of disks.
+  if (getVmSettings(spec).hardwareVersion === 1) return spec;
+  const disks = getAllDisks(spec).map((disk) => {
+    const bus = snapshot.disks?.find(({ slot }) => slot === disk.slot)?.bus;
+    return bus === undefined || bus === getDiskBus(spec, disk) ? disk : { ...disk, bus };
+  });
+  return withDisks(spec, disks, getSnapshotSlots(snapshot));
+};
+
+/** Returns the slots of the disks that are attached in only one of two specs, or undefined if there are none. */
+export const findDifferingSlots = (a: Pick<VmSpec, 'disks'>, b: Pick<VmSpec, 'disks'>): number[] | undefined => {
+  const slotsOfA = getAttachedSlots(a);
+  const slotsOfB = getAttachedSlots(b);
+  const slots = [...slotsOfA, ...slotsOfB].filter((slot) => slotsOfA.includes(slot) !== slotsOfB.includes(slot));
+  return slots.length === 0 ? undefined : slots;
+};
+
+/** Returns the ISO images that are in the VM's CD drives. */
+export const getInsertedIsos = ({ iso, secondIso }: Pick<VmSpec, 'iso' | 'secondIso'>): VmIso[] =>
+  [iso, secondIso].flatMap((entry) => entry ?? []);
+
+/** Returns the bus of a disk, which defaults to that of the VM's profile. */
+export const getDiskBus = (vm: SomeVmSettings, { bus }: Pick<VmDisk, 'bus'>): NonNullable<VmDisk['bus']> =>
+  bus ?? (getVmSettings(vm).profile === 'linux' ? 'virtio' : 'sata');
+
+/** Returns the serial number that a guest with hardware version 2 sees. */
+export const getDiskSerial = ({ serial, slot }: SlottedDisk): string => serial ?? `quorate-disk${slot}`;
+
+/** Returns the slot and the bus of each attached disk. A running guest and its saved memory depend on them. */
+export const getDiskLayout = (spec: VmSpec): NonNullable<VmSnapshot['disks']> =>
+  getAttachedDisks(spec).map((disk) => ({ slot: disk.slot, bus: getDiskBus(spec, disk) }));

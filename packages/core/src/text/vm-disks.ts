@@ -1,0 +1,25 @@
+/** Lists and describes the disks of a VM for the CLI and the dashboard. */
+import type { VmDiskInfo } from '../api/vm-disks';
+import type { Vm } from '../api/vms';
+import { formatBytes } from './format';
+
+export type ListedDisk = VmDiskInfo & { readonly slot: number; readonly isAttached: boolean };
+
+/** Returns the attached and the unused disks, ordered by slot. */
+export const listVmDisks = ({ disks, unusedDisks = [] }: Pick<Vm, 'disks' | 'unusedDisks'>): ListedDisk[] =>
+  [...disks, ...unusedDisks]
+    .map((disk, index) => ({ ...disk, slot: disk.slot ?? index, isAttached: index < disks.length }))
+    .sort((a, b) => a.slot - b.slot);
+
+/** Describes whether the guest has the disk, such as "attached" or "detach pending (waiting for the guest)". */
+export const describeDiskState = ({ isAttached, isPending, bus }: ListedDisk): string => {
+  if (!isPending) return isAttached ? 'attached' : 'unused';
+  if (isAttached) return 'attach pending (applies at the next start)';
+  return `detach pending (${bus === 'sata' ? 'applies at the next start' : 'waiting for the guest'})`;
+};
+
+/** Describes a disk's limits, such as "50 MiB/s, 500 IOPS". Returns null if the disk has none. */
+export const describeDiskLimits = ({ limits: { bytesPerSecond, iops } = {} }: VmDiskInfo): string | null => {
+  const parts = [bytesPerSecond && `${formatBytes(bytesPerSecond)}/s`, iops && `${iops} IOPS`];
+  return parts.filter(Boolean).join(', ') || null;
+};
