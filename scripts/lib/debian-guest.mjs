@@ -1,6 +1,6 @@
-// Builds and caches the Debian guest with real cloud-init that the drill `cloud-init` boots.
+// Builds and caches the Debian guest with real cloud-init that the drill `real-guests` boots.
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { findMirrors } from './apt.mjs';
 import { capture, which } from './exec.mjs';
@@ -9,7 +9,8 @@ import { root, toolsDir } from './paths.mjs';
 import { SetupProblem } from './problem.mjs';
 
 const suite = 'bookworm';
-const buildScript = join(root, 'scripts', 'debian-guest', 'build.sh');
+const scriptsDir = join(root, 'scripts', 'debian-guest');
+const buildScript = join(scriptsDir, 'build.sh');
 const image = join(toolsDir, 'debian-guest.qcow2');
 const stampFile = join(toolsDir, 'debian-guest.sha256');
 
@@ -25,9 +26,9 @@ const packageByProgram = {
 };
 
 /**
- * Builds `.quorate/tools/debian-guest.qcow2` from this host's Debian mirror, unless the build script is unchanged since
- * the last build. Installs the programs that the build and the drill need. A build takes a few minutes and 3 GB of disk
- * space.
+ * Builds `.quorate/tools/debian-guest.qcow2` from this host's Debian mirror, unless the build scripts are unchanged
+ * since the last build. Installs the programs that the build and the drill need. A build takes a few minutes and 3 GB
+ * of disk space.
  *
  * @param {{ log: (line: string) => void }} options
  * @throws {SetupProblem} without root, on a host that is not x86-64 or has no Debian mirror, or if the build fails
@@ -36,10 +37,12 @@ export async function ensureDebianGuest({ log }) {
   if (process.arch !== 'x64' || !canInstallPackages())
     throw new SetupProblem('the Debian guest requires root on an x86-64 host with apt');
   await installPrograms({ log });
-  const digest = createHash('sha256').update(suite).update(readFileSync(buildScript)).digest('hex');
+  const hash = createHash('sha256').update(suite);
+  for (const name of readdirSync(scriptsDir).sort()) hash.update(readFileSync(join(scriptsDir, name)));
+  const digest = hash.digest('hex');
   if (existsSync(image) && existsSync(stampFile) && readFileSync(stampFile, 'utf8') === digest) return;
 
-  log('building the Debian guest image for the cloud-init test; this takes a few minutes');
+  log('building the Debian guest image for the drill real-guests; this takes a few minutes');
   const [mirror] = await findMirrors();
   const dir = join(toolsDir, 'debian-guest-build');
   rmSync(dir, { recursive: true, force: true });
