@@ -3,7 +3,7 @@ import { buildCpuOption, findCpuLevels } from './cpu';
 
 const KVM = { accel: 'kvm', version: '7.2.22' } as const;
 const V2 = 'fpu cx16 lahf_lm popcnt pni sse4_1 sse4_2 ssse3 aes pclmulqdq';
-const V3 = `${V2} avx avx2 bmi1 bmi2 f16c fma abm movbe xsave`;
+const V3 = `${V2} avx avx2 bmi1 bmi2 f16c fma abm movbe xsave xsaveopt`;
 
 describe('CPU models', () => {
   it.each([

@@ -5,11 +5,13 @@ import { CPU_LEVELS, type CpuLevel, getVmSettings, type SomeVmSettings } from '@
 /**
  * The features that each level adds, by their names in /proc/cpuinfo, which QEMU also accepts. Source: x86-64 psABI,
  * table 3.1. Level 2 also has AES and PCLMULQDQ here, because encryption in the guest is many times slower without them.
+ * Level 3 also has XSAVEOPT, like every real CPU of that level. Without it, QEMU 7.2's emulation rejects CR4.OSXSAVE,
+ * and Linux does not boot.
  */
 const LEVEL_FEATURES: Readonly<Record<CpuLevel, readonly string[]>> = {
   'x86-64-v1': [],
   'x86-64-v2': ['cx16', 'lahf_lm', 'popcnt', 'pni', 'sse4_1', 'sse4_2', 'ssse3', 'aes', 'pclmulqdq'],
-  'x86-64-v3': ['avx', 'avx2', 'bmi1', 'bmi2', 'f16c', 'fma', 'abm', 'movbe', 'xsave'],
+  'x86-64-v3': ['avx', 'avx2', 'bmi1', 'bmi2', 'f16c', 'fma', 'abm', 'movbe', 'xsave', 'xsaveopt'],
   'x86-64-v4': ['avx512f', 'avx512bw', 'avx512cd', 'avx512dq', 'avx512vl'],
 };
 /** The first QEMU version that emulates AVX2. */
