@@ -9,6 +9,7 @@ import { mkdir, readdir, rm } from 'node:fs/promises';
 import { freemem } from 'node:os';
 import { join } from 'node:path';
 import { backupCalls, MAX_BOOT_TEST_OUTPUT_CHARS } from '@quorate/core/compute/backup-calls';
+import { listFirmwareKinds } from '@quorate/core/compute/firmware';
 import type { VmDisk, VmSpec, Volume } from '@quorate/core/compute/vm';
 import { getAttachedDisks } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -55,9 +56,9 @@ export const startBackupService = async (
         cleanUpLiveBackup({ ...lockedVm, launcher: services.launcher }),
       )
       .catch(() => undefined);
-  context.handle(backupCalls.take, ({ id, volumes }, { signal, progress }) =>
+  context.handle(backupCalls.take, ({ id, ...targets }, { signal, progress }) =>
     services.vms.use({ id, fence: null }, signal, (vm, lockSignal) =>
-      takeBackup(deps, { vm, volumes }, { signal: lockSignal, progress }),
+      takeBackup(deps, { vm, ...targets }, { signal: lockSignal, progress }),
     ),
   );
   // Boot tests run one at a time, because each uses memory that VM placement has not accounted for.
@@ -86,8 +87,8 @@ const estimateCopyBytes = async ({ getDriver }: Pools, { volume, sizeBytes }: Vm
 
 /** Copies all disks of a running or stopped VM to `volumes`, as standalone qcow2 files. */
 const takeBackup = async (
-  { pools, qemu, launcher }: BackupContext,
-  { vm, volumes }: { readonly vm: LockedVm; readonly volumes: readonly Volume[] },
+  { pools, qemu, launcher, vms }: BackupContext,
+  { vm, volumes, firmware = {} }: { readonly vm: LockedVm } & Omit<z.output<typeof backupCalls.take.input>, 'id'>,
   call: CallContext,
 ) => {
   const { spec, qmp, runName } = vm;
@@ -134,8 +135,10 @@ const takeBackup = async (
       .getDriver(volume.pool)
       .create(volume.name, (path) => createVolumes([...paths, path]), await estimateCopyBytes(pools, disk));
   };
+  await vms.firmware.copy(vm, firmware);
   await createVolumes([]);
-  const created = await Promise.all(volumes.map(({ pool, name }) => pools.getDriver(pool).describe(name)));
+  const copies = [...volumes, ...listFirmwareKinds(firmware).flatMap((kind) => firmware[kind] ?? [])];
+  const created = await Promise.all(copies.map(({ pool, name }) => pools.getDriver(pool).describe(name)));
   return { wasRunning: qmp !== null, wasFrozen, virtualBytes: created.map((info) => info?.virtualBytes ?? 0) };
 };
 

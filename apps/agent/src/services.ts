@@ -7,12 +7,14 @@
 import type { NodeFacts } from '@quorate/core/compute/node';
 import type { Config } from '@quorate/core/config/schema';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
+import { listUefiFirmware } from '@quorate/qemu/firmware/descriptors';
 import { watchQemuCapabilities } from '@quorate/qemu/machine/emulators';
 import { probeQemu } from '@quorate/qemu/probe';
 import { chooseLauncher } from '@quorate/qemu/unit-launcher';
 import { startBackupService } from './backups';
 import { createClaimService } from './claims';
 import type { AgentContext } from './context';
+import { listFirmwareCapabilities } from './firmware/capabilities';
 import { startHostWatchdog } from './host-watchdog';
 import { startNetworkService } from './networks/service';
 import { createPoolService } from './pools/service';
@@ -51,6 +53,7 @@ export const startServices = async (
     claims,
     getPath: pools.getPath,
     createVolume: pools.create,
+    replaceVolume: pools.replace,
     removeVolume: ({ pool, name }) => pools.getDriver(pool).remove(name),
     updateSeed: seeds.update,
     networks,
@@ -59,7 +62,7 @@ export const startServices = async (
   const hasUnexpectedSharedUser = qemu !== null && launcher.users === null && !config.allow_shared_user;
   const getQemuCapabilities = watchQemuCapabilities(qemu);
   return () => ({
-    capabilities: getQemuCapabilities(),
+    capabilities: [...getQemuCapabilities(), ...listFirmwareCapabilities(listUefiFirmware(), context.searchPath)],
     accel: qemu?.accel ?? null,
     qemuVersion: qemu?.version ?? null,
     hasUnexpectedSharedUser,

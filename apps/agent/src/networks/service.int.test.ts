@@ -130,6 +130,7 @@ describe.skipIf(installedQemu === null || !existsSync(IMAGE))('guest networking'
       qemu: installedQemu,
       getPath,
       createVolume: async () => undefined,
+      replaceVolume: async () => undefined,
       removeVolume: async () => undefined,
       updateSeed: seeds.update,
       networks,

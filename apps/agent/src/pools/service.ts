@@ -2,7 +2,7 @@
  * Handles the calls for this node's storage pools and their volumes. The service stores no pool configuration, because
  * each call describes its pool.
  *
- * The service never overwrites a volume other than a cloud-init seed, never removes or reads a volume that a process
+ * The service never overwrites a volume other than a cloud-init seed or TPM state, never removes or reads a volume that a process
  * has locked, and never lets QEMU guess a format.
  */
 
@@ -69,7 +69,7 @@ export const createPoolService = (context: PoolContext, proxySettings: ProxySett
   context.handle(volumeCalls.inspect, async ({ volume }) => {
     const driver = getDriver(volume.pool);
     const [sizeBytes, { freeBytes }] = await Promise.all([driver.fileSize(volume.name), driver.space()]);
-    return { sizeBytes, freeBytes };
+    return { sizeBytes, freeBytes, virtualBytes: (await driver.describe(volume.name))?.virtualBytes ?? undefined };
   });
   context.handle(volumeCalls.remove, async ({ volume }, { signal }) => {
     const driver = getDriver(volume.pool);

@@ -1,7 +1,16 @@
 /** Test helpers for a node that runs real QEMU processes with the tiny test guest, without a cluster. */
 import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { NodeCall } from '@quorate/core/compute/link';
@@ -74,6 +83,8 @@ export const openTestNode = async (
       qemu: installedQemu,
       getPath,
       createVolume: (volume, fill) => fill(getPath(volume)),
+      replaceVolume: (volume, fill) =>
+        fill(`${getPath(volume)}.new`).then(() => renameSync(`${getPath(volume)}.new`, getPath(volume))),
       removeVolume: async (volume) => rmSync(getPath(volume)),
       updateSeed: async () => undefined,
       networks,

@@ -7,6 +7,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ProcessState, VmSpec } from '@quorate/core/compute/vm';
 import { findDifferingSlots, findDisk } from '@quorate/core/compute/vm-disks';
+import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { FILES, isSameVmConfig } from '@quorate/qemu/arguments';
 import { findFailedDisk } from '@quorate/qemu/disks';
 import type { QemuProcess } from '@quorate/qemu/process';
@@ -15,6 +16,8 @@ import type { VmContext } from './deps';
 import type { GuestAgent } from './guest-agent';
 import type { LocalVmRecord } from './record';
 import type { SampleBuffer } from './samples';
+
+const TPM_SAVE_TIMEOUT_MS = 10_000;
 
 /**
  * Maps QEMU's run states (`RunState` in the QMP reference) to VM states. `io-error` and `shutdown` are handled
@@ -87,13 +90,31 @@ export const describeDiskError = async (qmp: Qmp, spec: VmSpec | undefined): Pro
   };
 };
 
-/** Releases the NICs, the claim (HA lease) and the sockets of a finished run. Failures are logged, not thrown. */
+/** Releases the TPM, the NICs, the claim (HA lease) and the sockets of a finished run. Failures are logged, not thrown. */
 export const releaseRunResources = async (
-  { context, dir }: { readonly context: VmContext; readonly dir: string },
+  {
+    context,
+    dir,
+    record,
+    transientState,
+  }: {
+    readonly context: VmContext;
+    readonly dir: string;
+    readonly record: LocalVmRecord;
+    readonly transientState: string | null;
+  },
   spec: VmSpec,
 ): Promise<void> => {
-  const { networks, claims, logger } = context;
+  const { networks, claims, firmware, logger } = context;
+  // The guest of an HA VM may never have run, if an agent died during the start. Its first synchronization tells.
+  const hasGuestRun = !spec.ha && transientState !== 'starting' && record.move?.role !== 'target';
   const steps = [
+    // The TPM's state is saved while the claim is still held. Unresponsive storage must not block the other steps.
+    () =>
+      raceAbort(
+        firmware.releaseTpm({ spec: record.spec, dir }, hasGuestRun),
+        withTimeout(undefined, TPM_SAVE_TIMEOUT_MS),
+      ),
     () => networks.release(spec),
     () => spec.ha && claims?.release(spec),
     // A killed QEMU leaves these files behind.

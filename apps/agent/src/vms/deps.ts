@@ -6,6 +6,7 @@ import type { Launcher } from '@quorate/qemu/launcher';
 import type { Qemu } from '@quorate/qemu/probe';
 import type { QemuProcess } from '@quorate/qemu/process';
 import type { AgentContext } from '../context';
+import type { FirmwareService } from '../firmware/service';
 import type { RecordStore } from './record';
 
 /** A QEMU process that needs a claim. `name` is the name of this run, which is also its unit name under systemd. */
@@ -30,6 +31,8 @@ export type VmDeps = {
   readonly getPath: (volume: Volume) => string;
   /** Creates a volume from what `fill` writes to `path`, and flushes it to disk. Throws POOL_FULL. */
   readonly createVolume: (volume: Volume, fill: (path: string) => Promise<void>) => Promise<void>;
+  /** Like `createVolume`, but atomically replaces an existing volume. */
+  readonly replaceVolume: VmDeps['createVolume'];
   readonly removeVolume: (volume: Volume) => Promise<void>;
   /** Updates the VM's cloud-init seed to match its NICs, and applies a change of its settings. */
   readonly updateSeed: (spec: VmSpec, signal: AbortSignal, change?: SeedChange) => Promise<void>;
@@ -60,6 +63,7 @@ type Traffic = { readonly receivedBytes: number; readonly sentBytes: number };
 export type VmContext = VmDeps &
   Pick<AgentContext, 'logger' | 'clock' | 'signal' | 'callReplica'> & {
     readonly records: RecordStore;
+    readonly firmware: FirmwareService;
     readonly boot: string;
     /** Called whenever the status of a VM may have changed. */
     readonly onStatusChange: () => void;

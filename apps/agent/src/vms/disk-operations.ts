@@ -30,6 +30,7 @@ import { resolveBacking } from '@quorate/qemu/disk-chain';
 import { type Disks, findSnapshot, offlineDisks, onlineDisks } from '@quorate/qemu/disks';
 import { resumeGuest } from '@quorate/qemu/migration';
 import type { Qmp } from '@quorate/qemu/qmp';
+import { toFirmwareVm } from './firmware-sync';
 import { poolFullError, withPoolFullError } from './full-pool';
 import type { ManagedVm } from './managed-vm';
 import { acquireClaim, launch, requireQemu } from './power';
@@ -134,6 +135,7 @@ export const createSnapshot = async (vm: ManagedVm, name: string, signal: AbortS
   const captured = activeRun?.run.spec ?? record.spec;
   try {
     await withPoolFullError(vm, () => disks.snapshot(name));
+    await withPoolFullError(vm, () => context.firmware.snapshot(toFirmwareVm(vm), name));
     signal.throwIfAborted();
   } catch (error) {
     await deleteSnapshot(vm, name).catch(() => undefined);
@@ -154,6 +156,7 @@ export const deleteSnapshot = async (vm: ManagedVm, name: string): Promise<void>
   for (const disks of [await openDisks(vm), await openOffline(vm, others)])
     if ((await disks.query()).some((image) => findSnapshot(image, name) !== undefined))
       await withPoolFullError(vm, () => disks.deleteSnapshot(name));
+  await withPoolFullError(vm, () => vm.context.firmware.deleteSnapshot(toFirmwareVm(vm), name));
 };
 
 /**
@@ -207,6 +210,7 @@ export const revertToSnapshot = async (
   signal.throwIfAborted();
   await vm.terminate({ state: 'stopped' });
   await vm.trySave({ spec });
+  await withPoolFullError(vm, () => vm.context.firmware.revert(toFirmwareVm(vm), name));
   const revertDisks = async (disks: Disks): Promise<void> => {
     await withPoolFullError(vm, () => disks.revert(name));
     // A snapshot also restores the disk size, but disks must never shrink.

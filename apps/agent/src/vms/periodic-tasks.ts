@@ -7,6 +7,7 @@ import { FILES } from '@quorate/qemu/arguments';
 import { readDiskCounters } from '@quorate/qemu/disks';
 import { readProcessUsage } from '@quorate/qemu/process';
 import type { ActiveRun } from './active-run';
+import { startFirmwareSync } from './firmware-sync';
 import { reserveSpace } from './full-pool';
 import { startGuestAgent } from './guest-agent';
 import type { ManagedVm } from './managed-vm';
@@ -19,6 +20,7 @@ const UNRESPONSIVE_AFTER_MS = 5_000;
 export const startSampling = (vm: ManagedVm): void => {
   const { activeRun } = vm;
   if (activeRun === null) return;
+  startFirmwareSync(vm, activeRun);
   const { clock, logger } = vm.context;
   activeRun.guestAgent = startGuestAgent({
     clock,

@@ -105,6 +105,7 @@ export const launch = async (
         getPath: context.getPath,
         bases,
         network: args,
+        firmware: await context.firmware.prepareRun({ spec, dir, isIncoming }, signal),
         board,
         isIncoming,
         startsImmediately,

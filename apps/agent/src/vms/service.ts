@@ -4,10 +4,12 @@
  */
 
 import { join } from 'node:path';
+import { firmwareCalls } from '@quorate/core/compute/firmware';
 import { seedCalls } from '@quorate/core/compute/seed-calls';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls, vmStreams } from '@quorate/core/compute/vm-calls';
 import { getAttachedSlots } from '@quorate/core/compute/vm-disks';
+import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { processStartTime } from '@quorate/kit/process-info';
 import { diskNode, FILES } from '@quorate/qemu/arguments';
@@ -15,9 +17,11 @@ import { readGuestMemoryBytes } from '@quorate/qemu/process';
 import type { Qmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
 import type { AgentContext, CallContext } from '../context';
+import { type FirmwareService, startFirmwareService } from '../firmware/service';
 import { applyDesiredState, createConverger } from './converge';
 import type { VmContext, VmDeps } from './deps';
 import { createSnapshot, deleteSnapshot, resizeDisk, revertToSnapshot } from './disk-operations';
+import { toFirmwareVm } from './firmware-sync';
 import type { GuestAgent } from './guest-agent';
 import { ManagedVm } from './managed-vm';
 import { pollMigrationVerdict, registerMigrationCalls, settleMigration } from './migration';
@@ -30,7 +34,7 @@ import { createVmTable, type Fenced, type MaybeFenced, type VmTable } from './ta
 
 type ServiceContext = Pick<
   AgentContext,
-  'dir' | 'logger' | 'clock' | 'signal' | 'closer' | 'handle' | 'serve' | 'callReplica'
+  'dir' | 'searchPath' | 'logger' | 'clock' | 'signal' | 'closer' | 'handle' | 'serve' | 'callReplica'
 >;
 
 /**
@@ -59,6 +63,7 @@ export type VmService = {
   ) => Promise<T>;
   /** Returns the specs of all VMs on this node. */
   readonly specs: () => readonly VmSpec[];
+  readonly firmware: FirmwareService;
 };
 
 /**
@@ -76,6 +81,7 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
     onStatusChange: reporter.check,
     onPanic: (id) => restartAfterPanic(vms.get(id)),
     ...deps,
+    firmware: await startFirmwareService(agent, deps),
     ...{ logger, clock, signal, callReplica, records },
     // The start time of PID 1 is part of the boot ID, because a container restarts without a kernel boot. A simulated
     // host, as in the lab, signals a reboot with the file `boot`.
@@ -103,6 +109,7 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
   const table = createVmTable(context, vms, settleMigration);
   registerChangeCalls(agent, table);
   registerReadCalls(agent, table);
+  registerFirmwareCalls(agent, context, table);
   agent.handle(vmCalls.converge, createConverger(context, table));
   agent.handle(vmCalls.list, async (input) => reporter.list(input));
   registerMigrationCalls(agent, context, table);
@@ -121,6 +128,7 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
           lockSignal,
         ),
       ),
+    firmware: context.firmware,
     specs: () => table.list().map(({ record }) => record.spec),
   };
 };
@@ -173,6 +181,17 @@ const registerChangeCalls = ({ handle }: ServiceContext, { find, get, change }: 
       await change(input, call.signal, (vm) =>
         vm.activeRun === null ? vm.undefine() : vm.throwInvalidState('stop the VM first'),
       );
+    return {};
+  });
+};
+
+const registerFirmwareCalls = ({ handle }: ServiceContext, { firmware }: VmContext, { change }: VmTable): void => {
+  handle(firmwareCalls.create, async (input) => {
+    await firmware.create(getVmSettings(input).arch, input.volumes);
+    return {};
+  });
+  handle(firmwareCalls.copy, async ({ id, to }, { signal }) => {
+    await change({ id, fence: null }, signal, (vm) => firmware.copy(toFirmwareVm(vm), to));
     return {};
   });
 };

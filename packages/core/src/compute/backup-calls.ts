@@ -1,8 +1,11 @@
 /** The calls that a replica makes to a node's agent to create and verify VM backups. */
+
 import { z } from 'zod';
 import { Sha256Schema } from '../api/files';
+import { FirmwareVolumesSchema } from './firmware';
 import { nodeCall } from './link';
-import { VmIdSchema, VmSpecSchema, VolumeSchema } from './vm';
+import { VmDiskSchema, VmIdSchema, VmSpecSchema, VolumeSchema } from './vm';
+import { VM_SETTING_FIELDS } from './vm-settings';
 
 /** The maximum number of characters of console output that a boot test returns. */
 export const MAX_BOOT_TEST_OUTPUT_CHARS = 1_000;
@@ -16,11 +19,17 @@ export const backupCalls = {
    */
   take: nodeCall(
     'backup.take',
-    z.object({ id: VmIdSchema, volumes: z.array(VolumeSchema) }),
+    z.object({
+      id: VmIdSchema,
+      volumes: z.array(VolumeSchema),
+      /** The volumes for the copies of the UEFI variables and the TPM state, which are created just before the others. */
+      firmware: FirmwareVolumesSchema.optional(),
+    }),
     z.object({
       wasRunning: z.boolean(),
       /** True if the guest agent froze the file systems. Absent on 0.3.2 nodes. */
       wasFrozen: z.boolean().optional(),
+      /** The sizes of the disks, followed by those of the firmware volumes. */
       virtualBytes: z.array(z.number().int().positive()),
     }),
   ),
@@ -31,7 +40,10 @@ export const backupCalls = {
   prove: nodeCall(
     'backup.prove',
     VmSpecSchema.pick({ cpus: true, memoryBytes: true }).extend({
-      disks: z.array(CheckedVolumeSchema),
+      settings: z.object(VM_SETTING_FIELDS).optional(),
+      disks: z.array(CheckedVolumeSchema.extend(VmDiskSchema.pick({ slot: true, bus: true, serial: true }).shape)),
+      firmwareVars: CheckedVolumeSchema.optional(),
+      tpmState: CheckedVolumeSchema.optional(),
       /**
        * The cloud-init seed. It is verified but not attached, because cloud-init would wait for NICs that the test VM
        * does not have.

@@ -103,6 +103,7 @@ export const validateVmSettings = (vm: SomeVmSettings & { readonly name: string 
     reject('QEMU cannot emulate the CPU model x86-64-v4', 'Specify --cpu-model x86-64-v3.');
   if (arch !== 'aarch64') return;
   if (firmware !== 'uefi') reject('an aarch64 VM requires UEFI firmware', 'Specify --firmware uefi.');
+  if (secureBoot) reject('Secure Boot is not available for aarch64', 'Specify --no-secure-boot.');
   if (profile !== 'linux') reject(`the profile "${profile}" is not available for aarch64`, 'Specify --profile linux.');
   if (cpuModel !== 'host')
     reject(`the CPU model ${cpuModel} is not available for aarch64`, 'Specify --cpu-model host.');

@@ -1,12 +1,14 @@
 /**
  * Pure functions that the migration job uses to decide which volumes to copy and whether the guest can keep running.
  */
+
 import { compareNatural } from '../cluster/natural-order';
+import { FIRMWARE_VARS_SLOT, FIRMWARE_VOLUME_SUFFIXES, listFirmwareKinds, mapFirmwareKinds } from './firmware';
 import type { MigrationHost } from './migration-calls';
 import { getSlot, type PoolLocation, type VmSpec, type Volume } from './vm';
 import { getVmSettings } from './vm-settings';
 
-/** A volume to copy. `disk` is the slot of an attached disk, or null for a volume that the guest does not write to. */
+/** A volume to copy. `disk` is the slot of an attached disk or variable store, or null if QEMU does not write to it. */
 type Copy = { readonly disk: number | null; readonly from: Volume; readonly to: Volume };
 /** The VM's spec after a migration, and the volumes to copy. */
 export type MigrationPlan = { readonly spec: VmSpec; readonly copies: readonly Copy[] };
@@ -47,7 +49,13 @@ export const planMigration = (
       volume: planVolume(disk.volume, null, `disk${disk.slot}`),
     })),
   };
-  return { spec: { ...spec, ...unused, disks, seed: spec.seed && planVolume(spec.seed, null) }, copies };
+  // QEMU mirrors the variable store like a disk while it has the store open. The TPM's state is also part of the memory.
+  const varsSlot = getVmSettings(spec).firmware === 'uefi' ? FIRMWARE_VARS_SLOT : null;
+  const firmware = mapFirmwareKinds(listFirmwareKinds(spec), (kind) => {
+    const volume = spec[kind];
+    return volume && planVolume(volume, kind === 'firmwareVars' ? varsSlot : null, FIRMWARE_VOLUME_SUFFIXES[kind]);
+  });
+  return { spec: { ...spec, ...unused, ...firmware, disks, seed: spec.seed && planVolume(spec.seed, null) }, copies };
 };
 
 type Host = Omit<MigrationHost, 'protocol'>;

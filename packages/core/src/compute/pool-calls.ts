@@ -97,7 +97,12 @@ export const volumeCalls = {
   inspect: nodeCall(
     'volume.look',
     VolumeInputSchema,
-    z.object({ sizeBytes: BytesSchema.nullable(), freeBytes: z.number() }),
+    z.object({
+      sizeBytes: BytesSchema.nullable(),
+      freeBytes: z.number(),
+      /** The size of the volume's content. Absent on 0.3.2 nodes, and if the volume cannot be read. */
+      virtualBytes: z.number().optional(),
+    }),
   ),
   /** Deletes the volume. Throws `IN_USE` while a process has it open. */
   remove: nodeCall('volume.remove', VolumeInputSchema, EmptySchema),

@@ -216,14 +216,16 @@ export const VmSpecSchema = z.object({
 });
 export type VmSpec = z.infer<typeof VmSpecSchema>;
 
-/** Returns the volumes that belong only to this VM and are deleted with it: its disks and its seed. */
+/** Returns the volumes that belong only to this VM and are deleted with it: its disks, firmware volumes and seed. */
 export const getOwnedVolumes = ({
   disks,
+  firmwareVars,
+  tpmState,
   seed,
   unusedDisks = [],
-}: Pick<VmSpec, 'disks' | 'seed' | 'unusedDisks'>): readonly Volume[] => [
+}: Pick<VmSpec, 'disks' | 'firmwareVars' | 'tpmState' | 'seed' | 'unusedDisks'>): readonly Volume[] => [
   ...disks.map(({ volume }) => volume),
-  ...(seed === null ? [] : [seed]),
+  ...[firmwareVars, tpmState, seed].flatMap((volume) => volume ?? []),
   ...unusedDisks.map(({ volume }) => volume),
 ];
 

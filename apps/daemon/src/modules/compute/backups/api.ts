@@ -22,7 +22,7 @@ import { chooseLocation, vmNotFoundError } from './backup-jobs';
 import type { BackupsDeps } from './deps';
 import { backupNotFoundError, findCompleteBackup, releaseBackup, updateBackupRecord } from './maintenance';
 import { copyDisksToNode } from './storage';
-import { type VmBackupRecord, withoutSeed } from './store';
+import { selectDiskEntries, type VmBackupRecord } from './store';
 
 /** Creates the VM backup operations. Those that change a backup enqueue a job and return its ID. */
 export const createVmBackups = (deps: BackupsDeps) => {
@@ -88,7 +88,11 @@ export const createVmBackups = (deps: BackupsDeps) => {
      */
     getVmTemplate: async (source: RestoreSource, signal: AbortSignal) => {
       const record = await findRestorable(deps, source, signal);
-      return { ...record.vm, isAuthenticated: !record.isUnauthenticated, disks: withoutSeed(record, record.disks) };
+      return {
+        ...record.vm,
+        isAuthenticated: !record.isUnauthenticated,
+        disks: selectDiskEntries(record, record.disks),
+      };
     },
     /** Writes the backup's disks to these volumes, followed by its seed if it includes one. */
     restoreDisks: async (
@@ -148,7 +152,11 @@ const toApiBackup = ({
       : { kind: place.kind, isEncrypted: disks.every(({ key }) => key !== null) },
   isAuthenticated: !isUnauthenticated,
   sizeBytes: disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
-  disks: withoutSeed({ vm }, disks).map(({ sizeBytes, virtualBytes, sha256 }) => ({ sizeBytes, virtualBytes, sha256 })),
+  disks: selectDiskEntries({ vm }, disks).map(({ sizeBytes, virtualBytes, sha256 }) => ({
+    sizeBytes,
+    virtualBytes,
+    sha256,
+  })),
 });
 
 const remove = async (

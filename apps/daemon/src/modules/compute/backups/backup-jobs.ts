@@ -8,10 +8,12 @@ import { Readable } from 'node:stream';
 import { LOCAL_POOL } from '@quorate/core/api/pools';
 import type { TakeVmBackupInput } from '@quorate/core/api/vm-backups';
 import { backupCalls } from '@quorate/core/compute/backup-calls';
+import { findMissingCapabilities, getRequiredCapabilities } from '@quorate/core/compute/capabilities';
+import { listFirmwareKinds } from '@quorate/core/compute/firmware';
 import { isInService } from '@quorate/core/compute/node';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { SEED_BYTES } from '@quorate/core/compute/seed-calls';
-import type { Volume } from '@quorate/core/compute/vm';
+import { getOwnedVolumes, type Volume } from '@quorate/core/compute/vm';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { getLabelFields } from '@quorate/core/resources/metadata';
@@ -45,9 +47,10 @@ import {
   backupFileName,
   diskFileName,
   manifestFileName,
+  selectDiskEntries,
+  selectFirmwareEntries,
   type VmBackupRecord,
   type VmBackupVerification,
-  withoutSeed,
 } from './store';
 
 /** The limit on the number of VM backups grows with the cluster, so that the default retention always fits. */
@@ -142,7 +145,11 @@ const recordNewBackup = async (deps: BackupsDeps, request: TakeVmBackupInput, { 
       ).length === 0
         ? spec.seed
         : null;
-    const sources = [...spec.disks, ...(seed === null ? [] : [{ volume: seed, sizeBytes: SEED_BYTES }])];
+    // The sizes of the volumes that are not disks are replaced when the copies exist.
+    const sources = getOwnedVolumes({ ...spec, seed, unusedDisks: [] }).map((volume, index) => ({
+      volume,
+      sizeBytes: spec.disks[index]?.sizeBytes ?? SEED_BYTES,
+    }));
     const volumes = sources.map(
       ({ volume }, index): Volume => ({
         ...volume,
@@ -174,6 +181,7 @@ const recordNewBackup = async (deps: BackupsDeps, request: TakeVmBackupInput, { 
         devices: toBackupDevices(spec),
         hasSeed: spec.seed !== null,
         ...(seed !== null && { includesSeed: true }),
+        firmwareVolumes: listFirmwareKinds(spec),
       },
       disks: sources.map(({ sizeBytes }) => ({ sizeBytes: 0, virtualBytes: sizeBytes, sha256: '', key: null })),
       place: await chooseLocation(deps, { request, vm }, signal),
@@ -201,7 +209,11 @@ const createBackup = async (deps: BackupsDeps, request: TakeVmBackupInput, run: 
   try {
     const { wasRunning, wasFrozen, virtualBytes } = await deps.links.call(
       { node, call: backupCalls.take },
-      { id: record.vm.id, volumes: [...withoutSeed(record, volumes)] },
+      {
+        id: record.vm.id,
+        volumes: [...selectDiskEntries(record, volumes)],
+        firmware: selectFirmwareEntries(record, volumes),
+      },
       { signal, onProgress },
     );
     const seedCopy = volumes.at(-1);
@@ -313,6 +325,7 @@ export const runVerifyJob = async (deps: BackupsDeps, id: string, run: JobRun) =
  */
 const planBootTest = async (deps: BackupsDeps, record: VmBackupRecord, { fence, signal }: JobRun) => {
   const { place, disks } = record;
+  const required = getRequiredCapabilities(record.vm.settings ?? {});
   if (place.kind === 'node') {
     const node = await findNodeForPool(deps, place, signal);
     if (node !== null)
@@ -322,10 +335,13 @@ const planBootTest = async (deps: BackupsDeps, record: VmBackupRecord, { fence, 
     });
   }
   const { pool, ready } = await listNodesByFreeSpace(deps, LOCAL_POOL, signal);
-  const node = ready.find(({ qemuVersion }) => qemuVersion !== null)?.name;
+  const node = ready.find(
+    (entry) => entry.qemuVersion !== null && findMissingCapabilities(entry, required) === null,
+  )?.name;
   if (node === undefined)
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: 'cannot run a boot test of the VM backup, because no node with QEMU is ready',
+      message:
+        'cannot run a boot test of the VM backup, because no ready node has QEMU and the firmware that the VM needs',
     });
   return {
     node,
@@ -372,7 +388,9 @@ const verifyBackup = async (deps: BackupsDeps, id: string, run: JobRun): Promise
       {
         cpus: record.vm.cpus,
         memoryBytes: record.vm.memoryBytes,
-        disks: [...withoutSeed(record, disks)],
+        settings: record.vm.settings,
+        disks: [...selectDiskEntries(record, disks)],
+        ...selectFirmwareEntries(record, disks),
         seed: record.vm.includesSeed ? disks.at(-1) : undefined,
       },
       { signal, onProgress },

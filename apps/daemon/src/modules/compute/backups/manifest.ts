@@ -41,6 +41,7 @@ const computeSignature = (
     [vm.id, vm.name, vm.cpus, vm.memoryBytes, vm.networks, vm.hasSeed, vm.includesSeed ?? false],
     [toSortedEntries(vm.labels), vm.description ?? '', toSortedEntries(vm.placement), toSortedEntries(vm.settings)],
     canonicalJson(vm.devices ?? null),
+    vm.firmwareVolumes ?? [],
     disks.map((disk) => [
       disk.sizeBytes,
       disk.virtualBytes,

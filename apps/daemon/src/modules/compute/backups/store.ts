@@ -2,7 +2,9 @@
  * Stores the records of VM backups, keyed by the ID of the job that created each backup. A record is written before the
  * backup's first file and deleted after its last. This file also defines the names of those files.
  */
+
 import { JobIdSchema } from '@quorate/core/api/jobs';
+import { type FirmwareVolumeKind, FirmwareVolumeKindSchema } from '@quorate/core/compute/firmware';
 import { ComputeNameSchema, PoolLocationSchema, VmSpecSchema, VolumeSchema } from '@quorate/core/compute/vm';
 import { VM_SETTING_FIELDS } from '@quorate/core/compute/vm-settings';
 import { DescriptionSchema, LabelsSchema } from '@quorate/core/resources/metadata';
@@ -44,6 +46,8 @@ export const VmBackupManifestSchema = z.object({
     hasSeed: z.boolean(),
     /** The last entry of `disks` is the cloud-init seed. A VM that has never booted has its user only there. */
     includesSeed: z.boolean().optional(),
+    /** The entries of `disks` between the VM's disks and the seed. */
+    firmwareVolumes: z.array(FirmwareVolumeKindSchema).max(2).optional(),
   }),
   takenAtMs: z
     .number()
@@ -97,9 +101,18 @@ export const createVmBackupsStore = (etcd: RecordsEtcd) =>
   createRecordStore(etcd, { schema: VmBackupRecordSchema, kind: 'compute/vm-backups' });
 export type VmBackupsStore = ReturnType<typeof createVmBackupsStore>;
 
-/** Returns the entries of a per-disk list that belong to the VM's disks, without the entry of the seed. */
-export const withoutSeed = <T>({ vm }: Pick<VmBackupRecord, 'vm'>, entries: readonly T[]): readonly T[] =>
-  vm.includesSeed ? entries.slice(0, -1) : entries;
+/** Returns the entries of a per-disk list that belong to the VM's disks, without the firmware and the seed. */
+export const selectDiskEntries = <T>({ vm }: Pick<VmBackupRecord, 'vm'>, entries: readonly T[]): readonly T[] =>
+  entries.slice(0, entries.length - (vm.firmwareVolumes?.length ?? 0) - (vm.includesSeed ? 1 : 0));
+
+/** Returns the entries of a per-disk list that belong to the VM's UEFI variables and TPM state. */
+export const selectFirmwareEntries = <T>(
+  record: Pick<VmBackupRecord, 'vm'>,
+  entries: readonly T[],
+): { readonly [Kind in FirmwareVolumeKind]?: T | undefined } => {
+  const first = selectDiskEntries(record, entries).length;
+  return Object.fromEntries((record.vm.firmwareVolumes ?? []).map((kind, index) => [kind, entries[first + index]]));
+};
 
 type BackupRef = Pick<VmBackupRecord, 'fence' | 'id'>;
 /** Returns the name of one file of a backup. */

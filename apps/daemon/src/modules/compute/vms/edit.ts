@@ -1,5 +1,7 @@
 /** Edits a VM's settings (CPUs, memory, NICs, ISO image, high availability and start order) and resizes its disks. */
+
 import type { EditVmInput, ResizeVmInput } from '@quorate/core/api/vms';
+import { listMissingFirmwareKinds } from '@quorate/core/compute/firmware';
 import { getNicAddresses } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { getAllDisks, withChangedDisk } from '@quorate/core/compute/vm-disks';
@@ -11,6 +13,7 @@ import { type ChangeHooks, type ChangePlan, createChangeFactory } from './change
 import { getCustomNetworkWarnings } from './cloud-init';
 import type { VmsDeps } from './deps';
 import { requireDisk } from './disks';
+import { provideFirmwareForEdit } from './firmware';
 import { planEditedSettings } from './hardware';
 import { validateIsos, withInsertedIsos } from './isos';
 import { createOperationFactory, defineOnNode } from './operation';
@@ -91,7 +94,7 @@ const planEdit = async (
   return {
     record: { ...record, spec },
     payload: { iso: input.iso ?? null, ...(input.secondIso && { secondIso: input.secondIso }) },
-    needsJob: typeof input.iso === 'string' || typeof input.secondIso === 'string',
+    needsJob: typeof input.iso === 'string' || typeof input.secondIso === 'string' || listMissingFirmwareKinds(spec).length > 0,
     warnings: input.nics === undefined ? [] : getCustomNetworkWarnings(spec),
     allocationGuard: inventory.allocationGuard,
   };
@@ -103,7 +106,7 @@ export const createEditHandlers = (deps: VmsDeps): readonly TaskHandler[] => [
     kind: 'vm.edit',
     shape: { iso: z.string().nullable(), secondIso: z.string().optional() },
     work: async (images, task) => {
-      const spec = await withInsertedIsos(deps, task, images);
+      const spec = await provideFirmwareForEdit(task, await withInsertedIsos(deps, task, images));
       if (getVmSettings(spec).hardwareVersion === 1) return defineOnNode(task, spec);
       // The image is recorded before the guest gets it, so that it cannot be deleted while it is in the drive.
       await updateTaskRecord(deps, { name: spec.name, run: task.run }, (record) => ({ ...record, spec }));

@@ -2,9 +2,11 @@
  * The first phase of the migration job: marks the VM on both nodes and transfers its disks and memory to the target.
  * `migrate.ts` then commits the migration. See DESIGN.md.
  */
+
 import type { Duplex } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import type { NodeLinks } from '@quorate/agent/client/links';
+import { FIRMWARE_VARS_SLOT } from '@quorate/core/compute/firmware';
 import { mustPauseToMigrate } from '@quorate/core/compute/guest-memory';
 import {
   MIGRATION_PROTOCOL,
@@ -124,7 +126,10 @@ export const transferVm = async (
     const { disk, to: volume } = copy;
     if (!isLive || disk === null)
       await pools.transferVolume({ from: { node: from, volume: copy.from }, to: { node: to, volume } }, run);
-    else
+    else if (disk === FIRMWARE_VARS_SLOT) {
+      const { virtualBytes = 0 } = await source(volumeCalls.inspect, { volume: copy.from });
+      await target(volumeCalls.create, { volume, sizeBytes: virtualBytes, base: null });
+    } else
       await target(volumeCalls.create, {
         volume,
         sizeBytes: findDisk(spec, disk)?.sizeBytes ?? 0,

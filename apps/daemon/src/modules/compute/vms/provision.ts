@@ -2,10 +2,12 @@
  * Creates VMs: from an image, with an empty disk, as a clone, or from a backup. The API methods validate the request
  * and choose a node before anything is written, and the job handlers then create the volumes and start the VM.
  */
+
 import { randomBytes } from 'node:crypto';
 import type { RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
 import type { CloneVmInput, CreateVmInput, VmTask } from '@quorate/core/api/vms';
 import { getRequiredCapabilities } from '@quorate/core/compute/capabilities';
+import { listFirmwareKinds, nameFirmwareVolumes } from '@quorate/core/compute/firmware';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { seedCalls } from '@quorate/core/compute/seed-calls';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
@@ -26,6 +28,7 @@ import { getCustomNetworkWarnings, planNewSeed, SEED_PAYLOAD_SHAPE, writeNewSeed
 import { confirmRecord, isConfirmed } from './confirm-restored-records';
 import { createOrRollBack } from './delete';
 import type { VmsDeps } from './deps';
+import { cloneFirmware, provideFirmwareForNewVm } from './firmware';
 import { planNewSettings } from './hardware';
 import { validateIsos, withInsertedIsos } from './isos';
 import { applyImageDefaults, withDownloadedImage } from './new-vm-image';
@@ -202,6 +205,7 @@ const planClone = async (
   const spec = {
     ...originalSpec,
     ...fields,
+    ...nameFirmwareVolumes({ ...fields, disks }, listFirmwareKinds(originalSpec)),
     disks,
     unusedDisks: undefined,
     nics,
@@ -241,7 +245,8 @@ const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, context: 
     image: null,
   }));
   const seed = hasSeed ? volume(pool, 'seed', includesSeed ? 'qcow2' : 'raw') : null;
-  const spec = { ...fields, ...identity, ...settings, cpus, memoryBytes, disks, iso: null, seed, nics, ha, placement };
+  const hardware = { ...settings, ...nameFirmwareVolumes({ ...fields, disks }, template.firmwareVolumes ?? []) };
+  const spec = { ...fields, ...identity, ...hardware, cpus, memoryBytes, disks, iso: null, seed, nics, ha, placement };
   requireQuota(deps.config, cluster.inventory, spec);
   return {
     records: [withMetadata(newStoredVm(spec, node, start), { labels, description: template.description })],
@@ -296,7 +301,9 @@ const updateCopiedSeed = async ({ record: { spec }, call }: TaskContext): Promis
 };
 
 /** Defines the VM on its node, and starts it if requested. From then on, the VM is kept even if the job fails. */
-const defineAndStart = async (deps: VmsDeps, { record, run, fenced, call }: TaskContext, spec: VmSpec) => {
+const defineAndStart = async (deps: VmsDeps, task: TaskContext, planned: VmSpec) => {
+  const { record, run, fenced, call } = task;
+  const spec = await provideFirmwareForNewVm(deps, task, planned);
   if (spec.ha) await updateTaskRecord(deps, { name: spec.name, run }, (current) => ({ ...current, isMade: true }));
   await call(record.wanted === 'running' ? vmCalls.start : vmCalls.define, { ...fenced, spec });
   deps.events.record({
@@ -370,6 +377,7 @@ export const createProvisioningHandlers = (deps: VmsDeps, watch: (task: VmTask) 
         const volume = original.spec.disks[index]?.volume;
         if (volume !== undefined) await call(volumeCalls.copy, { from: volume, to }, `disk${index}`);
       }
+      await cloneFirmware(task, original.spec);
       await defineAndStart(deps, task, record.spec);
       await updateTaskRecord(deps, { name: from, run }, markTaskDone);
     },

@@ -1,0 +1,195 @@
+/** Manages the UEFI variables and the TPM of this node's VMs. See DESIGN.md. */
+import { mkdir, readFile, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { FirmwareVolumes } from '@quorate/core/compute/firmware';
+import type { VmSpec, Volume } from '@quorate/core/compute/vm';
+import { type GuestArchitecture, getVmSettings } from '@quorate/core/compute/vm-settings';
+import { AppError } from '@quorate/core/errors/app-error';
+import { findSnapshot, offlineDisks } from '@quorate/qemu/disks';
+import { findUefiFirmware, listUefiFirmware, requireUefiFirmware } from '@quorate/qemu/firmware/descriptors';
+import {
+  buildTpmArguments,
+  buildUefiArguments,
+  flushVariableStore,
+  openOnlineVariableStore,
+} from '@quorate/qemu/firmware/devices';
+import {
+  inspectSmallVolume,
+  readSmallVolume,
+  updateSmallVolume,
+  writeSmallVolume,
+} from '@quorate/qemu/firmware/small-volume';
+import { newTpmArchive, writeTpmArchive } from '@quorate/qemu/firmware/tpm-archive';
+import { withCurrentCertificates, withSecureBoot } from '@quorate/qemu/firmware/variable-store';
+import type { Qemu } from '@quorate/qemu/probe';
+import type { Qmp } from '@quorate/qemu/qmp';
+import type { AgentContext } from '../context';
+import type { FirmwareDeps, VmLocation } from './deps';
+import { createTpms } from './tpm';
+
+/** A VM whose lock is held. `qmp` is null if the VM has no process. */
+type LockedVm = VmLocation & { readonly qmp: Qmp | null };
+/** `isIncoming` is true if the process receives its state, which includes the UEFI variables, from a migration. */
+type StartingVm = VmLocation & { readonly isIncoming: boolean };
+type Context = FirmwareDeps & { readonly tpms: ReturnType<typeof createTpms> };
+
+const MAX_READ_ATTEMPTS = 10;
+
+/** Starts the firmware service. Its methods do nothing for a VM that has never had UEFI or a TPM. */
+export const startFirmwareService = async (
+  { dir, searchPath, signal }: Pick<AgentContext, 'dir' | 'searchPath' | 'signal'>,
+  { qemu, ...services }: Omit<FirmwareDeps, 'getTools' | 'searchPath'> & { readonly qemu: Qemu | null },
+) => {
+  const scratch = join(dir, 'firmware');
+  // An agent that was killed may have left TPM secrets behind.
+  await rm(scratch, { recursive: true, force: true });
+  await mkdir(scratch, { recursive: true, mode: 0o700 });
+  const getTools = () => {
+    if (qemu === null) throw new AppError('QEMU_MISSING', { message: 'qemu-img is not installed on this node' });
+    return { img: qemu.img, scratch, signal };
+  };
+  const deps = { ...services, searchPath, getTools };
+  const context = { ...deps, tpms: createTpms(deps) };
+  return {
+    /** Implements `firmwareCalls.create`. */
+    create: (arch: GuestArchitecture, volumes: FirmwareVolumes) => createVolumes(context, arch, volumes),
+    /** Implements `firmwareCalls.copy`. */
+    copy: (vm: LockedVm, to: FirmwareVolumes) => copyVolumes(context, vm, to),
+    /**
+     * Starts the VM's TPM emulator, and returns the QEMU arguments for the firmware and the TPM. The caller must call
+     * `releaseTpm` after QEMU has exited or has failed to start.
+     *
+     * @throws AppError `QEMU_MISSING` with the package to install, or an error about a volume.
+     */
+    prepareRun: (vm: StartingVm, runSignal: AbortSignal) => prepareRun(context, vm, runSignal),
+    saveTpm: context.tpms.save,
+    releaseTpm: context.tpms.release,
+    ...createSnapshotOperations(context),
+  };
+};
+export type FirmwareService = Awaited<ReturnType<typeof startFirmwareService>>;
+
+/**
+ * Returns the content of a new variable store. An x86-64 store gets the Secure Boot keys even while Secure Boot is off,
+ * so that turning it on later keeps the VM's other variables.
+ */
+const buildVariableStore = async (arch: GuestArchitecture): Promise<Buffer> => {
+  const installed = listUefiFirmware();
+  const enrolled = arch === 'x86_64' ? findUefiFirmware(installed, { arch, secureBoot: true }) : undefined;
+  if (enrolled !== undefined) return withCurrentCertificates(await readFile(enrolled.template));
+  return readFile(requireUefiFirmware(installed, { arch, secureBoot: false }).template);
+};
+
+const createVolumes = async (
+  { createVolume, getTools }: Context,
+  arch: GuestArchitecture,
+  { firmwareVars, tpmState }: FirmwareVolumes,
+): Promise<void> => {
+  if (firmwareVars !== undefined)
+    await createVolume(firmwareVars, async (path) =>
+      writeSmallVolume(getTools(), path, await buildVariableStore(arch)),
+    );
+  if (tpmState !== undefined)
+    await createVolume(tpmState, (path) => writeTpmArchive(getTools(), path, newTpmArchive(null)));
+};
+
+const requireVolume = ({ name }: VmSpec, volume: Volume | undefined, what: string): Volume => {
+  if (volume !== undefined) return volume;
+  throw new AppError('VM_STATE', {
+    message: `VM ${name} has no volume for its ${what}, because the job that creates the volume did not finish`,
+    hint: `Repeat the last "quorate vm set ${name}" command.`,
+  });
+};
+
+const prepareRun = async (
+  { getPath, getTools, tpms }: Context,
+  vm: StartingVm,
+  signal: AbortSignal,
+): Promise<string[]> => {
+  const { spec } = vm;
+  const { arch, firmware, secureBoot, tpm } = getVmSettings(spec);
+  const args: string[] = [];
+  if (firmware === 'uefi') {
+    const path = getPath(requireVolume(spec, spec.firmwareVars, 'UEFI variables'));
+    const storeBytes = await inspectSmallVolume(path);
+    args.push(...buildUefiArguments(requireUefiFirmware(listUefiFirmware(), { arch, secureBoot, storeBytes }), path));
+    const setsSecureBoot = arch === 'x86_64' && !vm.isIncoming;
+    const updated = setsSecureBoot ? withSecureBoot(await readSmallVolume(getTools(), path), secureBoot) : null;
+    if (updated !== null) await updateSmallVolume(getTools(), path, updated);
+  }
+  if (tpm) {
+    await tpms.start(vm, requireVolume(spec, spec.tpmState, 'TPM state'), signal);
+    args.push(...buildTpmArguments(arch));
+  }
+  return args;
+};
+
+/** Reads a variable store that the guest may be writing, and retries until the file did not change during the read. */
+const readVariableStore = async ({ getTools }: Context, path: string, qmp: Qmp | null): Promise<Buffer> => {
+  if (qmp === null) return readSmallVolume(getTools(), path);
+  const readChangeTime = async () => (await stat(path, { bigint: true })).mtimeNs;
+  for (let attempt = 0; attempt < MAX_READ_ATTEMPTS; attempt += 1) {
+    const before = await readChangeTime();
+    await flushVariableStore(qmp);
+    const content = await readSmallVolume(getTools(), path);
+    if ((await readChangeTime()) === before) return content;
+  }
+  throw new AppError('VM_BUSY', {
+    message: 'the guest is changing its UEFI variables, so they cannot be copied now',
+    data: { isFinal: false },
+  });
+};
+
+const copyVolumes = async (context: Context, vm: LockedVm, to: FirmwareVolumes): Promise<void> => {
+  const { createVolume, getPath, getTools, tpms } = context;
+  const { spec, qmp } = vm;
+  if (to.firmwareVars !== undefined) {
+    const from = requireVolume(spec, spec.firmwareVars, 'UEFI variables');
+    const content = await readVariableStore(context, getPath(from), qmp);
+    await createVolume(to.firmwareVars, (path) => writeSmallVolume(getTools(), path, content));
+  }
+  if (to.tpmState !== undefined) {
+    const state = await tpms.readState(vm, requireVolume(spec, spec.tpmState, 'TPM state'));
+    await createVolume(to.tpmState, (path) => writeTpmArchive(getTools(), path, newTpmArchive(state)));
+  }
+};
+
+/** A snapshot also covers a volume whose setting is turned off. Its name must not be in use when it is created. */
+const createSnapshotOperations = ({ getPath, getTools, tpms }: Context) => {
+  const openOfflineStore = async (volume: Volume) => {
+    const { img, signal } = getTools();
+    await inspectSmallVolume(getPath(volume));
+    return offlineDisks(img, [{ path: getPath(volume), format: 'qcow2' }], signal);
+  };
+  const openStore = async ({ spec: { firmwareVars }, qmp }: LockedVm) =>
+    firmwareVars && ((qmp && (await openOnlineVariableStore(qmp))) ?? openOfflineStore(firmwareVars));
+  return {
+    snapshot: async (vm: LockedVm, name: string): Promise<void> => {
+      await (await openStore(vm))?.snapshot(name);
+      if (vm.spec.tpmState === undefined) return;
+      await tpms.edit(vm, vm.spec.tpmState, (archive) => ({
+        ...archive,
+        snapshots: [...archive.snapshots, { name, state: archive.state }],
+      }));
+    },
+    deleteSnapshot: async (vm: LockedVm, name: string): Promise<void> => {
+      await (await openStore(vm))?.deleteSnapshot(name);
+      if (vm.spec.tpmState === undefined) return;
+      await tpms.edit(vm, vm.spec.tpmState, (archive) => {
+        const snapshots = archive.snapshots.filter((snapshot) => snapshot.name !== name);
+        return snapshots.length === archive.snapshots.length ? null : { ...archive, snapshots };
+      });
+    },
+    /** Reverts a VM that has no process. A volume that is newer than the snapshot keeps its content. */
+    revert: async (vm: VmLocation, name: string): Promise<void> => {
+      const { firmwareVars, tpmState } = vm.spec;
+      const store = firmwareVars && (await openOfflineStore(firmwareVars));
+      if ((await store?.query())?.some((image) => findSnapshot(image, name) !== undefined)) await store?.revert(name);
+      if (tpmState === undefined) return;
+      await tpms.edit(vm, tpmState, (archive) => {
+        const saved = archive.snapshots.find((snapshot) => snapshot.name === name);
+        return saved === undefined ? null : { ...archive, epoch: archive.epoch + 1, state: saved.state };
+      });
+    },
+  };
+};

@@ -1,0 +1,118 @@
+/**
+ * Runs the TPM emulator of each VM, and copies the emulator's working state to the VM's `tpmState` volume. See
+ * DESIGN.md.
+ */
+import { createHash } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Volume } from '@quorate/core/compute/vm';
+import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { createMutex } from '@quorate/kit/mutex';
+import { readSwtpmState, requireSwtpm, startSwtpm, stopSwtpm, TPM_DIR } from '@quorate/qemu/firmware/swtpm';
+import { readTpmArchive, type TpmArchive, writeTpmArchive } from '@quorate/qemu/firmware/tpm-archive';
+import { z } from 'zod';
+import type { FirmwareDeps, VmLocation } from './deps';
+
+/** Describes the working copy in a VM's directory. */
+const WorkingCopySchema = z.object({
+  epoch: z.number(),
+  /** False until the guest has run with this copy. Until then, the VM may still be running on another node. */
+  isInUse: z.boolean(),
+  /** The SHA-256 of the state that was last written to the volume, or null if this run has not written it yet. */
+  savedSha256: z.string().nullable(),
+});
+type WorkingCopy = z.infer<typeof WorkingCopySchema>;
+
+const descriptionPath = (dir: string): string => join(dir, TPM_DIR, 'working-copy.json');
+const readWorkingCopy = async (dir: string): Promise<WorkingCopy | null> => {
+  const text = await readFileIfExists(descriptionPath(dir));
+  return text === null ? null : WorkingCopySchema.parse(JSON.parse(text));
+};
+const writeWorkingCopy = (dir: string, copy: WorkingCopy) =>
+  writeFileAtomic(descriptionPath(dir), JSON.stringify(copy));
+
+const markInUse = async (dir: string): Promise<void> => {
+  const copy = await readWorkingCopy(dir);
+  if (copy?.isInUse === false) await writeWorkingCopy(dir, { ...copy, isInUse: true });
+};
+
+/** Creates the TPM operations. They throw `POOL_FULL`, `POOL_UNUSABLE`, `IMAGE_INVALID` or `QEMU_FAILED`. */
+export const createTpms = (deps: FirmwareDeps) => {
+  const { launcher, getPath, getTools } = deps;
+  // Saves happen in the background and after an exit, so the VM's own lock does not cover them.
+  const locks = new Map<string, { readonly run: ReturnType<typeof createMutex>; users: number }>();
+  const withLock = async <T>({ dir }: VmLocation, work: () => Promise<T>): Promise<T> => {
+    const lock = locks.get(dir) ?? { run: createMutex(), users: 0 };
+    locks.set(dir, lock);
+    lock.users += 1;
+    try {
+      return await lock.run(work, new AbortController().signal);
+    } finally {
+      lock.users -= 1;
+      if (lock.users === 0) locks.delete(dir);
+    }
+  };
+  const read = (volume: Volume) => readTpmArchive(getTools(), getPath(volume));
+  const write = (volume: Volume, archive: TpmArchive) =>
+    deps.replaceVolume(volume, (path) => writeTpmArchive(getTools(), path, archive));
+
+  const save = async ({ spec: { tpmState: volume }, dir }: VmLocation): Promise<void> => {
+    const copy = await readWorkingCopy(dir);
+    const state = copy?.isInUse === true ? await readSwtpmState(dir) : null;
+    if (volume === undefined || copy === null || state === null) return;
+    const sha256 = createHash('sha256').update(state).digest('hex');
+    if (sha256 === copy.savedSha256) return;
+    const archive = await read(volume);
+    // After a failover or a migration, the volume belongs to the VM's new run.
+    if (archive.epoch <= copy.epoch)
+      await write(volume, { ...archive, epoch: copy.epoch, state: state.toString('base64') });
+    await writeWorkingCopy(dir, { ...copy, savedSha256: sha256 });
+  };
+  /** If the save fails, the working copy is kept, and the next operation on the TPM saves it. */
+  const saveAndRemove = async (vm: VmLocation): Promise<void> => {
+    await stopSwtpm({ launcher, id: vm.spec.id, dir: vm.dir });
+    await save(vm);
+    await rm(join(vm.dir, TPM_DIR), { recursive: true, force: true });
+  };
+
+  return {
+    /** Starts the emulator for a new QEMU process. Also throws `QEMU_MISSING` if swtpm is not installed. */
+    start: (vm: VmLocation, volume: Volume, signal: AbortSignal) =>
+      withLock(vm, async () => {
+        const program = requireSwtpm(deps.searchPath);
+        await saveAndRemove(vm);
+        const { epoch, state } = await read(volume);
+        const options = { program, state: state === null ? null : Buffer.from(state, 'base64') };
+        await startSwtpm({ launcher, id: vm.spec.id, dir: vm.dir }, options, signal);
+        await writeWorkingCopy(vm.dir, { epoch: epoch + 1, isInUse: false, savedSha256: null });
+      }),
+    /** Brings the volume up to date. `hasGuestRun` is true if the guest has run in the VM's current or last process. */
+    save: (vm: VmLocation, hasGuestRun: boolean) =>
+      withLock(vm, async () => {
+        if (hasGuestRun) await markInUse(vm.dir);
+        await save(vm);
+      }),
+    /** Stops the emulator after QEMU has exited, saves its state and deletes the working copy. */
+    release: async (vm: VmLocation, hasGuestRun: boolean): Promise<void> => {
+      if (!existsSync(join(vm.dir, TPM_DIR))) return;
+      await withLock(vm, async () => {
+        if (hasGuestRun) await markInUse(vm.dir);
+        await saveAndRemove(vm);
+      });
+    },
+    /** Brings the volume up to date, and returns the TPM's state in base64. */
+    readState: (vm: VmLocation, volume: Volume) =>
+      withLock(vm, async () => {
+        await save(vm);
+        return (await read(volume)).state;
+      }),
+    /** Brings the volume up to date, and then changes it. If `edit` returns null, the volume is not written. */
+    edit: (vm: VmLocation, volume: Volume, edit: (archive: TpmArchive) => TpmArchive | null) =>
+      withLock(vm, async () => {
+        await save(vm);
+        const edited = edit(await read(volume));
+        if (edited !== null) await write(volume, edited);
+      }),
+  };
+};

@@ -1,0 +1,78 @@
+/** Reads and writes small qcow2 volumes as a whole: UEFI variable stores and TPM state. */
+import { mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { IMAGE_HEADER_BYTES, readQcow2Header } from '@quorate/core/compute/image-header';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { exec } from '@quorate/kit/exec';
+import { findStandaloneQcow2Problem } from '../disk-header';
+import { toDiskError } from '../disks';
+
+/** The largest such volume is the variable store of aarch64 firmware. */
+const MAX_BYTES = 64 * 2 ** 20;
+
+/** `img` is the path of qemu-img. `scratch` is a private directory for temporary files, which may hold secrets. */
+export type SmallVolumeTools = { readonly img: string; readonly scratch: string; readonly signal: AbortSignal };
+
+/**
+ * Validates the header of a small volume, and returns the size of its content in bytes.
+ *
+ * @throws AppError `IMAGE_INVALID`, or `POOL_UNUSABLE` if the file is missing or unreadable.
+ */
+export const inspectSmallVolume = async (path: string): Promise<number> => {
+  const invalid = (problem: string) =>
+    new AppError('IMAGE_INVALID', { message: `volume ${basename(path)} ${problem}` });
+  try {
+    const problem = await findStandaloneQcow2Problem(path);
+    if (problem !== null) throw invalid(problem);
+    const file = await open(path);
+    const { buffer } = await file.read(Buffer.alloc(IMAGE_HEADER_BYTES)).finally(() => file.close());
+    const bytes = readQcow2Header(buffer)?.virtualBytes ?? Number.POSITIVE_INFINITY;
+    if (bytes > MAX_BYTES) throw invalid('is too large for firmware variables or TPM state');
+    return bytes;
+  } catch (cause) {
+    if (isAppError(cause)) throw cause;
+    throw new AppError('POOL_UNUSABLE', {
+      message: `cannot read volume ${basename(path)}: ${(cause as Error).message}`,
+      hint: 'Check that the storage pool is mounted. If the volume is lost, restore the VM from a backup.',
+      cause,
+    });
+  }
+};
+
+const convert = async ({ img, signal }: SmallVolumeTools, args: readonly string[]): Promise<void> => {
+  const { code, stderr } = await exec(img, ['convert', ...args], { signal, timeoutMs: 60_000 });
+  if (code !== 0) throw toDiskError(stderr.trim().replaceAll('\n', ' ') || 'qemu-img convert failed');
+};
+
+const withRawFile = async <T>({ scratch }: SmallVolumeTools, use: (path: string) => Promise<T>): Promise<T> => {
+  const dir = await mkdtemp(join(scratch, 'firmware-'));
+  try {
+    return await use(join(dir, 'content'));
+  } finally {
+    await rm(dir, { recursive: true, force: true });
+  }
+};
+
+/** Returns a volume's content, even if a VM has it open. Throws the errors of `inspectSmallVolume`, or `QEMU_FAILED`. */
+export const readSmallVolume = async (tools: SmallVolumeTools, path: string): Promise<Buffer> => {
+  await inspectSmallVolume(path);
+  return withRawFile(tools, async (raw) => {
+    await convert(tools, ['--force-share', '-f', 'qcow2', '-O', 'raw', path, raw]);
+    return readFile(raw);
+  });
+};
+
+/** Overwrites `path` with a qcow2 file that holds `content`, padded with zeros. Throws `POOL_FULL` or `QEMU_FAILED`. */
+export const writeSmallVolume = (tools: SmallVolumeTools, path: string, content: Buffer): Promise<void> =>
+  withRawFile(tools, async (raw) => {
+    await writeFile(raw, content);
+    await convert(tools, ['-f', 'raw', '-O', 'qcow2', raw, path]);
+  });
+
+/** Changes the content of an existing volume, and keeps its snapshots. Throws `POOL_FULL` or `QEMU_FAILED`. */
+export const updateSmallVolume = (tools: SmallVolumeTools, path: string, content: Buffer): Promise<void> =>
+  withRawFile(tools, async (raw) => {
+    await writeFile(raw, content);
+    // Without `-t`, qemu-img does not flush its output.
+    await convert(tools, ['-n', '-t', 'writeback', '-f', 'raw', '-O', 'qcow2', raw, path]);
+  });
