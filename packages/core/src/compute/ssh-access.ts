@@ -1,5 +1,5 @@
 /** Chooses the node port that is forwarded to a guest's SSH server, and describes how to log in to a VM. */
-import type { VmSpec } from './vm';
+import type { VmNic } from './vm';
 
 export const SSH_PORT = 22;
 /** Automatic ports come from this range if the node allows it. Linux uses ports from 32768 for outgoing connections. */
@@ -40,16 +40,19 @@ export function* listCandidatePorts(allowedPorts: string, random: number): Gener
  * @param nodeHost - The address at which the VM's node accepts forwarded connections.
  */
 export const getSshAccess = (
-  { nics, loginUser: user }: Pick<VmSpec, 'loginUser' | 'nics'>,
+  vm: { readonly nics: readonly VmNic[]; readonly user: string | null },
   nodeHost: string,
 ): SshAccess | null => {
+  const { nics } = vm;
+  // A spec can come from a node, and users paste the command into a shell.
+  const user = vm.user !== null && /^\w[\w.-]*$/.test(vm.user) ? vm.user : null;
   const toAccess = (host: string, port: number): SshAccess => {
-    const destination = user === undefined ? host : `${user}@${host}`;
-    return { user: user ?? null, host, port, command: `ssh ${port === SSH_PORT ? '' : `-p ${port} `}${destination}` };
+    const destination = user === null ? host : `${user}@${host}`;
+    return { user, host, port, command: `ssh ${port === SSH_PORT ? '' : `-p ${port} `}${destination}` };
   };
   const forwards = nics.flatMap((nic) => nic.forwards);
   const forward = forwards.find(({ protocol, guestPort }) => protocol === 'tcp' && guestPort === SSH_PORT);
   if (forward !== undefined) return toAccess(nodeHost, forward.hostPort);
   const bridged = nics.find(({ network, address }) => network.type === 'bridge' && address !== null)?.address;
-  return bridged && user !== undefined ? toAccess(bridged, SSH_PORT) : null;
+  return bridged && user !== null ? toAccess(bridged, SSH_PORT) : null;
 };

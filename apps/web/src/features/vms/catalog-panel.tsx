@@ -1,0 +1,247 @@
+'use client';
+
+// The catalog on the Images page: the cloud images that are downloaded on first use, and their mirrors.
+
+import {
+  type Catalog,
+  type CatalogImage,
+  FetchImageResultSchema,
+  type SetCatalogInput,
+  SetCatalogInputSchema,
+} from '@quorate/core/api/image-catalogs';
+import type { ImageTask } from '@quorate/core/api/images';
+import { Library, Plus, Trash2 } from 'lucide-react';
+import { useState } from 'react';
+import { ColumnHeads, ComputeFailure, JobNotice, RowButton } from '../../components/compute-components';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { DocumentLink } from '../../components/document-link';
+import { FormText, FormTextArea } from '../../components/form/fields';
+import { FormDialog } from '../../components/form/form-dialog';
+import { useApiForm } from '../../components/form/use-api-form';
+import { ListState } from '../../components/list-state';
+import { usePageContext } from '../../components/page-context';
+import { RelativeTime } from '../../components/time-text';
+import { useApi } from '../../lib/api-context';
+import { useComputeMutation, useImageCatalogs } from '../../lib/compute-queries';
+import { Button } from '../../ui/button';
+import { Notice } from '../../ui/notice';
+import { Panel } from '../../ui/panel';
+import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
+
+type OpenDialog = { readonly kind: 'add' } | { readonly kind: 'edit' | 'delete'; readonly catalog: Catalog };
+
+/** Lists the catalog images, and downloads their latest builds. */
+export const CatalogImagesPanel = () => {
+  const api = useApi();
+  const disabledReason = usePageContext().disabledReasonFor('operator');
+  const query = useImageCatalogs();
+  const images = query.data?.catalogs.flatMap((catalog) => catalog.images) ?? [];
+  const [task, setTask] = useState<ImageTask | null>(null);
+  const download = useComputeMutation({
+    run: (image: string, idempotency) => api.imageCatalogs.fetch.mutate({ image }, idempotency),
+    onSuccess: setTask,
+  });
+  return (
+    <>
+      <ComputeFailure failure={download.failure} errorTitle="Failed to start the download" />
+      {task && <DownloadNotice key={task.jobId} {...task} />}
+      <Panel title="Catalog images" flush>
+        <ListState query={query} subject="The catalog images" isEmpty={images.length === 0}>
+          <Table label="Catalog images" head={<ColumnHeads names={['Name', 'Description', 'Downloaded']} actions />}>
+            {images.map((image) => (
+              <tr key={image.name}>
+                <RowHead>
+                  <span className="font-medium whitespace-nowrap">{image.name}</span>
+                </RowHead>
+                <Cell>{image.title}</Cell>
+                <Cell>
+                  <Builds builds={image.builds} />
+                </Cell>
+                <ActionsCell>
+                  <RowButton
+                    verb={image.builds.length === 0 ? 'Download' : 'Update'}
+                    name={image.name}
+                    disabledReason={disabledReason}
+                    onClick={() => download.mutate(image.name)}
+                  />
+                </ActionsCell>
+              </tr>
+            ))}
+          </Table>
+        </ListState>
+      </Panel>
+    </>
+  );
+};
+
+const Builds = ({ builds }: Pick<CatalogImage, 'builds'>) => {
+  if (builds.length === 0) return <span className="whitespace-nowrap text-soft">on first use</span>;
+  return builds.map(({ arch, downloadedAt }) => (
+    <span key={arch} className="block whitespace-nowrap">
+      <RelativeTime at={downloadedAt} /> <span className="text-soft">({arch})</span>
+    </span>
+  ));
+};
+
+const DownloadNotice = ({ name, jobId }: ImageTask) => (
+  <JobNotice
+    jobId={jobId}
+    title={`Downloading ${name}`}
+    renderSuccess={({ result }) => {
+      const isCurrent = FetchImageResultSchema.safeParse(result).data?.isNew === false;
+      const title = `${isCurrent ? 'The cluster already has' : 'New VMs now use'} the latest build of ${name}.`;
+      return <Notice tone="ok" role="status" title={title} />;
+    }}
+  />
+);
+
+/** Lists the catalogs with their URLs. Administrators can add a catalog, or set the mirror of a built-in one. */
+export const CatalogSourcesPanel = () => {
+  const disabledReason = usePageContext().disabledReasonFor('admin');
+  const query = useImageCatalogs();
+  const catalogs = query.data?.catalogs ?? [];
+  const [dialog, setDialog] = useState<OpenDialog | null>(null);
+  const onClose = (): void => setDialog(null);
+  const addButton = (
+    <Button size="small" icon={Plus} disabledReason={disabledReason} onClick={() => setDialog({ kind: 'add' })}>
+      Add catalog
+    </Button>
+  );
+  return (
+    <Panel title="Catalogs and mirrors" actions={addButton} flush>
+      <ListState query={query} subject="The catalogs" isEmpty={catalogs.length === 0}>
+        <Table label="Catalogs" head={<ColumnHeads names={['Name', 'Source', 'URL']} actions />}>
+          {catalogs.map((catalog) => {
+            const { name, url, builtInUrl, images } = catalog;
+            const isUnchanged = url === builtInUrl && images.every(({ isBuiltIn }) => isBuiltIn);
+            const builtInSource = url === builtInUrl ? 'Publisher' : 'Mirror';
+            return (
+              <tr key={name}>
+                <RowHead>
+                  <span className="font-medium">{name}</span>
+                </RowHead>
+                <Cell>{builtInUrl === null ? 'Custom' : builtInSource}</Cell>
+                <Cell>
+                  <span className="block max-w-96 truncate text-soft">{url}</span>
+                </Cell>
+                <ActionsCell>
+                  <RowButton
+                    verb="Edit…"
+                    name={name}
+                    disabledReason={disabledReason}
+                    onClick={() => setDialog({ kind: 'edit', catalog })}
+                  />
+                  {!isUnchanged && (
+                    <RowButton
+                      verb={builtInUrl === null ? 'Delete…' : 'Reset…'}
+                      name={name}
+                      disabledReason={disabledReason}
+                      isDanger
+                      onClick={() => setDialog({ kind: 'delete', catalog })}
+                    />
+                  )}
+                </ActionsCell>
+              </tr>
+            );
+          })}
+        </Table>
+      </ListState>
+      {dialog?.kind === 'add' && <CatalogDialog names={catalogs.map(({ name }) => name)} onClose={onClose} />}
+      {dialog?.kind === 'edit' && <CatalogDialog catalog={dialog.catalog} onClose={onClose} />}
+      {dialog?.kind === 'delete' && <DeleteCatalogDialog catalog={dialog.catalog} onClose={onClose} />}
+    </Panel>
+  );
+};
+
+const formatCustomImages = (catalog: Catalog | undefined): string => {
+  const entries = (catalog?.images ?? [])
+    .filter(({ isBuiltIn }) => !isBuiltIn)
+    .map(({ version, title, defaults, sources }) => ({ version, title, defaults, sources }));
+  return entries.length === 0 ? '' : JSON.stringify(entries, null, 2);
+};
+
+/** Parses the list of images, which the form then validates. Returns null if the text is not JSON. */
+const parseImages = (text: string): SetCatalogInput['images'] | null => {
+  try {
+    return JSON.parse(text.trim() || '[]');
+  } catch {
+    return null;
+  }
+};
+
+type CatalogDialogProps = {
+  /** The catalog to edit. Without it, the dialog adds a catalog whose name is not in `names`. */
+  readonly catalog?: Catalog;
+  readonly names?: readonly string[];
+  readonly onClose: () => void;
+};
+
+const CatalogDialog = ({ catalog, names = [], onClose }: CatalogDialogProps) => {
+  const api = useApi();
+  const { form, control, values } = useApiForm({
+    schema: SetCatalogInputSchema,
+    defaultValues: { name: catalog?.name ?? '', url: catalog?.url ?? '', images: formatCustomImages(catalog) },
+    toInput: ({ name, url, images }) => ({ name, url: url.trim(), images: parseImages(images) ?? [] }),
+  });
+  const save = useComputeMutation({
+    run: (input: SetCatalogInput, idempotency) => api.imageCatalogs.set.mutate(input, idempotency),
+    onSuccess: onClose,
+  });
+  const nameProblem = names.includes(values.name) ? `A catalog named ${values.name} already exists.` : null;
+  return (
+    <FormDialog
+      form={form}
+      title={catalog ? `Edit catalog ${catalog.name}` : 'Add catalog'}
+      description="New VMs trust the images and checksums at this URL, so use HTTPS and a server that you trust."
+      verb="Save"
+      icon={Library}
+      rule="admin"
+      incompleteReason={parseImages(values.images) === null ? 'The custom images must be valid JSON.' : nameProblem}
+      mutation={save}
+      errorTitle="Failed to save the catalog"
+      onSubmit={(input) => save.mutate(input)}
+      onClose={onClose}
+    >
+      {!catalog && (
+        <FormText control={control} name="name" label="Name" mono required hint="Use lowercase letters and digits." />
+      )}
+      <FormText
+        control={control}
+        name="url"
+        label="URL"
+        type="url"
+        mono
+        required
+        hint={catalog?.builtInUrl ? `A mirror must have the layout of ${catalog.builtInUrl}` : 'Base URL of the images.'}
+      />
+      <FormTextArea control={control} name="images" label="Custom images" rows={6} hint="An optional JSON list." />
+      <DocumentLink to="guides/image-catalog">Read about the format of the list</DocumentLink>
+    </FormDialog>
+  );
+};
+
+const DeleteCatalogDialog = ({ catalog, onClose }: { readonly catalog: Catalog; readonly onClose: () => void }) => {
+  const api = useApi();
+  const { name, builtInUrl } = catalog;
+  const remove = useComputeMutation({
+    run: (_input: undefined, idempotency) => api.imageCatalogs.delete.mutate({ name }, idempotency),
+    onSuccess: onClose,
+  });
+  const verb = builtInUrl === null ? 'Delete catalog' : 'Reset catalog';
+  return (
+    <ConfirmDialog
+      title={`${verb} ${name}?`}
+      name={name}
+      verb={verb}
+      icon={Trash2}
+      disabledReason={usePageContext().disabledReasonFor('admin')}
+      busy={remove.isPending}
+      failure={remove.failure}
+      errorTitle={`Failed to ${verb.toLowerCase()} ${name}`}
+      onConfirm={() => remove.mutate(undefined)}
+      onClose={onClose}
+    >
+      <p>The URL and the custom images of this catalog will be deleted. Downloaded images and VMs are kept.</p>
+    </ConfirmDialog>
+  );
+};

@@ -1,0 +1,38 @@
+/** The images that the Create VM dialog offers: the cluster's own images, and then the images of the catalogs. */
+import type { Catalog } from '@quorate/core/api/image-catalogs';
+import type { Image, ImageDefaults } from '@quorate/core/api/images';
+import { isBuildName } from '@quorate/core/catalog/catalogs';
+
+/** An image that a VM can be created from. A catalog image has no size. */
+export type ImageChoice = Pick<Image, 'format' | 'name'> & {
+  readonly sizeBytes?: number | null;
+  readonly defaults?: ImageDefaults | undefined;
+};
+type LabeledChoice = ImageChoice & {
+  readonly label: string;
+  readonly group: string;
+  readonly needsDownload: boolean;
+};
+
+const formatLabel = ({ name, format }: Image): string => {
+  if (name === 'tiny') return 'tiny (minimal boot sector for testing)';
+  if (name === 'tiny-linux') return 'tiny-linux (small Linux for testing)';
+  return format === 'iso' ? `${name} (installer ISO)` : name;
+};
+
+/** Lists the choices. The downloaded builds of a catalog image are represented by that image. */
+export const listImageChoices = (images: readonly Image[], catalogs: readonly Catalog[]): LabeledChoice[] => [
+  ...images
+    .filter(({ name, phase }) => phase === 'ready' && !isBuildName(name))
+    .map((image) => ({ ...image, label: formatLabel(image), group: 'In this cluster', needsDownload: false })),
+  ...catalogs
+    .flatMap((catalog) => catalog.images)
+    .map(({ name, title, defaults, builds }) => ({
+      name,
+      format: null,
+      defaults,
+      label: title,
+      group: 'Catalog',
+      needsDownload: builds.length === 0,
+    })),
+];
