@@ -67,6 +67,7 @@ const DIALOGS: readonly DialogSpec[] = [
   { name: 'vm-shutdown', path: '/vms?name=db1', button: 'Shut down…', expectedText: 'ACPI shutdown request' },
   { name: 'vm-backup-create', path: '/vms?name=web1&tab=backups', button: 'Back up now…', expectedText: 'Destination' },
   { name: 'image-add', path: '/images?new=1', expectedText: 'Use a cloud image' },
+  { name: 'catalog-add', path: '/images', button: 'Add catalog', expectedText: 'Base URL of the images.' },
   { name: 'pool-add', path: '/storage?new=1', expectedText: 'such as NFS' },
   { name: 'pool-volumes', path: '/storage?pool=shared', expectedText: 'by-hand.qcow2' },
   { name: 'job-new', path: '/jobs', button: 'Create job', expectedText: 'runs on any available worker' },

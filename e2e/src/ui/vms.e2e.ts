@@ -80,7 +80,7 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX_IMAGE))(
       const user = await page.getByLabel('User').inputValue();
       const password = await page.getByLabel('Password').inputValue();
       // Place the VM on the replica that serves the dashboard, so that a later test can interrupt both at once.
-      await page.getByText('Node, storage, network, SSH keys and HA').click();
+      await page.getByText('Advanced options').click();
       await page.getByRole('dialog').getByLabel('Node', { exact: true }).selectOption(replica.name);
       await page.getByLabel('vCPUs').fill('255');
       await page.getByLabel('Disk (GiB)').fill('60000');

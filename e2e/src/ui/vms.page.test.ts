@@ -108,14 +108,14 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
     await showPage('/vms', { isEmpty: true });
     await vmsPage.press('Create your first VM');
     const password = await page.getByLabel('Password').inputValue();
-    await page.getByText('Node, storage, network, SSH keys and HA').click();
+    await page.getByText('Advanced options').click();
     await expectAccessibleAndResponsive(page, 'machine-new');
     await vmsPage.press('Create and start');
     await expectPage(vmsPage.terminal).toContainText('vm-1 login:');
     expect(recordedInputs.at(-1)).toMatchObject({
       name: 'vm-1',
       image: 'debian-13',
-      cloudInit: { user: 'admin', password },
+      cloudInit: { user: 'quorate', password },
     });
     await expectText(password);
     // The console has the focus without a click, and the dashboard's shortcut keys go to the guest.
@@ -195,16 +195,56 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
     await expectAccessibleAndResponsive(page, 'machine-broken');
   });
 
+  it('creates a VM from a catalog image with its default size, and shows the ssh command', async () => {
+    await showPage('/vms?new=1');
+    await page.getByLabel('Name', { exact: true }).fill('from-catalog');
+    await page.getByLabel('Disk (GiB)').fill('30');
+    await page.getByLabel('Image', { exact: true }).selectOption('ubuntu/24.04');
+    await expectText('This image is downloaded and verified on first use.');
+    await expectPage(page.getByLabel('Password')).toBeHidden();
+    await expectAccessibleAndResponsive(page, 'vm-new-from-catalog');
+    await vmsPage.press('Create and start');
+    await expectPage(page.getByRole('heading', { level: 1, name: 'from-catalog' })).toBeVisible();
+    expect(recordedInputs.at(-1)).toMatchObject({
+      image: 'ubuntu/24.04',
+      cpus: 2,
+      diskBytes: 30 * 2 ** 30,
+      cloudInit: { user: 'ubuntu' },
+    });
+    const ssh = { user: 'ubuntu', host: '192.0.2.5', port: 22_001, command: 'ssh -p 22001 ubuntu@192.0.2.5' };
+    await showPage('/vms?name=web1', { vm: { ssh } });
+    await expectPage(page.getByRole('group', { name: 'SSH command' })).toContainText(ssh.command);
+    await saveScreenshot(page, 'vm-ssh-command');
+  });
+
+  it('sets the mirror of a catalog, and rejects invalid custom images', async () => {
+    await showPage('/images');
+    await page
+      .getByRole('table', { name: 'Catalogs' })
+      .getByRole('button', { name: /^Edit.*rocky/ })
+      .click();
+    await page.getByLabel('URL').fill('https://mirror.example/rocky');
+    await page.getByLabel('Custom images').fill('[{"version": "11"}]');
+    await vmsPage.press('Save');
+    await expectPage(page.getByLabel('Custom images')).toHaveAttribute('aria-invalid', 'true');
+    await saveScreenshot(page, 'catalog-edit');
+    await page.getByLabel('Custom images').clear();
+    await vmsPage.press('Save');
+    await expectPage(page.getByRole('row', { name: /mirror\.example/ })).toContainText('Mirror');
+    await saveScreenshot(page, 'catalog-list');
+  });
+
   it('shows invalid values under their fields, also in a collapsed section', async () => {
     await showPage('/vms?new=1');
-    const section = page.getByText('Node, storage, network, SSH keys and HA');
+    const section = page.getByText('Advanced options');
     await section.click();
     await page.getByLabel('SSH keys').fill('not a key');
+    await page.getByLabel('User', { exact: true }).fill('Not A User');
     await section.click();
     await page.getByLabel('vCPUs').fill('0');
     await vmsPage.press('Create and start');
     await expectPage(page.getByLabel('vCPUs')).toHaveAccessibleDescription('The value must be at least 1.');
-    await expectPage(page.getByLabel('SSH keys')).toBeVisible();
+    await expectPage(page.getByLabel('User', { exact: true })).toBeVisible();
     await expectPage(page.getByLabel('SSH keys')).toHaveAccessibleDescription(/must be a single SSH public key/);
     await page.getByLabel('vCPUs').fill('2');
     await expectPage(page.getByLabel('vCPUs')).not.toHaveAttribute('aria-invalid');

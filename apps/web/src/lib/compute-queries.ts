@@ -48,6 +48,12 @@ export const useImages = () => {
   return useQuery(trpc.images.list.queryOptions(undefined, { refetchInterval: POLL_MS }));
 };
 
+/** Polls the image catalogs. */
+export const useImageCatalogs = () => {
+  const trpc = useTRPC();
+  return useQuery(trpc.imageCatalogs.list.queryOptions(undefined, { refetchInterval: POLL_MS }));
+};
+
 /** Polls the list of networks. */
 export const useNetworks = () => {
   const trpc = useTRPC();
@@ -88,6 +94,7 @@ export const useRefreshCompute = (): (() => void) => {
       trpc.nodes.pathFilter(),
       trpc.pools.pathFilter(),
       trpc.images.pathFilter(),
+      trpc.imageCatalogs.pathFilter(),
       trpc.networks.pathFilter(),
       trpc.schedules.pathFilter(),
       trpc.backups.status.pathFilter(),

@@ -2,7 +2,12 @@
 
 import { useId } from 'react';
 
-export type SelectOption<Value extends string> = { readonly value: Value; readonly label: string };
+/** One option. Options with a `group` are listed under that heading, after the other options. */
+export type SelectOption<Value extends string> = {
+  readonly value: Value;
+  readonly label: string;
+  readonly group?: string;
+};
 
 type SelectFieldProps<Value extends string> = {
   readonly label: string;
@@ -22,6 +27,14 @@ export const SelectField = <Value extends string>({
   onValue,
 }: SelectFieldProps<Value>) => {
   const id = useId();
+  const renderOptions = (group?: string) =>
+    options
+      .filter((option) => option.group === group)
+      .map((option) => (
+        <option key={option.value} value={option.value}>
+          {option.label}
+        </option>
+      ));
   return (
     <div className="flex min-w-0 flex-col gap-1">
       <label htmlFor={id} className={size === 'small' ? 'text-xs font-medium text-soft' : 'text-sm font-medium'}>
@@ -36,10 +49,11 @@ export const SelectField = <Value extends string>({
         }}
         className={`${size === 'small' ? 'h-8' : 'h-9'} w-full min-w-0 rounded-md border border-field bg-surface px-2 text-sm`}
       >
-        {options.map((option) => (
-          <option key={option.value} value={option.value}>
-            {option.label}
-          </option>
+        {renderOptions()}
+        {[...new Set(options.flatMap(({ group }) => group ?? []))].map((group) => (
+          <optgroup key={group} label={group}>
+            {renderOptions(group)}
+          </optgroup>
         ))}
       </select>
     </div>

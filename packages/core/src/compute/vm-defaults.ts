@@ -1,6 +1,9 @@
 /** The default size of a new VM, which the API applies and the dashboard shows in its form. */
 import type { ImageDefaults } from '../api/images';
 
+/** The guest's user if neither the request nor the image names one. Ubuntu cannot create a user named "admin". */
+export const FALLBACK_USER = 'quorate';
+
 const MIB = 2 ** 20;
 const GIB = 2 ** 30;
 /** An image of at least this size is taken to contain a general-purpose operating system. */

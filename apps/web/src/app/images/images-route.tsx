@@ -1,11 +1,18 @@
 'use client';
 
+import { CatalogImagesPanel, CatalogSourcesPanel } from '../../features/vms/catalog-panel';
 import { ImagesPanel } from '../../features/vms/images-panel';
 import { AppFrame } from '../app-frame';
 
 /** The Images page. */
 export const ImagesRoute = () => (
   <AppFrame title="Images" description="Cloud images and installer ISOs for creating VMs.">
-    {() => <ImagesPanel />}
+    {() => (
+      <>
+        <ImagesPanel />
+        <CatalogImagesPanel />
+        <CatalogSourcesPanel />
+      </>
+    )}
   </AppFrame>
 );

@@ -1,6 +1,7 @@
 'use client';
 
 import type { CloudInit } from '@quorate/core/api/cloud-init';
+import type { Catalog } from '@quorate/core/api/image-catalogs';
 import type { Image } from '@quorate/core/api/images';
 import { CreateVmInputSchema } from '@quorate/core/api/vms';
 import { Plus } from 'lucide-react';
@@ -12,6 +13,7 @@ import { useApiForm } from '../../components/form/use-api-form';
 import { PageLink } from '../../components/page-link';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useNodes, usePools } from '../../lib/compute-queries';
+import { listImageChoices } from './image-choices';
 import {
   createInitialDraft,
   DISK_MESSAGE,
@@ -19,6 +21,7 @@ import {
   getOvercommitWarnings,
   MEMORY_MESSAGE,
   supportsCloudInit,
+  supportsSsh,
   toCreateVmInput,
   type VmDraft,
   validateNics,
@@ -36,30 +39,25 @@ export type CreatedVm = {
 
 type CreateProps = {
   readonly images: readonly Image[];
+  readonly catalogs: readonly Catalog[];
   /** The names of existing VMs, which the suggested name avoids. */
   readonly existingNames: readonly string[];
   readonly onCreated: (createdVm: CreatedVm) => void;
   readonly onClose: () => void;
 };
 
-const formatImageLabel = ({ name, format }: Image): string => {
-  if (name === 'tiny') return 'tiny (minimal boot sector for testing)';
-  if (name === 'tiny-linux') return 'tiny-linux (small Linux for testing)';
-  return format === 'iso' ? `${name} (installer ISO)` : name;
-};
-
 /** The Create VM dialog. Every field has a default, so the form can be submitted unchanged. */
-export const CreateVmDialog = ({ images, existingNames, onCreated, onClose }: CreateProps) => {
+export const CreateVmDialog = ({ images, catalogs, existingNames, onCreated, onClose }: CreateProps) => {
   const api = useApi();
-  const readyImages = images.filter(({ phase }) => phase === 'ready');
-  const findImage = (name: string) => readyImages.find((candidate) => candidate.name === name);
+  const choices = listImageChoices(images, catalogs);
+  const findImage = (name: string) => choices.find((candidate) => candidate.name === name);
   const {
     form,
     control,
     values: draft,
   } = useApiForm({
     schema: CreateVmInputSchema,
-    defaultValues: createInitialDraft(readyImages, existingNames),
+    defaultValues: createInitialDraft(choices, existingNames),
     toInput: (values) => toCreateVmInput(values, findImage(values.image)),
     fields: {
       memoryBytes: 'memoryMib',
@@ -71,10 +69,12 @@ export const CreateVmDialog = ({ images, existingNames, onCreated, onClose }: Cr
     messages: { memoryMib: MEMORY_MESSAGE, diskGib: DISK_MESSAGE },
   });
   const image = findImage(draft.image);
-  const applyImageSizes = (name: string): void => {
-    const { memoryMib, diskGib } = getImageDefaults(findImage(name));
-    form.setValue('memoryMib', memoryMib);
-    form.setValue('diskGib', diskGib);
+  const applyImageDefaults = (name: string, previousName: string): void => {
+    const defaults = getImageDefaults(findImage(name));
+    const previous = getImageDefaults(findImage(previousName));
+    // A value that the user has changed is kept.
+    for (const field of ['cpus', 'memoryMib', 'diskGib', 'user'] as const)
+      if (draft[field] === previous[field]) form.setValue(field, defaults[field]);
   };
   const nodes = useNodes().data?.nodes ?? [];
   const pools = usePools().data?.pools ?? [];
@@ -104,17 +104,17 @@ export const CreateVmDialog = ({ images, existingNames, onCreated, onClose }: Cr
           name="image"
           label="Image"
           options={[
-            ...readyImages.map((readyImage) => ({ value: readyImage.name, label: formatImageLabel(readyImage) })),
             { value: '', label: 'None (empty disk)' },
+            ...choices.map(({ name, label, group }) => ({ value: name, label, group })),
           ]}
-          onValue={applyImageSizes}
+          onValue={applyImageDefaults}
         />
         <p className="text-xs text-faint">
-          To use Debian, Ubuntu or another operating system,{' '}
+          {image?.needsDownload && 'This image is downloaded and verified on first use. '}You can also{' '}
           <PageLink href="/images?new=1" className={LINK_CLASSES}>
-            add its image
-          </PageLink>{' '}
-          first.
+            add a custom image
+          </PageLink>
+          .
         </p>
       </div>
       <div className="grid grid-cols-2 items-start gap-3 sm:grid-cols-3">
@@ -132,27 +132,17 @@ export const CreateVmDialog = ({ images, existingNames, onCreated, onClose }: Cr
       <p role="status" className="text-xs text-warning empty:hidden">
         {getOvercommitWarnings(draft, { nodes, pools }).join(' ')}
       </p>
-      {supportsCloudInit(image) && <UserFields />}
+      {supportsSsh(image) && <SshKeysField />}
       <details>
-        <summary className="w-fit rounded-sm font-medium text-accent select-none">
-          Node, storage, network, SSH keys and HA
-        </summary>
+        <summary className="w-fit rounded-sm font-medium text-accent select-none">Advanced options</summary>
         <div className="mt-3 flex flex-col gap-3">
+          {supportsCloudInit(image) && <UserFields />}
           <PlacementFields
             defaultPoolLabel={
               draft.ha ? 'Automatic (shared pool with the most free space)' : "Default (the node's local pool)"
             }
           />
           <NicFields />
-          {supportsCloudInit(image) && (
-            <FormTextArea
-              control={control}
-              name="sshKeys"
-              label="SSH keys"
-              rows={2}
-              hint="Enter one public key per line."
-            />
-          )}
           <SettingFields isNew />
           <HaField pool={pool} />
           <FormCheckbox control={control} name="start">
@@ -161,6 +151,19 @@ export const CreateVmDialog = ({ images, existingNames, onCreated, onClose }: Cr
         </div>
       </details>
     </FormDialog>
+  );
+};
+
+const SshKeysField = () => {
+  const { control } = useFormContext<VmDraft>();
+  return (
+    <FormTextArea
+      control={control}
+      name="sshKeys"
+      label="SSH keys"
+      rows={2}
+      hint="Paste one public key per line, such as the content of ~/.ssh/id_ed25519.pub."
+    />
   );
 };
 

@@ -1,5 +1,7 @@
 import { CreateVmInputSchema } from '@quorate/core/api/vms';
+import { mergeCatalogs } from '@quorate/core/catalog/catalogs';
 import { describe, expect, it } from 'vitest';
+import { listImageChoices } from './image-choices';
 import {
   createInitialDraft,
   GIB,
@@ -23,7 +25,7 @@ describe('the Create VM form', () => {
       name: 'vm-2',
       image: 'tiny-linux',
       start: true,
-      cloudInit: { user: 'admin', password: expect.stringMatching(/^[a-z]{15}$/) },
+      cloudInit: { user: 'quorate', password: expect.stringMatching(/^[a-z]{15}$/) },
     });
   });
 
@@ -31,6 +33,17 @@ describe('the Create VM form', () => {
     const draft = createInitialDraft([iso, tiny], []);
     expect(draft.image).toBe('tiny');
     expect(toCreateVmInput(draft, tiny)).not.toHaveProperty('cloudInit');
+  });
+
+  it('prefers a catalog image to the tiny image, and takes its sizes and its user', () => {
+    const choices = listImageChoices([], mergeCatalogs([], []));
+    const draft = { ...createInitialDraft([tiny, ...choices], []), sshKeys: 'key\n' };
+    expect(toCreateVmInput(draft, choices[0])).toMatchObject({
+      image: 'debian/13',
+      memoryBytes: GIB,
+      diskBytes: 10 * GIB,
+      cloudInit: { user: 'debian', sshKeys: ['key'] },
+    });
   });
 
   it('attaches an ISO as the CD-ROM and creates an empty disk', () => {

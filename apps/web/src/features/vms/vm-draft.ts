@@ -3,9 +3,9 @@
  * except that the initial draft contains a random password.
  */
 
-import type { Image } from '@quorate/core/api/images';
 import type { CreateVmInput, NicRequest, Vm } from '@quorate/core/api/vms';
 import type { Forward } from '@quorate/core/compute/vm';
+import { FALLBACK_USER, getDefaultSize } from '@quorate/core/compute/vm-defaults';
 import {
   formatVmSetting,
   getVmSettings,
@@ -17,6 +17,7 @@ import {
 import { formatForward } from '../../components/compute-components';
 import { toNumber } from '../../components/form/form-rules';
 import { formatBytes, formatPlural } from '../../lib/format';
+import type { ImageChoice } from './image-choices';
 
 export const MIB = 2 ** 20;
 export const GIB = 2 ** 30;
@@ -47,21 +48,34 @@ export type VmDraft = SettingDrafts & {
   readonly ha: boolean;
   readonly start: boolean;
 };
-type ImageInfo = Pick<Image, 'name' | 'format'>;
 
-/** Returns the default memory and disk sizes for an image. An undefined image means an empty disk. */
-export const getImageDefaults = (image: ImageInfo | undefined): Pick<VmDraft, 'image' | 'memoryMib' | 'diskGib'> => ({
-  image: image?.name ?? '',
-  memoryMib: image?.name === TINY ? '32' : image?.name === TINY_LINUX ? '256' : '1024',
-  diskGib: image === undefined || image.format === 'iso' ? '16' : '',
-});
+/** Returns the form values that depend on the image. An undefined image means an empty disk. */
+export const getImageDefaults = (
+  image: ImageChoice | undefined,
+): Pick<VmDraft, 'image' | 'cpus' | 'memoryMib' | 'diskGib' | 'user'> => {
+  const isTestImage = image?.name === TINY || image?.name === TINY_LINUX;
+  // Unlike the API, the form always assumes a full operating system, because the user sees the sizes.
+  const kind = image === undefined || image.format === 'iso' ? 'iso' : 'disk';
+  const size = getDefaultSize({ kind, sizeBytes: isTestImage ? 0 : null, defaults: image?.defaults });
+  return {
+    image: image?.name ?? '',
+    cpus: String(size.cpus),
+    memoryMib: image?.name === TINY ? '32' : String(size.memoryBytes / MIB),
+    diskGib: size.diskBytes === null ? '' : String(size.diskBytes / GIB),
+    user: image?.defaults?.user ?? FALLBACK_USER,
+  };
+};
+
+/** Returns whether the image may contain an SSH server. */
+export const supportsSsh = (image: ImageChoice | undefined): boolean =>
+  supportsCloudInit(image) && image?.name !== TINY_LINUX;
 
 /** Returns whether the image may contain cloud-init, which is needed to create a user. */
-export const supportsCloudInit = (image: ImageInfo | undefined): boolean =>
+export const supportsCloudInit = (image: ImageChoice | undefined): boolean =>
   image !== undefined && image.format !== 'iso' && image.name !== TINY;
 
 /** Returns the initial form values. They are complete, so submitting them unchanged creates a running VM. */
-export const createInitialDraft = (images: readonly ImageInfo[], existingNames: readonly string[]): VmDraft => ({
+export const createInitialDraft = (images: readonly ImageChoice[], existingNames: readonly string[]): VmDraft => ({
   ...getImageDefaults(
     images.find(({ name }) => name === TINY_LINUX) ??
       images.find(supportsCloudInit) ??
@@ -69,8 +83,6 @@ export const createInitialDraft = (images: readonly ImageInfo[], existingNames: 
   ),
   ...toSettingDrafts(null),
   name: findUnusedName('vm', existingNames),
-  cpus: '1',
-  user: 'admin',
   password: generatePassword(),
   sshKeys: '',
   node: '',
@@ -142,9 +154,9 @@ export const gibToBytes = (text: string): number => Math.ceil((Number(text) * GI
 /**
  * Converts the form values to the input of `vms.create`. `image` is the selected image, or undefined for an empty disk.
  */
-export const toCreateVmInput = (draft: VmDraft, image: ImageInfo | undefined): Omit<CreateVmInput, 'spread'> => {
+export const toCreateVmInput = (draft: VmDraft, image: ImageChoice | undefined): Omit<CreateVmInput, 'spread'> => {
   const { name, user, password, node, pool, ha, start } = draft;
-  const sshKeys = draft.sshKeys.split('\n').flatMap((line) => line.trim() || []);
+  const sshKeys = supportsSsh(image) ? draft.sshKeys.split('\n').flatMap((line) => line.trim() || []) : [];
   return {
     name,
     cpus: toNumber(draft.cpus),
@@ -155,8 +167,8 @@ export const toCreateVmInput = (draft: VmDraft, image: ImageInfo | undefined): O
     ...toSettingRequests(draft),
     ...(image === undefined ? {} : image.format === 'iso' ? { iso: image.name } : { image: image.name }),
     ...(draft.diskGib === '' ? {} : { diskBytes: gibToBytes(draft.diskGib) }),
-    ...(supportsCloudInit(image) && user !== ''
-      ? { cloudInit: { user, sshKeys, ...(password === '' ? {} : { password }) } }
+    ...(supportsCloudInit(image)
+      ? { cloudInit: { user: user || getImageDefaults(image).user, sshKeys, ...(password === '' ? {} : { password }) } }
       : {}),
     ...(node === '' ? {} : { node }),
     ...(pool === '' ? {} : { pool }),

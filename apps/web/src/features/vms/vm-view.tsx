@@ -12,6 +12,7 @@ import { capitalizeSentence } from '../../lib/format';
 import { useQueryParams } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
+import { CopyBlock } from '../../ui/copy-block';
 import { Empty } from '../../ui/empty';
 import { Notice } from '../../ui/notice';
 import { Skeleton } from '../../ui/skeleton';
@@ -78,6 +79,9 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
       {vm && (
         <>
           <Notices vm={vm} actions={actions} />
+          {vm.ssh && (tab === 'summary' || createdVm !== null) && (
+            <CopyBlock label="SSH command" text={vm.ssh.command} hint="Works when the guest has booted" />
+          )}
           <PageTabs
             label="VM sections"
             tabs={TABS.map(([tabId, label]) => ({ href: vmPagePath(name, tabId), label, isCurrent: tabId === tab }))}

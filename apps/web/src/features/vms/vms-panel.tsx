@@ -11,7 +11,7 @@ import { ListState } from '../../components/list-state';
 import { NoUsableNodeNotice } from '../../components/no-usable-node-notice';
 import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { POLL_MS, useImages, useRefreshCompute, vmKey } from '../../lib/compute-queries';
+import { POLL_MS, useImageCatalogs, useImages, useRefreshCompute, vmKey } from '../../lib/compute-queries';
 import { formatBytes, formatCount, formatPlural } from '../../lib/format';
 import { useQueryFlag } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
@@ -124,13 +124,23 @@ const CreateVm = ({ onCreated, ...dialog }: CreateVmProps) => {
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const images = useImages();
+  const catalogs = useImageCatalogs();
   const handleCreated: CreatedHandler = (createdVm) => {
     // Discard cached data about an earlier VM that had the same name.
     queryClient.removeQueries({ queryKey: vmKey(trpc, createdVm.name) });
     onCreated(createdVm);
   };
   if (!images.data || !images.isFetchedAfterMount) return <ReadFailure error={images.error} subject="The images" />;
-  return <CreateVmDialog {...dialog} images={images.data.images} onCreated={handleCreated} />;
+  // The dialog also opens without the catalogs, which a 0.3.2 replica does not have.
+  if (!catalogs.isFetched) return null;
+  return (
+    <CreateVmDialog
+      {...dialog}
+      images={images.data.images}
+      catalogs={catalogs.data?.catalogs ?? []}
+      onCreated={handleCreated}
+    />
+  );
 };
 
 const Pager = ({ list }: { readonly list: VmList }) => {

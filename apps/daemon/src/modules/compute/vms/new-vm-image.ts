@@ -5,7 +5,7 @@
 import { isCatalogImageName } from '@quorate/core/api/image-catalogs';
 import type { CreateVmInput } from '@quorate/core/api/vms';
 import type { VmSpec } from '@quorate/core/compute/vm';
-import { getDefaultSize } from '@quorate/core/compute/vm-defaults';
+import { FALLBACK_USER, getDefaultSize } from '@quorate/core/compute/vm-defaults';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { commit } from '../../../platform/store/txn';
