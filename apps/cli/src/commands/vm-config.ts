@@ -187,10 +187,14 @@ export const vmCreateCommand: CommandFactory = (run) =>
         await runTask(session, {
           wait,
           request: (api, callOptions) => api.vms.create.mutate(input, callOptions),
-          formatSuccess: async (_task, client) => {
-            const vm = await client.request(VmSchema, (api, callOptions) => api.vms.get.query({ name }, callOptions));
-            return formatCreatedVm(vm, { start, hasKeys: options.sshKey !== undefined });
-          },
+          formatSuccess: (task, client) =>
+            client
+              .request(VmSchema, (api, callOptions) => api.vms.get.query({ name }, callOptions))
+              .then(
+                (vm) => formatCreatedVm(vm, { start, hasKeys: options.sshKey !== undefined }),
+                // The VM exists, so a failed read must not make the command fail.
+                () => `Created VM ${name} on node ${task.node}. For details, run "quorate vm show ${name}".`,
+              ),
         });
         warnAboutHa(session, options);
       }),

@@ -4,6 +4,7 @@ import type { CloudInit } from '@quorate/core/api/cloud-init';
 import type { Catalog } from '@quorate/core/api/image-catalogs';
 import type { Image } from '@quorate/core/api/images';
 import { CreateVmInputSchema } from '@quorate/core/api/vms';
+import { useQuery } from '@tanstack/react-query';
 import { Plus } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';
 import { LINK_CLASSES } from '../../components/compute-components';
@@ -11,7 +12,7 @@ import { FormCheckbox, FormSelect, FormText, FormTextArea } from '../../componen
 import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import { PageLink } from '../../components/page-link';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { useComputeMutation, useNodes, usePools } from '../../lib/compute-queries';
 import { listImageChoices } from './image-choices';
 import {
@@ -156,15 +157,12 @@ export const CreateVmDialog = ({ images, catalogs, existingNames, onCreated, onC
 
 const SshKeysField = () => {
   const { control } = useFormContext<VmDraft>();
-  return (
-    <FormTextArea
-      control={control}
-      name="sshKeys"
-      label="SSH keys"
-      rows={2}
-      hint="Paste one public key per line, such as the content of ~/.ssh/id_ed25519.pub."
-    />
-  );
+  const savedNames = (useQuery(useTRPC().sshKeys.list.queryOptions()).data?.keys ?? []).map(({ name }) => name);
+  const hint =
+    savedNames.length === 0
+      ? 'Paste one public key per line, such as the content of ~/.ssh/id_ed25519.pub.'
+      : `Paste one public key per line, or leave the field empty to use your saved keys: ${savedNames.join(', ')}.`;
+  return <FormTextArea control={control} name="sshKeys" label="SSH keys" rows={2} hint={hint} />;
 };
 
 const UserFields = () => {

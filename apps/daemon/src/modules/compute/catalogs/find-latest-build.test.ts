@@ -7,6 +7,7 @@ import type { CatalogArch } from '@quorate/core/api/image-catalogs';
 import { mergeCatalogs } from '@quorate/core/catalog/catalogs';
 import { downloadText } from '@quorate/kit/download-text';
 import type { ExternalPass } from '@quorate/kit/external-gate';
+import { DIRECT } from '@quorate/kit/proxy-settings';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { findLatestBuild } from './find-latest-build';
 
@@ -84,7 +85,7 @@ const find = (name: string, arch: CatalogArch) => {
       url: url.replace('https://', `http://127.0.0.1:${(server.address() as AddressInfo).port}/`),
       maxBytes: 10_000,
       allowLocal: true,
-      proxySettings: { proxyFor: () => null, summary: {}, problems: [] },
+      proxySettings: DIRECT,
       signal: new AbortController().signal as ExternalPass,
     }),
   );

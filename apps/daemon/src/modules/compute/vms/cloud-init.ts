@@ -13,6 +13,7 @@ import {
   seedCalls,
 } from '@quorate/core/compute/seed-calls';
 import type { VmNic, VmSpec } from '@quorate/core/compute/vm';
+import { FALLBACK_USER } from '@quorate/core/compute/vm-defaults';
 import { AppError } from '@quorate/core/errors/app-error';
 import { findMembersWithoutFeature, requireFeature } from '@quorate/core/versions/features';
 import { checkSeedSettings, toSeedSettings } from '../cloud-init/settings';
@@ -24,8 +25,6 @@ import { defineTaskHandler, type RequestContext, type TaskContext, type TaskHand
 
 /** This test image reads the user and the password from its seed, but has no cloud-init and no SSH server. */
 const TINY_LINUX_IMAGE = 'tiny-linux';
-/** The guest's user if neither the request nor the image names one. */
-const FALLBACK_USER = 'quorate';
 
 /** The fields of a `vm.create` payload that describe the seed. A 0.3.2 replica knows only `user`. */
 export const SEED_PAYLOAD_SHAPE = { user: SeedUserSchema.nullable(), seedSettings: SeedSettingsSchema.optional() };

@@ -5,7 +5,7 @@
 import { isCatalogImageName } from '@quorate/core/api/image-catalogs';
 import type { CreateVmInput } from '@quorate/core/api/vms';
 import type { VmSpec } from '@quorate/core/compute/vm';
-import { FALLBACK_USER, getDefaultSize } from '@quorate/core/compute/vm-defaults';
+import { getDefaultSize } from '@quorate/core/compute/vm-defaults';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { commit } from '../../../platform/store/txn';
@@ -78,10 +78,16 @@ export const withDownloadedImage = async (
   const { spec, node } = record;
   const [disk, ...otherDisks] = spec.disks;
   if (!disk?.image || !isCatalogImageName(disk.image)) return task;
-  const { arch } = getVmSettings(spec);
+  const { arch, firmware } = getVmSettings(spec);
   const request = { image: disk.image, arch, by: spec.createdBy, node, pool: disk.volume.pool.name };
   const name = await deps.catalogs.provideBuild(request, run);
   const image = await requireImage(deps, { name, kind: 'disk' }, run.signal);
+  // The VM's hardware was planned and placed before the image could be inspected.
+  if (image.defaults.firmware === 'uefi' && firmware !== 'uefi')
+    throw new AppError('IMAGE_INVALID', {
+      message: `image ${disk.image} boots only with UEFI, which its catalog does not declare`,
+      hint: 'The image is now downloaded. Create the VM again, and it will get UEFI firmware.',
+    });
   const sizeBytes = hasDefaultSize ? Math.max(disk.sizeBytes, getMinDiskBytes(image)) : disk.sizeBytes;
   requireDiskFits(sizeBytes, image);
   const disks: VmSpec['disks'] = [{ ...disk, image: name, sizeBytes }, ...otherDisks];
