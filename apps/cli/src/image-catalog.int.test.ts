@@ -98,14 +98,14 @@ describe.skipIf(installedQemu === null || process.arch !== 'x64')('the image cat
     socket.destroy();
   });
 
-  it('uses the downloaded build without the mirror, and says so if no port is free', async () => {
+  it('uses the downloaded build without the mirror, and says so if no port is free', { tags: ['extended'] }, async () => {
     files.clear();
     expect(await outputOf(`vm create third --image debian/13 --ssh-key ${keyFile} --no-start`)).toContain(
       'No port is forwarded to SSH',
     );
   });
 
-  it('fetches a newer build for new VMs, and keeps the build of existing VMs', async () => {
+  it('fetches a newer build for new VMs, and keeps the build of existing VMs', { tags: ['extended'] }, async () => {
     const older = publish(1);
     expect(await outputOf('image fetch debian/13')).toContain('already has the latest build');
     const newer = publish(2);
@@ -126,7 +126,7 @@ describe.skipIf(installedQemu === null || process.arch !== 'x64')('the image cat
     expect((await quorate(line)).err.replaceAll(/\s+/g, ' ')).toContain(message);
   });
 
-  it('creates a VM from a custom catalog, and audits changes of catalogs', async () => {
+  it('creates a VM from a custom catalog, and audits changes of catalogs', { tags: ['extended'] }, async () => {
     const file = join(quorated.directory, 'images.yaml');
     const sources = '{ x86_64: { files: [base-*.img], checksums: SUMS } }';
     await writeFile(file, `- { version: base, title: Base, defaults: { cpus: 2 }, sources: ${sources} }\n`);

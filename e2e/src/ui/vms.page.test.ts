@@ -195,7 +195,7 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
     await expectAccessibleAndResponsive(page, 'machine-broken');
   });
 
-  it('creates a VM from a catalog image with its default size, and shows the ssh command', async () => {
+  it('creates a VM from a catalog image with its default size, and shows the ssh command', { tags: ['extended'] }, async () => {
     await showPage('/vms?new=1');
     await page.getByLabel('Name', { exact: true }).fill('from-catalog');
     await page.getByLabel('Disk (GiB)').fill('30');
@@ -217,7 +217,7 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
     await saveScreenshot(page, 'vm-ssh-command');
   });
 
-  it('sets the mirror of a catalog, and rejects invalid custom images', async () => {
+  it('sets the mirror of a catalog, and rejects invalid custom images', { tags: ['extended'] }, async () => {
     await showPage('/images');
     await page
       .getByRole('table', { name: 'Catalogs' })
@@ -245,7 +245,7 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
     await vmsPage.press('Create and start');
     await expectPage(page.getByLabel('vCPUs')).toHaveAccessibleDescription('The value must be at least 1.');
     await expectPage(page.getByLabel('User', { exact: true })).toBeVisible();
-    await expectPage(page.getByLabel('SSH keys')).toHaveAccessibleDescription(/must be a single SSH public key/);
+    await expectPage(page.getByLabel('SSH keys')).toHaveAccessibleDescription(/not an SSH public key/);
     await page.getByLabel('vCPUs').fill('2');
     await expectPage(page.getByLabel('vCPUs')).not.toHaveAttribute('aria-invalid');
   });
