@@ -19,13 +19,25 @@ type QemuArgumentOptions = MachineInput & {
 };
 
 /**
+ * The limit for the translated code of an emulated CPU, by hardware version. QEMU discards all translations when the
+ * cache is full, which happens 18 times during a boot of Debian with 64 MiB. Only the used part takes memory.
+ */
+const TRANSLATION_CACHE_MIB = { 1: 64, 2: 256 };
+
+/**
  * Returns the QEMU arguments for a VM. QEMU opens the disks and, unless `startsImmediately` is set, waits for `cont`.
  */
 export const buildQemuArguments = (options: QemuArgumentOptions): string[] => {
   const { spec, accel, network, firmware = [], isIncoming, startsImmediately } = options;
+  const isVersion1 = getVmSettings(spec).hardwareVersion === 1;
   return [
     ...['-name', spec.name, '-uuid', spec.id, ...(startsImmediately ? [] : ['-S']), '-nodefaults', '-no-user-config'],
-    ...['-m', `${spec.memoryBytes}B`, '-accel', accel === 'kvm' ? 'kvm' : 'tcg,tb-size=64'],
+    ...[
+      '-m',
+      `${spec.memoryBytes}B`,
+      '-accel',
+      accel === 'kvm' ? 'kvm' : `tcg,tb-size=${TRANSLATION_CACHE_MIB[isVersion1 ? 1 : 2]}`,
+    ],
     // QEMU's exit status does not distinguish a shutdown from a panic, so QEMU pauses until the agent has queried it.
     ...['-action', 'shutdown=pause,panic=pause'],
     ...[FILES.monitor, FILES.spareMonitor].flatMap((file) => ['-qmp', `unix:${file},server=on,wait=off`]),
@@ -34,7 +46,7 @@ export const buildQemuArguments = (options: QemuArgumentOptions): string[] => {
       `socket,id=serial,path=${FILES.serial},server=on,wait=off,logfile=${FILES.consoleLog},logappend=on`,
     ],
     ...['-serial', 'chardev:serial', '-display', 'none', '-vnc', `unix:${FILES.vnc},share=force-shared`],
-    ...(getVmSettings(spec).hardwareVersion === 1 ? buildVersion1(options) : buildVersion2(options)),
+    ...(isVersion1 ? buildVersion1(options) : buildVersion2(options)),
     ...firmware,
     ...(isIncoming ? ['-incoming', `unix:${FILES.incoming}`] : []),
     ...network,
