@@ -67,7 +67,7 @@ boot_modules='virtio_pci virtio_blk virtio_scsi ahci ata_piix sd_mod crc32c_gene
 devices='virtio_net virtio_rng virtio_balloon virtio_console e1000e e1000 vmxnet3 sr_mod button evdev'
 recovery='pvpanic_mmio pvpanic_pci i6300esb'
 file_systems='vfat nls_ascii nls_cp437 isofs efivarfs autofs4'
-networking='bridge 8021q veth tun'
+networking='bridge 8021q veth tun sch_tbf sch_ingress cls_u32 act_police'
 modprobe --set-version="$kernel" --show-depends --all $boot_modules $devices $recovery $file_systems $networking |
   awk '$1 == "insmod" { print $2 }' >/tmp/needed
 find "/lib/modules/$kernel" -name '*.ko' | grep -vxFf /tmp/needed | xargs rm
