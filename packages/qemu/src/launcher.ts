@@ -4,7 +4,7 @@
  */
 import { chmodSync } from 'node:fs';
 import { join } from 'node:path';
-import type { VmSpec } from '@quorate/core/compute/vm';
+import type { NetworkConfig, VmSpec } from '@quorate/core/compute/vm';
 import { execDetached } from '@quorate/kit/exec-detached';
 import { FILES } from './arguments';
 import { formatExitRecord, toExit } from './exit-report';
@@ -45,6 +45,8 @@ export type Helper = {
 export type Launcher = {
   /** Null if VMs and the switch must run as the daemon's user. */
   readonly users: GuestUsers | null;
+  /** Returns the types of network that a process started with these NICs can ever use. Default: all types. */
+  readonly getNetworkTypes?: (vm: Pick<VmSpec, 'nics'>) => NetworkConfig['type'][];
   /**
    * Starts a helper and returns its PID, or 0 if it has already exited. The helper runs unprivileged as the agent's
    * user, and writes only to `cwd`.

@@ -6,7 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import { chmodSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { VmSpec } from '@quorate/core/compute/vm';
+import type { NetworkConfig, VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
@@ -172,6 +172,7 @@ export const unitLauncher = (host: Host): Launcher => {
   const units = createUnits(host);
   return {
     users: host.users,
+    getNetworkTypes,
     helper: async (helper) => {
       const unit = buildHelperUnit(helper, host);
       try {
@@ -228,13 +229,15 @@ const buildHelperUnit = (
 });
 
 /** Only a VM in a NAT network opens IP sockets. A VM on a bridge needs the host's network namespace to open its tap. */
-const networkProperties = ({ nics }: VmSpec): readonly string[] => {
-  if (nics.length === 0) return NO_NETWORK;
-  return [
-    nics.some(({ network }) => network.bridge === null)
-      ? 'RestrictAddressFamilies=AF_UNIX AF_INET'
-      : 'RestrictAddressFamilies=AF_UNIX',
-  ];
+const getNetworkTypes = ({ nics }: Pick<VmSpec, 'nics'>): NetworkConfig['type'][] => {
+  if (nics.length === 0) return [];
+  return nics.some(({ network }) => network.bridge === null) ? ['bridge', 'nat'] : ['bridge'];
+};
+
+const networkProperties = (spec: VmSpec): readonly string[] => {
+  const types = getNetworkTypes(spec);
+  if (types.length === 0) return NO_NETWORK;
+  return [`RestrictAddressFamilies=${types.includes('nat') ? 'AF_UNIX AF_INET' : 'AF_UNIX'}`];
 };
 
 const resourceLimits = ({ cpus, memoryBytes }: VmSpec): string[] => [

@@ -1,7 +1,6 @@
 /// <reference path="../small-programs.d.ts" />
 /**
- * Supports NICs in NAT networks: builds their QEMU arguments, checks forwarded ports, and keeps the node's virtual
- * switch (`switch.ts`) running.
+ * Supports NICs in NAT networks: checks forwarded ports, and keeps the node's virtual switch (`switch.ts`) running.
  */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -9,8 +8,8 @@ import { rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { getNatAddresses, ipv4ToNumber, parseCidr } from '@quorate/core/compute/network';
-import type { Forward, VmNic, VmSpec } from '@quorate/core/compute/vm';
+import { compareNatural } from '@quorate/core/cluster/natural-order';
+import type { Forward, VmSpec } from '@quorate/core/compute/vm';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
@@ -19,7 +18,7 @@ import { isProcessAlive } from '@quorate/kit/process-info';
 import type { Launcher } from '@quorate/qemu/launcher';
 import { z } from 'zod';
 import type { AgentContext } from '../context';
-import { connectNoFollow, type Plug, SWITCH_FILES } from './switch';
+import { connectNoFollow, SWITCH_FILES } from './switch';
 import { program } from './switch-program.ts?program';
 
 const SwitchStatusSchema = z.object({
@@ -31,51 +30,16 @@ type SwitchStatus = z.infer<typeof SwitchStatusSchema>;
 const RESPONSE_TIMEOUT_MS = 5_000;
 const START_TIMEOUT_MS = 20_000;
 
-type NicOptions = { readonly index: number; readonly dir: string; readonly forwardAddress: string };
+/** The first QEMU version whose network backends can listen on a socket. */
+const MIN_NAT_QEMU_VERSION = '7.2.0';
 
-/**
- * Builds the QEMU arguments for the netdev `net<index>`, and the plug (port configuration) that the switch needs for
- * the NIC.
- *
- * @throws AppError `INVALID_INPUT` if the NIC has no IP address.
- */
-export const planNatNic = (
-  spec: VmSpec,
-  { network, mac, address, forwards }: VmNic,
-  { index, dir, forwardAddress }: NicOptions,
-): { args: string[]; plug: Plug } => {
-  if (network.cidr === null || address === null)
-    throw new AppError('INVALID_INPUT', { message: `VM ${spec.name} has no IP address in network ${network.name}` });
-  const { gateway, dns } = getNatAddresses(network.cidr);
-  const { base, top } = parseCidr(network.cidr);
-  const listeningNetdev = (id: string) => `stream,id=${id},server=on,addr.type=unix,addr.path=${id}.sock`;
-  const netdevs = [
-    listeningNetdev(`net${index}`),
-    listeningNetdev(`nat${index}`),
-    // This NAT backend serves only this NIC, so the first DHCP address is the only one that it assigns.
-    `user,id=user${index},ipv6=off,net=${network.cidr},host=${gateway},dns=${dns},dhcpstart=${address},hostname=${spec.name}${forwards
-      .map(
-        ({ protocol, hostPort, guestPort }) =>
-          `,hostfwd=${protocol}:${forwardAddress}:${hostPort}-${address}:${guestPort}`,
-      )
-      .join('')}`,
-    ...['nat', 'user'].map((side) => `hubport,id=hub-${side}${index},hubid=${index},netdev=${side}${index}`),
-  ];
-  const sockets = { guest: join(dir, `net${index}.sock`), translator: join(dir, `nat${index}.sock`) };
-  return {
-    args: netdevs.flatMap((netdev) => ['-netdev', netdev]),
-    plug: {
-      vm: spec.id,
-      network: network.name,
-      mac,
-      address: ipv4ToNumber(address),
-      base,
-      top,
-      gateway: ipv4ToNumber(gateway),
-      dns: ipv4ToNumber(dns),
-      sockets,
-    },
-  };
+/** Throws `NODE_UNSCHEDULABLE` if a NIC is in a NAT network and QEMU is too old for that. */
+export const requireNatSupport = ({ nics }: Pick<VmSpec, 'nics'>, qemuVersion = MIN_NAT_QEMU_VERSION): void => {
+  if (compareNatural(qemuVersion, MIN_NAT_QEMU_VERSION) >= 0 || nics.every(({ network }) => network.bridge !== null))
+    return;
+  throw new AppError('NODE_UNSCHEDULABLE', {
+    message: `NAT networks require QEMU ${MIN_NAT_QEMU_VERSION} or newer, but this node has ${qemuVersion}; use a bridge network or another node`,
+  });
 };
 
 /** The address on which forwarded ports listen, and the port ranges that may be forwarded. */

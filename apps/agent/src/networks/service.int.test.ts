@@ -358,7 +358,9 @@ describe.skipIf(installedQemu === null || !existsSync(IMAGE))('guest networking'
   it.skipIf(!hasNamespaces)(
     "attaches a TAP device to a bridge without changing the bridge's MAC address, and reattaches a detached TAP",
     async () => {
-      expect(await agent.links.call(agent.to(networkCalls.bridges), {}, { signal })).toEqual({ bridges: ['br0'] });
+      expect(await agent.links.call(agent.to(networkCalls.bridges), {}, { signal })).toMatchObject({
+        bridges: ['br0'],
+      });
       const [{ ifname = '', address = '' } = {}] = JSON.parse(ip('-json link show master br0')) as Record<
         string,
         string

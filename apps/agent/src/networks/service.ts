@@ -4,40 +4,31 @@
  * stay connected when the agent dies.
  */
 import { existsSync, rmSync } from 'node:fs';
-import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { compareNatural } from '@quorate/core/cluster/natural-order';
 import { networkCalls } from '@quorate/core/compute/network-calls';
 import type { VmSpec } from '@quorate/core/compute/vm';
-import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
-import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { createMutex } from '@quorate/kit/mutex';
 import type { Launcher } from '@quorate/qemu/launcher';
 import { nicDeviceOption } from '@quorate/qemu/machine/command-line';
-import { z } from 'zod';
 import type { AgentContext } from '../context';
 import { openFilter } from './filter';
 import { findFreePort } from './forward-ports';
-import { createSwitchSupervisor, type Forwarding, planNatNic, requireFreePort } from './nat';
+import { createNicHotPlug } from './hot-plug';
+import { createSwitchSupervisor, type Forwarding, requireFreePort, requireNatSupport } from './nat';
+import { openNicFiles, type VmNics } from './nic-files';
+import { listSlottedNics, planNic, toNetdevOption } from './nic-plan';
 import { SWITCH_FILES } from './switch';
-import { linkSockets, prepareSwitchDir, writeForSwitch } from './switch-dir';
-import { createTapManager } from './taps';
+import { linkSockets, prepareSwitchDir } from './switch-dir';
+import { createNetworkToolRunner, createTapManager } from './taps';
 
 type NetworkContext = Pick<AgentContext, 'clock' | 'closer' | 'dir' | 'handle' | 'logger' | 'searchPath' | 'signal'>;
 type NetworkOptions = {
   readonly qemuVersion?: string | undefined;
   readonly forwarding: Forwarding;
-  readonly launcher: Pick<Launcher, 'helper' | 'users'>;
+  readonly launcher: Pick<Launcher, 'helper' | 'users' | 'getNetworkTypes'>;
 };
 
-const PlugSchema = z.looseObject({ vm: z.string(), sockets: z.object({ guest: z.string(), translator: z.string() }) });
-const VmNicsSchema = z.object({
-  plugs: z.array(PlugSchema),
-  taps: z.array(z.object({ name: z.string(), bridge: z.string() })),
-});
-/** The NICs of one VM: `plugs` are switch ports for NAT networks, and `taps` are TAP devices on bridges. */
-type VmNics = z.infer<typeof VmNicsSchema>;
 type Counters = { readonly receivedBytes: number; readonly sentBytes: number };
 
 /** All VMs are sampled at about the same time, so one reading of the counters is reused for this long. */
@@ -45,38 +36,6 @@ const COUNTERS_CACHE_MS = 1_000;
 
 /** How often the agent checks whether a starting QEMU has created its sockets. */
 const SOCKET_POLL_MS = 25;
-
-/** The first QEMU version whose network backends can listen on a socket. */
-const MIN_NAT_QEMU_VERSION = '7.2.0';
-
-const requireNatSupport = ({ nics }: VmSpec, qemuVersion = MIN_NAT_QEMU_VERSION): void => {
-  if (compareNatural(qemuVersion, MIN_NAT_QEMU_VERSION) >= 0 || nics.every(({ network }) => network.bridge !== null))
-    return;
-  throw new AppError('NODE_UNSCHEDULABLE', {
-    message: `NAT networks require QEMU ${MIN_NAT_QEMU_VERSION} or newer, but this node has ${qemuVersion}; use a bridge network or another node`,
-  });
-};
-
-type PlanOptions = {
-  readonly dir: string;
-  readonly forwardAddress: string;
-  readonly tapName: (vmId: string, index: number) => string;
-};
-
-/** Builds the QEMU arguments of each NIC, together with the switch plug or the TAP device that the NIC needs. */
-const planNics = (spec: VmSpec, { dir, forwardAddress, tapName }: PlanOptions) =>
-  spec.nics.map((nic, index) => {
-    const device = nicDeviceOption(spec, nic, index);
-    const { bridge } = nic.network;
-    if (bridge === null) return { ...planNatNic(spec, nic, { index, dir, forwardAddress }), device, tap: null };
-    const name = tapName(spec.id, index);
-    return {
-      args: ['-netdev', `tap,id=net${index},ifname=${name},script=no,downscript=no`],
-      device,
-      tap: { name, bridge },
-      plug: null,
-    };
-  });
 
 /** Starts the network service, and reconnects the NICs of the VMs that are already running. */
 export const startNetworkService = async (
@@ -88,7 +47,7 @@ export const startNetworkService = async (
   prepareSwitchDir(dir);
   const nicFiles = await openNicFiles(join(dir, SWITCH_FILES.cards));
   const supervisor = createSwitchSupervisor({ clock, logger, dir }, launcher);
-  const taps = createTapManager(context);
+  const taps = createTapManager(context.dir, createNetworkToolRunner(context.searchPath));
   const filter = await openFilter(context, dir);
   const withLock = createMutex();
   const reconcileTaps = () => withLock(() => taps.reconcile(nicFiles.taps(), signal), signal);
@@ -126,8 +85,8 @@ export const startNetworkService = async (
     ]);
   let lastReading = { atMs: clock.monotonic(), result: reconcile() };
 
-  context.handle(networkCalls.bridges, async (_, call) => ({ bridges: await taps.bridges(call.signal) }));
   context.handle(networkCalls.findFreePort, async ({ ports }) => ({ port: await findFreePort(ports, forwarding) }));
+  context.handle(networkCalls.bridges, (_, call) => taps.bridges(call.signal));
   context.handle(networkCalls.filter, async (update, call) => {
     await filter.update(update, call.signal);
     if (nicFiles.hasPlugs()) await supervisor.reload(call.signal);
@@ -157,12 +116,13 @@ export const startNetworkService = async (
     connect: async (spec: VmSpec, { dir: runDir }: { readonly dir: string }, startSignal: AbortSignal) => {
       requireNatSupport(spec, qemuVersion);
       for (const forward of spec.nics.flatMap(({ forwards }) => forwards)) await requireFreePort(forward, forwarding);
-      const planned = planNics(spec, {
-        dir: runDir,
-        forwardAddress: forwarding.forward_address,
-        tapName: taps.tapName,
-      });
-      const nics = { plugs: planned.flatMap(({ plug }) => plug ?? []), taps: planned.flatMap(({ tap }) => tap ?? []) };
+      const options = { dir: runDir, forwardAddress: forwarding.forward_address, tapName: taps.tapName };
+      const planned = listSlottedNics(spec).map((nic) => ({ ...planNic(spec, nic, options), nic }));
+      const nics = {
+        plugs: planned.flatMap(({ plug }) => plug ?? []),
+        taps: planned.flatMap(({ tap }) => tap ?? []),
+        networkTypes: launcher.getNetworkTypes?.(spec),
+      };
       // A QEMU that was killed leaves its sockets behind.
       for (const socket of nics.plugs.flatMap(({ sockets }) => Object.values(sockets))) rmSync(socket, { force: true });
       if (planned.length > 0) nicFiles.put(spec.id, nics);
@@ -175,9 +135,17 @@ export const startNetworkService = async (
       // The start does not wait for this, because a guest takes longer to send its first frame, and retransmits lost
       // frames.
       if (nics.plugs.length > 0) setImmediate(() => void syncSwitchWhenListening(spec.id, nics).catch(warn));
-      return { args: planned.flatMap(({ args, device }) => [...args, ...device]) };
+      const args = planned.flatMap(({ listeners, netdevs, nic }) => [
+        ...[...listeners, ...netdevs].flatMap(toNetdevOption),
+        ...nicDeviceOption(spec, nic, nic.slot),
+      ]);
+      return { args };
     },
     release,
+    hotPlug: createNicHotPlug({
+      ...{ switchDir: dir, qemuVersion, forwarding, launcher, nicFiles, taps },
+      ...{ withTapLock: withLock, reconcileTaps, syncSwitch },
+    }),
     /** Returns the traffic totals of all NICs of a VM. */
     counters: async ({ id }: Pick<VmSpec, 'id'>): Promise<Counters> => {
       if (clock.monotonic() - lastReading.atMs > COUNTERS_CACHE_MS)
@@ -191,31 +159,5 @@ export const startNetworkService = async (
       const total = (key: keyof Counters) => nics.reduce((sum, counters) => sum + counters[key], 0);
       return { receivedBytes: total('receivedBytes'), sentBytes: total('sentBytes') };
     },
-  };
-};
-
-/**
- * Opens the files that list the NICs of each VM that has a process. The files are not flushed, because neither
- * processes nor TAP devices survive a power failure.
- */
-const openNicFiles = async (dir: string) => {
-  const filePath = (id: string) => join(dir, `${id}.json`);
-  const nicsByVm = new Map<string, VmNics>();
-  const read = async (id: string): Promise<void> => {
-    nicsByVm.set(id, VmNicsSchema.parse(JSON.parse((await readFileIfExists(filePath(id))) ?? '')));
-  };
-  const ids = (await readdir(dir)).flatMap((name) => /^(.+)\.json$/.exec(name)?.[1] ?? []);
-  await Promise.all(ids.map((id) => read(id).catch(() => rm(filePath(id), { force: true }))));
-  return {
-    get: (id: string) => nicsByVm.get(id),
-    hasPlugs: () => [...nicsByVm.values()].some(({ plugs }) => plugs.length > 0),
-    plugs: () => [...nicsByVm.values()].flatMap(({ plugs }) => plugs),
-    taps: () => [...nicsByVm.values()].flatMap(({ taps }) => taps),
-    put: (id: string, nics: VmNics): void => {
-      writeForSwitch(filePath(id), JSON.stringify(nics));
-      nicsByVm.set(id, nics);
-    },
-    forget: (id: string) => nicsByVm.delete(id),
-    remove: (id: string) => rm(filePath(id), { force: true }),
   };
 };

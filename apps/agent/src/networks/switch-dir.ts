@@ -42,6 +42,18 @@ export const linkSockets = (dir: string, plugs: readonly Linkable[]): void => {
   for (const { socket, link } of desiredLinks) linkSocket(socket, link);
 };
 
+/**
+ * Moves a socket that QEMU created after it changed its user to where the switch expects the link. The agent may not
+ * link a file of another user. QEMU must no longer have access to the socket's directory.
+ */
+export const adoptSocket = (dir: string, plug: Linkable, socket: string): void => {
+  const stats = lstatSync(socket);
+  if (!stats.isSocket()) throw new Error(`${socket} is not a socket`);
+  // Under systemd, the agent may not change the mode either, but QEMU's umask is 0 there.
+  if ((stats.mode & 0o006) !== 0o006) chmodSync(socket, 0o666);
+  renameSync(socket, join(dir, socketLinkPath(plug, socket)));
+};
+
 const linkSocket = (socket: string, link: string): void => {
   const source = lstatSync(socket, { throwIfNoEntry: false });
   if (source?.isSocket() !== true) return;

@@ -11,6 +11,7 @@ import { closeSync, constants, existsSync, openSync, readdirSync, readFileSync }
 import { connect, createServer, type Socket } from 'node:net';
 import { basename } from 'node:path';
 import type { GuestFilter } from '@quorate/core/compute/network-rules';
+import { type DhcpOptions, isDhcpReply, withDhcpOptions } from './dhcp-options';
 import { getForwardedUdpPort, type Nic, routeFrame } from './frames';
 
 /**
@@ -35,6 +36,7 @@ export type Plug = Pick<Nic, 'address' | 'base' | 'top' | 'gateway' | 'dns'> & {
   readonly network: string;
   readonly mac: string;
   readonly sockets: { readonly guest: string; readonly translator: string };
+  readonly dhcp?: DhcpOptions;
 };
 
 /**
@@ -161,7 +163,11 @@ const startPort = (
     onFrame: (framed) => {
       const port = getForwardedUdpPort(framed.subarray(4), nic);
       if (port !== null) forwardedAtMs.set(port, performance.now());
-      deliver(framed);
+      if (plug.dhcp === undefined || !isDhcpReply(framed.subarray(4), plug.gateway)) return deliver(framed);
+      const reply = withDhcpOptions(framed.subarray(4), plug.dhcp);
+      const length = Buffer.alloc(4);
+      length.writeUInt32BE(reply.length);
+      deliver(Buffer.concat([length, reply]));
     },
   });
   const close = (): void => {

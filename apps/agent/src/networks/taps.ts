@@ -1,115 +1,168 @@
 /**
- * Manages the TAP devices of NICs in bridge networks with the `ip` command. A TAP device outlives its QEMU, so unused
- * devices have to be found and removed.
+ * Manages the TAP devices of NICs in bridge networks with the iproute2 commands `ip`, `bridge` and `tc`. A TAP device
+ * outlives its QEMU, so unused devices have to be found and removed.
  */
 import { createHash } from 'node:crypto';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
 import { z } from 'zod';
-import type { AgentContext } from '../context';
 
 const BytesSchema = z.object({ bytes: z.number() });
 const LinksSchema = z.array(
   z.object({
     ifname: z.string(),
     mtu: z.number(),
+    flags: z.array(z.string()).default([]),
     address: z.string().optional(),
     master: z.string().optional(),
-    linkinfo: z.object({ info_kind: z.string().optional() }).optional(),
+    linkinfo: z
+      .object({
+        info_kind: z.string().optional(),
+        info_data: z.object({ vlan_filtering: z.number().optional() }).optional(),
+      })
+      .optional(),
     stats64: z.object({ rx: BytesSchema, tx: BytesSchema }).optional(),
   }),
 );
 type Link = z.infer<typeof LinksSchema>[number];
 
-export type Tap = { readonly name: string; readonly bridge: string };
+/** A TAP device. `mtu` is the MTU of the guest, which the bridge must allow. */
+export const TapSchema = z.object({
+  name: z.string(),
+  bridge: z.string(),
+  vlan: z.number().optional(),
+  mtu: z.number().optional(),
+  rateLimitMbps: z.number().optional(),
+});
+export type Tap = z.infer<typeof TapSchema>;
+export type TapManager = ReturnType<typeof createTapManager>;
 
-/** Creates the functions that create, list and reconcile this node's TAP devices. */
-export const createTapManager = ({ dir, searchPath }: Pick<AgentContext, 'dir' | 'searchPath'>) => {
-  const shortHash = (text: string, length: number) => createHash('sha256').update(text).digest('hex').slice(0, length);
-  // A host can run several nodes. The prefix ensures that each node removes only its own devices.
-  const prefix = `qt${shortHash(dir, 4)}`;
+type Tool = 'ip' | 'bridge' | 'tc';
+type Command = readonly [tool: Tool, line: string];
 
-  const ip = async (
-    args: readonly string[],
-    { input = '', signal }: { readonly input?: string; readonly signal: AbortSignal },
-  ): Promise<string> => {
+/** Runs an iproute2 command and returns its output. Throws `NODE_UNSCHEDULABLE` if the command fails. */
+export type RunNetworkTool = (
+  tool: Tool,
+  args: readonly string[],
+  options: { readonly input?: string; readonly signal: AbortSignal },
+) => Promise<string>;
+
+const FAILURES = {
+  ip: [
+    'attach the VM to a bridge',
+    'Bridge networks require /dev/net/tun and the CAP_NET_ADMIN capability. NAT networks require neither.',
+  ],
+  bridge: ['set the VLAN of a NIC', 'VLAN tags require a kernel with CONFIG_BRIDGE_VLAN_FILTERING.'],
+  tc: [
+    'limit the rate of a NIC',
+    'Rate limits require the kernel modules sch_tbf, sch_ingress, cls_u32 and act_police.',
+  ],
+} as const satisfies Record<Tool, readonly [action: string, hint: string]>;
+
+/** A burst holds 100 ms of traffic, and at least two of the 64 KiB segments that a TAP device passes in one piece. */
+const BURST = { bytesPerMbps: 12_500, minBytes: 2 ** 17 };
+
+/** Returns the function that runs iproute2 commands on this host. */
+export const createNetworkToolRunner =
+  (searchPath: string): RunNetworkTool =>
+  async (tool, args, { input = '', signal }) => {
     const env = { PATH: `${searchPath}:/usr/sbin:/sbin`, LC_ALL: 'C' };
-    const { code, stdout, stderr } = await exec('ip', args, { input, env, signal, maxBytes: 2 ** 24 }).catch(
+    const { code, stdout, stderr } = await exec(tool, args, { input, env, signal, maxBytes: 2 ** 24 }).catch(
       (cause: unknown) => {
         if (!isAppError(cause, 'UNSUPPORTED')) throw cause;
         throw new AppError('NODE_UNSCHEDULABLE', {
-          message: 'bridge networks require the "ip" command, which is not installed on this node',
+          message: `bridge networks require the "${tool}" command, which is not installed on this node`,
           hint: 'Run "apt install iproute2" on the affected node.',
           cause,
         });
       },
     );
     if (code === 0) return stdout;
+    const [action, hint] = FAILURES[tool];
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: `failed to attach the VM to a bridge on this node: ${stderr.trim().split('\n')[0]}`,
-      hint: 'Bridge networks require /dev/net/tun and the CAP_NET_ADMIN capability. NAT networks require neither.',
+      message: `failed to ${action} on this node: ${stderr.trim().split('\n')[0]}`,
+      hint,
     });
   };
-  const runBatch = async (lines: readonly string[], signal: AbortSignal): Promise<void> => {
-    if (lines.length > 0) await ip(['-batch', '-'], { input: `${lines.join('\n')}\n`, signal });
+
+/** Creates the functions that create, change, list and reconcile the TAP devices of the node whose directory is `dir`. */
+export const createTapManager = (dir: string, runTool: RunNetworkTool) => {
+  const shortHash = (text: string, length: number) => createHash('sha256').update(text).digest('hex').slice(0, length);
+  // A host can run several nodes. The prefix ensures that each node removes only its own devices.
+  const prefix = `qt${shortHash(dir, 4)}`;
+
+  /** Runs the commands in order, with one process for consecutive commands of a tool. Stops at the first failure. */
+  const run = async (commands: readonly Command[], signal: AbortSignal): Promise<void> => {
+    let input = '';
+    for (const [index, [tool, line]] of commands.entries()) {
+      input += `${line}\n`;
+      if (commands[index + 1]?.[0] === tool) continue;
+      await runTool(tool, ['-batch', '-'], { input, signal });
+      input = '';
+    }
   };
   const listLinks = async (signal: AbortSignal) =>
-    LinksSchema.parse(JSON.parse(await ip(['-json', '-details', '-stats', 'link', 'show'], { signal })));
-  const isBridge = ({ linkinfo }: Link) => linkinfo?.info_kind === 'bridge';
-
-  /**
-   * Returns the commands that attach a TAP device to a bridge. They first pin the bridge's MAC address, because a
-   * bridge otherwise adopts that of a port, which disconnects the host. They also copy the bridge's MTU, because a
-   * bridge adopts the lowest MTU of its ports.
-   */
-  const attachCommands = (name: string, { ifname, address, mtu }: Link) => [
-    `link set dev ${ifname} address ${address}`,
-    `link set dev ${name} mtu ${mtu} master ${ifname} up`,
-  ];
+    LinksSchema.parse(JSON.parse(await runTool('ip', ['-json', '-details', '-stats', 'link', 'show'], { signal })));
 
   return {
-    tapName: (vm: string, index: number): string => `${prefix}${shortHash(vm, 8)}${index}`,
-    /** Lists the host's bridges. The list is empty if `ip` is not installed. */
-    bridges: async (signal: AbortSignal): Promise<string[]> =>
-      (await listLinks(signal).catch(() => [])).filter(isBridge).map(({ ifname }) => ifname),
-    /**
-     * Creates the TAP devices, replacing any with the same names. Only the agent's user may open them. Throws
-     * `NODE_UNSCHEDULABLE`.
-     */
-    create: async (taps: readonly Tap[], signal: AbortSignal): Promise<void> => {
-      const links = await listLinks(signal);
-      const lines = taps.flatMap(({ name, bridge }) => {
-        const master = links.find((link) => link.ifname === bridge && isBridge(link));
-        if (!master)
-          throw new AppError('NODE_UNSCHEDULABLE', {
-            message: `bridge ${bridge} does not exist on this node`,
-            hint: 'Create the bridge on the affected node, or migrate the VM to another node.',
-          });
-        const deleteExisting = links.some(({ ifname }) => ifname === name) ? [`link delete dev ${name}`] : [];
-        return [
-          ...deleteExisting,
-          `tuntap add dev ${name} mode tap user ${process.getuid?.()}`,
-          ...attachCommands(name, master),
-        ];
-      });
-      await runBatch(lines, signal);
+    tapName: (vm: string, slot: number): string => `${prefix}${shortHash(vm, 8)}${slot}`,
+    /** Lists the host's bridges. The lists are empty if `ip` is not installed. */
+    bridges: async (signal: AbortSignal) => {
+      const bridges = (await listLinks(signal).catch(() => [])).filter(isBridge);
+      const details = bridges.map((link) => ({ name: link.ifname, mtu: link.mtu, isVlanAware: isVlanAware(link) }));
+      return { bridges: details.map(({ name }) => name), details };
     },
     /**
-     * Removes this node's TAP devices that are not in `desiredTaps`, and reattaches those whose bridge was recreated.
-     * Returns their traffic counters from the guest's point of view.
+     * Creates the TAP devices, replacing any with the same names. Only the user `uid` may open them, by default the
+     * agent's user. Throws `NODE_UNSCHEDULABLE`.
+     */
+    create: async (taps: readonly Tap[], signal: AbortSignal, uid = process.getuid?.()): Promise<void> => {
+      const links = await listLinks(signal);
+      const commands = taps.flatMap((tap): Command[] => [
+        ...links.filter(({ ifname }) => ifname === tap.name).map(deleteCommand),
+        ['ip', `tuntap add dev ${tap.name} mode tap user ${uid}`],
+        ...rateLimitCommands(tap),
+        ...attachCommands(tap, requireBridge(tap, links)),
+      ]);
+      await run(commands, signal);
+    },
+    /**
+     * Changes the VLAN or the rate limit of a TAP device that is in use. If the VLAN cannot be set, the device is left
+     * detached from its bridge. Throws `NODE_UNSCHEDULABLE`.
+     */
+    update: async (tap: Tap, changes: { readonly vlan: boolean; readonly rateLimit: boolean }, signal: AbortSignal) => {
+      if (changes.vlan) {
+        await run([detachCommand(tap)], signal);
+        await run(attachCommands(tap, requireBridge(tap, await listLinks(signal))), signal);
+      }
+      if (!changes.rateLimit) return;
+      // The deletion fails if the device has no limit.
+      for (const parent of ['root', 'ingress'])
+        await run([['tc', `qdisc del dev ${tap.name} ${parent}`]], signal).catch(() => undefined);
+      await run(rateLimitCommands(tap), signal);
+    },
+    /**
+     * Removes this node's TAP devices that are not in `desiredTaps`, reattaches those whose bridge was recreated, and
+     * detaches those whose bridge no longer separates VLANs. Returns their traffic counters from the guest's point of
+     * view.
      */
     reconcile: async (desiredTaps: readonly Tap[], signal: AbortSignal) => {
       const links = await listLinks(signal);
       const nodeTaps = links.filter(
         ({ ifname, linkinfo }) => ifname.startsWith(prefix) && linkinfo?.info_kind === 'tun',
       );
-      const lines = nodeTaps.flatMap(({ ifname, master }) => {
-        const tap = desiredTaps.find(({ name }) => name === ifname);
-        if (tap === undefined) return [`link delete dev ${ifname}`];
-        const bridge = links.find((link) => link.ifname === tap.bridge && isBridge(link));
-        return master === undefined && bridge !== undefined ? attachCommands(ifname, bridge) : [];
+      const commands = nodeTaps.flatMap((link): Command[] => {
+        const tap = desiredTaps.find(({ name }) => name === link.ifname);
+        if (tap === undefined) return [deleteCommand(link)];
+        const bridge = findBridge(tap, links);
+        if (bridge === undefined) return [];
+        if (tap.vlan !== undefined && !isVlanAware(bridge))
+          return link.master === undefined ? [] : [detachCommand(tap)];
+        // A tagged device that is attached but down was left by an agent that died before it had set the VLAN.
+        const isAttached = link.master !== undefined && (tap.vlan === undefined || link.flags.includes('UP'));
+        return isAttached ? [] : [detachCommand(tap), ...attachCommands(tap, bridge)];
       });
-      await runBatch(lines, signal);
+      await run(commands, signal);
       return nodeTaps.map(({ ifname, stats64 }) => ({
         name: ifname,
         receivedBytes: stats64?.tx.bytes ?? 0,
@@ -117,4 +170,59 @@ export const createTapManager = ({ dir, searchPath }: Pick<AgentContext, 'dir' |
       }));
     },
   };
+};
+
+const isBridge = ({ linkinfo }: Link): boolean => linkinfo?.info_kind === 'bridge';
+const isVlanAware = ({ linkinfo }: Link): boolean => linkinfo?.info_data?.vlan_filtering === 1;
+const findBridge = ({ bridge }: Tap, links: readonly Link[]): Link | undefined =>
+  links.find((link) => link.ifname === bridge && isBridge(link));
+
+const requireBridge = (tap: Tap, links: readonly Link[]): Link => {
+  const { bridge: name, vlan, mtu = 0 } = tap;
+  const bridge = findBridge(tap, links);
+  const reject = (problem: string, fix: string): never => {
+    throw new AppError('NODE_UNSCHEDULABLE', {
+      message: `bridge ${name} ${problem}`,
+      hint: `${fix} on the affected node, or migrate the VM to another node.`,
+    });
+  };
+  if (bridge === undefined) return reject('does not exist on this node', 'Create the bridge');
+  // Such a bridge accepts VLAN settings for its ports, but ignores them.
+  if (vlan !== undefined && !isVlanAware(bridge))
+    reject(`on this node is not VLAN-aware, so it cannot provide VLAN ${vlan}`, 'Enable vlan_filtering for the bridge');
+  if (bridge.mtu < mtu)
+    reject(`on this node has an MTU of ${bridge.mtu}, but the network requires ${mtu}`, "Raise the bridge's MTU");
+  return bridge;
+};
+
+const deleteCommand = ({ ifname }: Link): Command => ['ip', `link delete dev ${ifname}`];
+const detachCommand = ({ name }: Tap): Command => ['ip', `link set dev ${name} down nomaster`];
+
+/**
+ * Returns the commands that attach a TAP device that is down. They first pin the bridge's MAC address, because a bridge
+ * otherwise adopts that of a port, which disconnects the host. They also copy the bridge's MTU, because a bridge adopts
+ * the lowest MTU of its ports. The device comes up last, because a new port starts in the bridge's default VLAN.
+ */
+const attachCommands = ({ name, vlan }: Tap, { ifname, address, mtu }: Link): Command[] => {
+  const vlanCommands: Command[] = [
+    ['bridge', `vlan del dev ${name} vid 1-4094`],
+    ['bridge', `vlan add dev ${name} vid ${vlan} pvid untagged`],
+  ];
+  return [
+    ['ip', `link set dev ${ifname} address ${address}`],
+    ['ip', `link set dev ${name} mtu ${mtu} master ${ifname}`],
+    ...(vlan === undefined ? [] : vlanCommands),
+    ['ip', `link set dev ${name} up`],
+  ];
+};
+
+/** Traffic to the guest is queued (tc-tbf(8)). Linux cannot queue incoming traffic, so the excess is dropped there. */
+const rateLimitCommands = ({ name, rateLimitMbps }: Tap): Command[] => {
+  if (rateLimitMbps === undefined) return [];
+  const limit = `rate ${rateLimitMbps}mbit burst ${Math.max(BURST.minBytes, rateLimitMbps * BURST.bytesPerMbps)}`;
+  return [
+    ['tc', `qdisc add dev ${name} root tbf ${limit} latency 50ms`],
+    ['tc', `qdisc add dev ${name} ingress`],
+    ['tc', `filter add dev ${name} ingress protocol all u32 match u32 0 0 police ${limit} mtu 128kb drop`],
+  ];
 };

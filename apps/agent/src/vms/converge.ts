@@ -2,12 +2,14 @@
  * Applies the desired state that replicas send with `vm.converge`, and records each result for the VM's status. See
  * "Converging on the desired state" in DESIGN.md.
  */
+
 import { toChangeError } from '@quorate/core/compute/change-result';
 import type { ChangeResult } from '@quorate/core/compute/vm';
 import type { DesiredVm } from '@quorate/core/compute/vm-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import type { VmContext } from './deps';
+import { applyNics } from './live-nics';
 import { applyStorage } from './live-storage';
 import type { ManagedVm } from './managed-vm';
 import { interruptForForcedStop, start, stop } from './power';
@@ -37,6 +39,7 @@ export const applyDesiredState = async (
   // Only a stored VM has a status in which a failure can be reported.
   if (power === null || !vm.isStored) await vm.save({ spec });
   if (power?.state === 'running') await start(vm, spec, signal);
+  if (power?.state !== 'stopped') await applyNics(vm, signal);
   if (power?.state === 'stopped') {
     await vm.trySave({ spec });
     await stop(vm, { waitMs: power.waitMs, isForced: power.isForced }, signal);

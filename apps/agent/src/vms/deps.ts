@@ -7,6 +7,7 @@ import type { Qemu } from '@quorate/qemu/probe';
 import type { QemuProcess } from '@quorate/qemu/process';
 import type { AgentContext } from '../context';
 import type { FirmwareService } from '../firmware/service';
+import type { NicHotPlug } from '../networks/hot-plug';
 import type { RecordStore } from './record';
 
 /** A QEMU process that needs a claim. `name` is the name of this run, which is also its unit name under systemd. */
@@ -49,6 +50,8 @@ export type VmDeps = {
     /** Called after each process has exited or has failed to start. */
     readonly release: (spec: VmSpec) => Promise<void> | void;
     readonly counters: (spec: VmSpec) => Promise<Traffic> | Traffic;
+    /** If this is missing, every change of a NIC requires a restart. */
+    readonly hotPlug?: NicHotPlug;
   };
   /** If this is missing, HA VMs cannot be started. */
   readonly claims?: Claims;

@@ -2,6 +2,7 @@
  * Runs a VM's periodic work: collecting metrics, trimming the console log, detecting a frozen QEMU and polling the guest
  * agent.
  */
+
 import { join } from 'node:path';
 import { FILES } from '@quorate/qemu/arguments';
 import { readDiskCounters } from '@quorate/qemu/disks';
@@ -10,6 +11,7 @@ import type { ActiveRun } from './active-run';
 import { startFirmwareSync } from './firmware-sync';
 import { reserveSpace } from './full-pool';
 import { startGuestAgent } from './guest-agent';
+import { retryNicsInBackground } from './live-nics';
 import type { ManagedVm } from './managed-vm';
 import { SAMPLE_EVERY_MS } from './samples';
 
@@ -66,6 +68,7 @@ const takeSample = async (vm: ManagedVm, activeRun: ActiveRun): Promise<void> =>
   }, UNRESPONSIVE_AFTER_MS).unref();
   const disks = await readDiskCounters(activeRun.qmp).finally(() => clearTimeout(unresponsiveTimer));
   if (vm.transientState === 'unresponsive') vm.refreshStateInBackground();
+  retryNicsInBackground(vm);
   const { receivedBytes, sentBytes } = await networks.counters(activeRun.run.spec);
   const usage = readProcessUsage(activeRun.process);
   if (usage !== null)

@@ -12,13 +12,24 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
 import { formatSelected, getLabelLines, LABELS_COLUMN } from '../view/labels';
 import { type Column, formatKeyValues, formatTable } from '../view/table';
-import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import {
+  type CommandFactory,
+  confirm,
+  defineCommand,
+  defineCommandGroup,
+  parseWholeNumber,
+  printResult,
+  validateInput,
+} from './command';
 import { defineLabelCommand, SELECTOR_OPTION, type SelectorOptions } from './labels';
 import { YES_OPTION } from './vm-task';
 
 const NAME_ARGUMENT = ['<network>', 'name of the network'] as const;
 
-const formatNetworkType = ({ bridge }: Network): string => (bridge === null ? 'nat' : `bridge ${bridge}`);
+const formatNetworkType = ({ bridge, vlan }: Network): string => {
+  if (bridge === null) return 'nat';
+  return vlan === undefined ? `bridge ${bridge}` : `bridge ${bridge}, VLAN ${vlan}`;
+};
 const listNodesWithoutBridge = ({ nodes }: Network): string[] =>
   (nodes ?? []).filter(({ hasBridge }) => !hasBridge).map(({ node }) => node);
 
@@ -63,6 +74,8 @@ const formatNetwork = (network: Network, { terminal }: Session): string => {
     ['VM address range', range && `${range.first} to ${range.last}`],
     ['Gateway', gateway],
     ['DNS servers', dns.join(', ') || null],
+    ['Search domains', network.searchDomains?.join(', ') ?? null],
+    ['MTU', network.mtu?.toString() ?? null],
     ['Bridge missing on', listNodesWithoutBridge(network).join(', ') || null],
   ]);
   const connected =
@@ -97,7 +110,9 @@ const showCommand: CommandFactory = (run) =>
       }),
     );
 
-type CreateOptions = Partial<Readonly<Record<'bridge' | 'cidr' | 'gateway' | 'dns' | 'range', string>>>;
+type CreateOptions = Partial<
+  Readonly<Record<'bridge' | 'cidr' | 'gateway' | 'dns' | 'range' | 'searchDomains' | 'mtu' | 'vlan', string>>
+>;
 
 const createCommand: CommandFactory = (run) =>
   defineCommand(
@@ -106,6 +121,7 @@ const createCommand: CommandFactory = (run) =>
     [
       'quorate network create backstage',
       'quorate network create office --bridge br0',
+      'quorate network create storage --bridge br0 --vlan 40 --mtu 9000',
       'quorate network create servers --bridge br1 --cidr 192.168.7.0/24 --range 192.168.7.100-192.168.7.199 --gateway 192.168.7.1 --dns 192.168.7.1',
     ],
   )
@@ -117,28 +133,40 @@ const createCommand: CommandFactory = (run) =>
     )
     .option('--range <first-last>', 'range of IP addresses to assign to VMs; required for a bridge network with --cidr')
     .option('--gateway <address>', 'default gateway, for a bridge network with --cidr')
-    .option('--dns <addresses>', 'comma-separated DNS servers, for a bridge network with --cidr')
+    .option('--dns <addresses>', 'comma-separated DNS servers, for a NAT network or a bridge network with --cidr')
+    .option('--search-domains <domains>', 'comma-separated DNS search domains')
+    .option('--mtu <bytes>', 'MTU of the guests: at most 1500 for a NAT network, or the MTU of the bridge')
+    .option('--vlan <id>', 'VLAN of all NICs in a bridge network; requires a VLAN-aware bridge')
     .action(
-      run(async (session, { bridge, cidr, gateway, dns, range }: CreateOptions, [name = '']) => {
-        const [first = '', ...last] = range?.split('-') ?? [];
-        const request = {
-          name,
-          bridge,
-          cidr,
-          gateway,
-          dns: dns?.split(','),
-          range: range === undefined ? undefined : { first, last: last.join('-') },
-        };
-        const input = validateInput(
-          CreateNetworkInputSchema,
-          { ...request, type: bridge === undefined ? 'nat' : 'bridge' },
-          'network create',
-        );
-        const network = await (await session.connect()).request(NetworkSchema, (api, callOptions) =>
-          api.networks.create.mutate(input, callOptions),
-        );
-        printResult(session, network, () => `Created network ${name}.\n${formatNetwork(network, session)}`);
-      }),
+      run(
+        async (
+          session,
+          { bridge, cidr, gateway, dns, range, searchDomains, mtu, vlan }: CreateOptions,
+          [name = ''],
+        ) => {
+          const [first = '', ...last] = range?.split('-') ?? [];
+          const request = {
+            name,
+            bridge,
+            cidr,
+            gateway,
+            dns: dns?.split(','),
+            searchDomains: searchDomains?.split(','),
+            mtu: mtu === undefined ? undefined : parseWholeNumber('--mtu', mtu),
+            vlan: vlan === undefined ? undefined : parseWholeNumber('--vlan', vlan),
+            range: range === undefined ? undefined : { first, last: last.join('-') },
+          };
+          const input = validateInput(
+            CreateNetworkInputSchema,
+            { ...request, type: bridge === undefined ? 'nat' : 'bridge' },
+            'network create',
+          );
+          const network = await (await session.connect()).request(NetworkSchema, (api, callOptions) =>
+            api.networks.create.mutate(input, callOptions),
+          );
+          printResult(session, network, () => `Created network ${name}.\n${formatNetwork(network, session)}`);
+        },
+      ),
     );
 
 type RulesOptions = { readonly allow?: string[]; readonly deny?: string[]; readonly clear?: boolean };

@@ -1,3 +1,5 @@
+/** `quorate vm create` and `quorate vm set`, which share their hardware and network options. */
+
 import {
   CreateVmInputSchema,
   EditVmInputSchema,
@@ -14,6 +16,7 @@ import { parseLabels } from './labels';
 import { type PlacementOptions, parsePlacementOptions, withPlacementOptions } from './placement';
 import { defineVmChangeCommand, runChange } from './vm-change';
 import { type CloudInitOptions, readCloudInit, withCloudInitOptions } from './vm-cloud-init';
+import { parseNetworkOption, parsePortForward } from './vm-nic';
 import { parseSettingOptions, type SettingOptions, withSettingOptions } from './vm-setting-options';
 import { NO_WAIT_OPTION, parseSize, runTask, type TaskOptions } from './vm-task';
 
@@ -39,7 +42,7 @@ const withHardwareOptions = (command: Command): Command =>
     .option('--memory <size>', 'amount of memory, such as 512M or 4G')
     .option(
       '--network <name[=address]>',
-      'network for a NIC, with an optional fixed IP address; repeat for more NICs, or use "none" for no NIC',
+      'network for a NIC, with an optional fixed IP address, followed by any of ,vlan=ID ,model=MODEL ,rate=MBITS ,mac=ADDRESS; repeat for more NICs, or use "none" for no NIC',
       collect,
     )
     .option(
@@ -69,16 +72,6 @@ const warnAboutHa = ({ terminal, isJson }: Session, { ha }: HardwareOptions): vo
   if (ha && !isJson) terminal.err(HA_WARNING);
 };
 
-const parsePortForward = (text: string): NicRequest['forwards'][number] => {
-  const [, protocol, host, guest] = /^(?:(tcp|udp):)?(\d{1,5}):(\d{1,5})$/.exec(text) ?? [];
-  if (guest !== undefined)
-    return { protocol: protocol === 'udp' ? 'udp' : 'tcp', hostPort: Number(host), guestPort: Number(guest) };
-  throw new AppError('INVALID_INPUT', {
-    message: `invalid port forwarding rule ${JSON.stringify(text)}`,
-    hint: 'Use the format NODE_PORT:GUEST_PORT, for example --forward 2222:22.',
-  });
-};
-
 /**
  * Applies `--network` and `--forward` to the current NICs. Settings that the options do not mention are kept. Returns
  * undefined if neither option was specified.
@@ -91,8 +84,8 @@ const resolveNics = (
   const requestedNics = network
     ?.filter((text) => text !== 'none')
     .map((text): NicRequest => {
-      const [name = '', address] = text.split('=');
-      return { network: name, address, forwards: currentNics.find((nic) => nic.network === name)?.forwards ?? [] };
+      const nic = parseNetworkOption(text);
+      return { ...nic, forwards: currentNics.find((current) => current.network === nic.network)?.forwards ?? [] };
     });
   const forwards = forward?.filter((text) => text !== 'none').map(parsePortForward);
   const nics = requestedNics ?? currentNics;
@@ -205,7 +198,7 @@ export const vmSetCommand: CommandFactory = (run) =>
   withSharedOptions(
     defineVmChangeCommand(
       'set',
-      'Change the configuration of a VM. If the VM is running, the changes take effect after "quorate vm reboot".',
+      'Change the configuration of a VM. Changes that a running VM cannot apply take effect after "quorate vm reboot".',
       ['quorate vm set web1 --memory 4G --cpus 2', 'quorate vm set web1 --iso none --forward 8081:80'],
     ),
   )
@@ -224,9 +217,9 @@ export const vmSetCommand: CommandFactory = (run) =>
           [name = ''],
         ) => {
           validateInput(NamedVmSchema, { name }, 'vm set');
-          const vm = await (await session.connect()).request(VmSchema, (api, callOptions) =>
-            api.vms.get.query({ name }, callOptions),
-          );
+          const client = await session.connect();
+          const getVm = () => client.request(VmSchema, (api, callOptions) => api.vms.get.query({ name }, callOptions));
+          const vm = await getVm();
           const currentNics = vm.nics.map(({ network, forwards }) => ({ network, forwards }));
           const changes = {
             ...parseHardwareOptions(options),
@@ -241,11 +234,10 @@ export const vmSetCommand: CommandFactory = (run) =>
               hint: 'Run "quorate vm set --help" to list the settings that you can change.',
             });
           const input = validateInput(EditVmInputSchema, { name, ...changes }, 'vm set');
-          const needsReboot = Object.entries(changes).some(
-            ([field, value]) => value !== undefined && field !== 'placement' && field !== 'spread',
-          );
-          const formatSuccess = () =>
-            `Updated VM ${name}.${vm.pid === null || !needsReboot ? '' : ` To apply the changes, run "quorate vm reboot ${name}".`}`;
+          const formatSuccess = async () => {
+            const { isRestartNeeded } = await getVm();
+            return `Updated VM ${name}.${isRestartNeeded ? ` To apply the changes, run "quorate vm reboot ${name}".` : ''}`;
+          };
           await runChange(session, {
             ...options,
             request: (api, callOptions) => api.vms.edit.mutate(input, callOptions),

@@ -36,6 +36,7 @@ import { vmCloudInitCommand } from './vm-cloud-init';
 import { vmCreateCommand, vmSetCommand } from './vm-config';
 import { consoleCommand, logsCommand } from './vm-console';
 import { vmDiskCommand } from './vm-disk';
+import { vmNicCommand } from './vm-nic';
 import { POWER_COMMANDS } from './vm-power';
 import { vmSnapshotCommand } from './vm-snapshot';
 import { defineVmTaskCommand, parseSize, runTask, type TaskOptions, VM_ARGUMENT, YES_OPTION } from './vm-task';
@@ -239,6 +240,7 @@ export const vmCommand = defineCommandGroup('vm', 'Manage virtual machines (VMs)
   vmExplainCommand,
   cloneCommand,
   vmDiskCommand,
+  vmNicCommand,
   vmSnapshotCommand,
   vmBackupCommand,
 ]);

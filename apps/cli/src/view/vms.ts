@@ -124,11 +124,23 @@ export const formatVmSnapshots = (
   );
 };
 
-const formatNicLine = ({ network, mac, address, guestAddresses, forwards }: Vm['nics'][number]): string =>
+const formatNicLine = ({
+  network,
+  mac,
+  address,
+  guestAddresses,
+  forwards,
+  model = 'virtio',
+  vlan,
+  rateLimitMbps,
+}: Vm['nics'][number]): string =>
   [
     `network ${network}`,
     listNicAddresses({ address, guestAddresses }).join(' ') || 'IP address not managed by Quorate',
     `MAC ${mac}`,
+    ...(model === 'virtio' ? [] : [model]),
+    ...(vlan === undefined ? [] : [`VLAN ${vlan}`]),
+    ...(rateLimitMbps === undefined ? [] : [`limited to ${rateLimitMbps} Mbit/s`]),
     ...forwards.map(
       ({ protocol, hostPort, guestPort }) => `node port ${hostPort}/${protocol} → guest port ${guestPort}`,
     ),
@@ -175,7 +187,7 @@ export const formatVm = (vm: Vm, nowMs: number): string =>
     ['vCPUs', String(vm.cpus)],
     ['Memory', formatBytes(vm.memoryBytes)],
     ...getStorageLines(vm),
-    ...vm.nics.map((nic, index) => [`NIC ${index}`, formatNicLine(nic)] as const),
+    ...vm.nics.map((nic, index) => [`NIC ${nic.slot ?? index}`, formatNicLine(nic)] as const),
     ...vm.snapshots.map(
       ({ name, createdAt, hasMemory }) =>
         ['Snapshot', `${name}, ${formatTimeAgo(createdAt, nowMs)}${hasMemory ? ', includes memory' : ''}`] as const,

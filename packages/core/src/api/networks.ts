@@ -1,7 +1,7 @@
 /** API schemas for VM networks, shared by the daemon, the CLI and the dashboard. */
 import { z } from 'zod';
 import { NetworkRulesSchema, NO_RULES } from '../compute/network-rules';
-import { ComputeNameSchema, ForwardSchema } from '../compute/vm';
+import { ComputeNameSchema, ForwardSchema, MtuSchema, NetworkConfigSchema, VlanSchema } from '../compute/vm';
 import { LABEL_FIELDS } from '../resources/metadata';
 
 const TypeSchema = z.enum(['nat', 'bridge']);
@@ -17,6 +17,11 @@ export const NetworkSchema = z.object({
   cidr: z.string().nullable(),
   gateway: z.string().nullable(),
   dns: z.array(z.string()),
+  searchDomains: z.array(z.string()).optional(),
+  /** Absent if the guests use the default of 1500 bytes. */
+  mtu: z.number().optional(),
+  /** The VLAN of all NICs in a bridge network. */
+  vlan: z.number().optional(),
   /** The addresses that are assigned to VMs, or null if the whole subnet is used. */
   range: RangeSchema.nullable(),
   /**
@@ -71,7 +76,16 @@ export const CreateNetworkInputSchema = NamedNetworkSchema.extend({
       "Subnet, for example 10.93.0.0/24. By default, a NAT network gets a free subnet, and VMs on a bridge network use that network's DHCP server.",
     ),
   gateway: z.ipv4().optional().describe('Default gateway. Only for bridge networks with `cidr`.'),
-  dns: z.array(z.ipv4()).max(3).default([]).describe('DNS servers. Only for bridge networks with `cidr`.'),
+  dns: z
+    .array(z.ipv4())
+    .max(3)
+    .default([])
+    .describe(
+      "DNS servers of the guests. Default: the node's resolver in a NAT network. A bridge network requires `cidr`.",
+    ),
+  searchDomains: NetworkConfigSchema.shape.searchDomains.describe('DNS search domains of the guests.'),
+  mtu: MtuSchema.optional().describe("MTU of the guests in bytes: at most 1500 for NAT, or the bridge's MTU."),
+  vlan: VlanSchema.optional().describe('VLAN of all NICs in the network. Requires a VLAN-aware bridge.'),
   range: RangeSchema.optional().describe(
     'Range of IP addresses to assign to VMs. Required for bridge networks with `cidr`, because other devices share the subnet.',
   ),

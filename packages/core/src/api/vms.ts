@@ -2,6 +2,7 @@
  * API schemas for VMs, shared by the daemon, the CLI and the dashboard. A start, a stop and an edit change the VM's
  * spec, which the node then applies. Every other change runs as a job, and the response contains the job's ID.
  */
+
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { MAX_SPREAD_VMS, PlacementRulesInputSchema, PlacementRulesSchema } from '../compute/placement-rules';
@@ -10,6 +11,10 @@ import {
   ComputeNameSchema,
   ForwardSchema,
   MAX_DISKS,
+  MAX_NICS,
+  NicModelSchema,
+  RateLimitMbpsSchema,
+  VlanSchema,
   VmSampleSchema,
   VmSnapshotSchema,
   VmStateSchema,
@@ -89,6 +94,12 @@ export const VmSchema = z.object({
       /** The addresses that the guest agent reports for this NIC. The guest can report any address. */
       guestAddresses: z.array(z.string()).optional(),
       forwards: z.array(ForwardSchema),
+      /** `slot` and `model` are missing in the responses of 0.3.2 replicas. */
+      slot: z.number().int().optional(),
+      model: NicModelSchema.optional(),
+      /** The VLAN of the NIC or of its network. */
+      vlan: z.number().int().optional(),
+      rateLimitMbps: z.number().int().optional(),
     }),
   ),
   /** How to log in, or null if the VM has no forward to port 22 and no known address on a bridge. */
@@ -229,9 +240,23 @@ export const NicRequestSchema = z.strictObject({
     .max(32)
     .default([])
     .describe('Ports to forward from the node to the VM. Only for NAT networks.'),
+  mac: z
+    .string()
+    .regex(
+      /^(?!00:00:00:00:00:00|52:55)[0-9a-f][02468ace](:[0-9a-f]{2}){5}$/,
+      'must be a unicast MAC address in lowercase, such as 52:54:00:12:34:56',
+    )
+    .optional()
+    .describe('MAC address. In an edit, it also identifies an existing NIC. Default: a random address.'),
+  model: NicModelSchema.optional().describe('Device model. Default: `virtio`, or `e1000e` for emulated devices.'),
+  vlan: VlanSchema.nullable().optional().describe('VLAN tag, or null for none. Requires a VLAN-aware bridge.'),
+  rateLimitMbps: RateLimitMbpsSchema.nullable()
+    .optional()
+    .describe('Limit for each direction in Mbit/s, or null for none. Only for bridge networks.'),
 });
 export type NicRequest = z.output<typeof NicRequestSchema>;
-const Nics = z.array(NicRequestSchema).max(8);
+const Nics = z.array(NicRequestSchema).max(MAX_NICS);
+const NicSlot = z.number().int().min(0).lt(MAX_NICS);
 
 export const CreateVmInputSchema = z.object({
   name: ComputeNameSchema,
@@ -288,8 +313,16 @@ export const EditVmInputSchema = NamedVmSchema.extend({
     .describe('ISO image to attach to the CD-ROM drive. Use null to eject the current image.'),
   secondIso: ImageName.nullable().optional().describe('ISO image for the second CD drive. Use null to eject it.'),
   nics: Nics.optional().describe(
-    'The complete new list of NICs. A NIC that stays on the same network keeps its MAC and IP address.',
+    'The complete new list of NICs. A NIC that stays on the same network keeps its slot, addresses and options.',
   ),
+  addNic: NicRequestSchema.optional().describe('A NIC to add.'),
+  setNic: NicRequestSchema.omit({ mac: true })
+    .extend({ forwards: NicRequestSchema.shape.forwards.unwrap() })
+    .partial()
+    .extend({ slot: NicSlot })
+    .optional()
+    .describe('Changes to the NIC in `slot`. The NIC keeps its MAC address, and the fields that are omitted.'),
+  removeNic: NicSlot.optional().describe('The slot of a NIC to remove.'),
   ha: z.boolean().optional().describe('Enable or disable high availability (HA). The VM must be stopped.'),
   ...VM_SETTING_FIELDS,
   placement: PlacementRulesInputSchema.optional().describe(

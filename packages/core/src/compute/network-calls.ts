@@ -27,5 +27,13 @@ export const networkCalls = {
     z.object({ port: ForwardSchema.shape.hostPort.nullable() }),
   ),
   /** Lists the network bridges that currently exist on the host. */
-  bridges: nodeCall('network.bridges', z.object({}), z.object({ bridges: z.array(z.string()) })),
+  bridges: nodeCall(
+    'network.bridges',
+    z.object({}),
+    z.object({
+      bridges: z.array(z.string()),
+      /** Absent on 0.3.2 nodes. */
+      details: z.array(z.object({ name: z.string(), mtu: z.number(), isVlanAware: z.boolean() })).optional(),
+    }),
+  ),
 };

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { createAddressIndex, DEFAULT_NETWORK, type NetworkPlan, planNics } from './network';
+import { findBridgeProblem, validateNicOptions } from './nic-options';
 
 type Input = Parameters<typeof planNics>[0];
 type Overrides = Partial<Input> & { readonly others?: Input['neighbors'] };
@@ -45,7 +46,10 @@ describe('planNics', () => {
 
   it('keeps the MAC and IP address of a NIC that stays in its network', () => {
     const currentNics = plan([{ address: '10.92.3.3' }, { network: OFFICE }]);
-    expect(plan([{ network: OFFICE }, {}], { currentNics })).toEqual([currentNics[1], currentNics[0]]);
+    expect(plan([{ network: OFFICE }, {}], { currentNics })).toEqual([
+      { ...currentNics[1], slot: 1 },
+      { ...currentNics[0], slot: 0 },
+    ]);
   });
 
   it('treats the addresses of the VM itself and of a removed VM as free', () => {
@@ -83,4 +87,43 @@ describe('planNics', () => {
     [[{ forwards: [...WEB_FORWARDS, ...WEB_FORWARDS] }], 'forwarded twice'],
     [[{ network: OFFICE, forwards: [{ protocol: 'udp', hostPort: 8_081, guestPort: 1 } as const] }], 'is a bridge'],
   ])('rejects %j', (requests, message) => expect(() => plan(requests, { others })).toThrow(message));
+});
+
+describe('the slots and options of NICs', () => {
+  const LAN: NetworkPlan = { ...OFFICE, name: 'lan', cidr: null, gateway: null, range: null };
+  const currentNics = plan([{}, { network: LAN, vlan: 10 }, { network: LAN, vlan: 20, rateLimitMbps: 5 }]);
+  const lastMac = currentNics[2]?.mac;
+
+  it('stay with a NIC when another NIC is removed, and a new NIC gets the lowest free slot', () => {
+    const [kept, added] = plan([{ network: LAN, mac: lastMac }, { network: OFFICE }], { currentNics });
+    expect(kept).toEqual({ ...currentNics[2], slot: 2 });
+    expect(added).toMatchObject({ slot: 0, mac: '52:54:00:00:00:03' });
+  });
+
+  it('are removed by null, and a VLAN tag does not follow the NIC to another network', () => {
+    const [cleared] = plan([{ network: LAN, mac: lastMac, rateLimitMbps: null }], { currentNics });
+    expect([cleared?.vlan, cleared?.rateLimitMbps]).toEqual([20, undefined]);
+    const [moved] = plan([{ network: OFFICE, mac: lastMac }], { currentNics });
+    expect([moved?.mac, moved?.vlan, moved?.rateLimitMbps]).toEqual([lastMac, undefined, 5]);
+  });
+
+  it.each([
+    [[{ vlan: 10 }], 'a VLAN tag requires a bridge network'],
+    [[{ rateLimitMbps: 10 }], 'a rate limit requires a bridge network'],
+    [[{ network: { ...LAN, vlan: 30 }, vlan: 10 }], 'are in VLAN 30'],
+    [[{ mac: others[0]?.nics[0]?.mac }], 'another NIC already has the MAC address'],
+    [[{ mac: '02:00:00:00:00:01' }, { mac: '02:00:00:00:00:01' }], 'another NIC already has the MAC address'],
+  ])('are rejected for %j', (requests, message) => {
+    expect(() => plan(requests, { others })).toThrow(message);
+  });
+
+  it('keep a tagged NIC off hardware version 1 and off bridges that ignore VLANs', () => {
+    const nics = plan([{ network: { ...LAN, vlan: 30, mtu: 9_000 } }]);
+    expect(() => validateNicOptions({ name: 'old', nics })).toThrow('a VLAN tag requires hardware version 2');
+    const check = (mtu: number, isVlanAware: boolean) =>
+      nics.map((nic) => findBridgeProblem(nic, { bridges: ['br0'], details: [{ name: 'br0', mtu, isVlanAware }] }))[0];
+    expect(check(9_000, false)).toContain('is not VLAN-aware');
+    expect(check(1_500, true)).toContain('has an MTU of 1500');
+    expect(check(9_000, true)).toBeNull();
+  });
 });

@@ -3,7 +3,8 @@
  * the NICs of a VM.
  */
 import { AppError } from '../errors/app-error';
-import type { Forward, NetworkConfig, VmNic } from './vm';
+import { assignSlots, type NicOptionsRequest, planNicOptions } from './nic-options';
+import { type Forward, getSlot, type NetworkConfig, type VmNic } from './vm';
 
 /**
  * A network with its address range. `range` limits the addresses that VMs get, and is null if the whole subnet is used.
@@ -45,8 +46,12 @@ export const getNatAddresses = (cidr: string): { readonly gateway: string; reado
   return { gateway: numberToIpv4(base + 1), dns: numberToIpv4(base + 2) };
 };
 
-type NicRequest = {
+type NicRequest = NicOptionsRequest & {
   readonly network: NetworkPlan;
+  /** Identifies a current NIC, or sets the MAC address of a new NIC. */
+  readonly mac?: string | undefined;
+  /** The slot of a new NIC. The caller ensures that it is free. */
+  readonly slot?: number | undefined;
   readonly address?: string | undefined;
   readonly forwards: readonly Forward[];
 };
@@ -55,7 +60,7 @@ type PlanNicsInput = {
   /** The VM's name. The addresses that a VM of this name holds count as free. */
   readonly name: string;
   readonly requests: readonly NicRequest[];
-  /** The VM's current NICs. A NIC that stays in its network keeps its MAC and IP address. */
+  /** The VM's current NICs. A NIC that stays in its network keeps its slot, addresses and options. */
   readonly currentNics: readonly VmNic[];
   readonly node: string;
   /** The other VMs on `node`, whose port forwards may conflict. */
@@ -97,7 +102,7 @@ export const createAddressIndex = () => {
 export type AddressIndex = ReturnType<typeof createAddressIndex>;
 
 /**
- * Assigns a MAC address and an IP address to each requested NIC, and validates its port forwards.
+ * Assigns a slot, a MAC address and an IP address to each requested NIC, and validates its port forwards and options.
  *
  * @throws AppError `INVALID_INPUT` for an invalid address or a forward on a bridge, `IN_USE` if an address or port is
  *   taken, or `QUOTA_EXCEEDED` if a network has no free address.
@@ -106,13 +111,8 @@ export const planNics = (input: PlanNicsInput): VmNic[] => {
   const { name, requests, currentNics, node, neighbors, addresses, newMac } = input;
   const conflict = findForwardConflict({ node, nics: requests }, neighbors);
   if (conflict !== null) throw new AppError('IN_USE', { message: conflict, hint: 'Choose a different node port.' });
-  const unmatched = [...currentNics];
-  const matched = requests.map((request) => {
-    const index = unmatched.findIndex(({ network }) => network.name === request.network.name);
-    const existing = index < 0 ? undefined : unmatched.splice(index, 1)[0];
-    return { ...request, mac: existing?.mac, address: request.address ?? existing?.address ?? null };
-  });
-  const macs = new Set(currentNics.map(({ mac }) => mac));
+  const matched = matchCurrentNics(input);
+  const macs = new Set([...currentNics, ...matched].map(({ mac }) => mac));
   const assigned: { readonly network: string; readonly address: number }[] = [];
   const assignAddress = (network: NetworkPlan, requested: string | null): string | null => {
     const holders = addresses.getHolders(network.name);
@@ -126,7 +126,8 @@ export const planNics = (input: PlanNicsInput): VmNic[] => {
   };
   // Reserve the fixed addresses first, so that automatic assignment skips them.
   for (const { network, address } of matched) if (address !== null) assignAddress(network, address);
-  return matched.map(({ network, address, forwards, mac }) => {
+  const slots = assignSlots(matched.map(({ slot }) => slot));
+  return matched.map(({ network, address, forwards, mac, options }, index) => {
     const { range: _, ...config } = network;
     if (forwards.length > 0 && network.type !== 'nat')
       throw new AppError('INVALID_INPUT', {
@@ -137,7 +138,45 @@ export const planNics = (input: PlanNicsInput): VmNic[] => {
       if (!macs.has(candidate) && !addresses.hasMac(candidate)) mac = candidate;
     }
     macs.add(mac);
-    return { network: config, mac, address: address ?? assignAddress(network, null), forwards: [...forwards] };
+    return {
+      network: config,
+      mac,
+      address: address ?? assignAddress(network, null),
+      forwards: [...forwards],
+      ...slots[index],
+      ...options,
+    };
+  });
+};
+
+/** Pairs each request with a current NIC: by its MAC address if it has one, and otherwise by its network. */
+const matchCurrentNics = ({ requests, currentNics, addresses }: PlanNicsInput) => {
+  const requestedMacs = requests.flatMap(({ mac }) => mac ?? []);
+  const isCurrent = (mac: string): boolean => currentNics.some((nic) => nic.mac === mac);
+  const takenMac = requestedMacs.find(
+    (mac, index) => requestedMacs.indexOf(mac) !== index || (addresses.hasMac(mac) && !isCurrent(mac)),
+  );
+  if (takenMac !== undefined)
+    throw new AppError('IN_USE', {
+      message: `another NIC already has the MAC address ${takenMac}`,
+      hint: 'Choose a different MAC address, or omit it to have one generated.',
+    });
+  const unmatched = currentNics.filter(({ mac }) => !requestedMacs.includes(mac));
+  const findCurrent = (request: NicRequest): VmNic | undefined => {
+    if (request.mac !== undefined) return currentNics.find(({ mac }) => mac === request.mac);
+    const index = unmatched.findIndex(({ network }) => network.name === request.network.name);
+    return index < 0 ? undefined : unmatched.splice(index, 1)[0];
+  };
+  return requests.map((request) => {
+    const existing = findCurrent(request);
+    const keptAddress = existing?.network.name === request.network.name ? existing.address : null;
+    return {
+      ...request,
+      mac: request.mac ?? existing?.mac,
+      address: request.address ?? keptAddress,
+      slot: existing === undefined ? request.slot : getSlot(existing, currentNics.indexOf(existing)),
+      options: planNicOptions(request, existing),
+    };
   });
 };
 

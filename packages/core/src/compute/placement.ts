@@ -285,7 +285,7 @@ export const findPinReason = (
   if (spec.ha && getOwnedVolumes(spec).some(({ pool }) => pool.path === null))
     return `VM ${spec.name} must stay on node ${node}, because it has HA enabled but does not use a shared storage pool`;
   const isSame = (entry: NetworkConfig, other: NetworkConfig) =>
-    (['name', 'type', 'bridge', 'cidr'] as const).every((field) => entry[field] === other[field]);
+    (['name', 'type', 'bridge', 'cidr', 'vlan'] as const).every((field) => entry[field] === other[field]);
   const nic = spec.nics.find(({ network }) => !networks.some((known) => isSame(known, network)));
   return nic === undefined
     ? null

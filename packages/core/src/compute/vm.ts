@@ -97,6 +97,9 @@ export type Forward = z.infer<typeof ForwardSchema>;
 
 /** The MTU of a network in bytes. IPv4 hosts must accept 576 bytes (RFC 791), and a TAP device allows at most 65521. */
 export const MtuSchema = z.number().int().min(576).max(65_521);
+/** An IEEE 802.1Q VLAN ID. 0 and 4095 are reserved. */
+export const VlanSchema = z.number().int().min(1).max(4_094);
+export const RateLimitMbpsSchema = z.number().int().min(1).max(100_000);
 export const SearchDomainSchema = z
   .string()
   .max(253)
@@ -121,6 +124,8 @@ export const NetworkConfigSchema = z.object({
   mtu: MtuSchema.optional(),
   /** The DNS search domains of the guests. */
   searchDomains: z.array(SearchDomainSchema).max(6).optional(),
+  /** The VLAN of all NICs in a bridge network. */
+  vlan: VlanSchema.optional(),
 });
 export type NetworkConfig = z.infer<typeof NetworkConfigSchema>;
 
@@ -133,6 +138,12 @@ export const VmNicSchema = z.object({
   slot: z.number().int().min(0).lt(MAX_NICS).optional(),
   /** Default: that of the VM's profile. */
   model: NicModelSchema.optional(),
+  /** Read it with `getVlan`, because the network can also have a VLAN. */
+  vlan: VlanSchema.optional(),
+  /** The limit for each direction, in megabits per second. Only for a NIC on a bridge. */
+  rateLimitMbps: RateLimitMbpsSchema.optional(),
+  /** Set only in a node's description of a running process, for a NIC that is incomplete and must be removed. */
+  isDetaching: z.literal(true).optional(),
 });
 export type VmNic = z.infer<typeof VmNicSchema>;
 
@@ -156,7 +167,7 @@ export const VmSnapshotSchema = z.object({
     .optional(),
   /** The NICs that the guest in the saved memory has configured. 0.3.2 did not record them. */
   nics: z
-    .array(VmNicSchema.pick({ mac: true, address: true }))
+    .array(VmNicSchema.pick({ mac: true, address: true, slot: true, model: true }))
     .max(8)
     .optional(),
 });
@@ -230,11 +241,15 @@ export const getOwnedVolumes = ({
 ];
 
 /**
- * Returns the addresses of each NIC, which a running guest holds in its memory. A NIC that changes its network gets a
- * new MAC.
+ * Returns the addresses, the slot and the model of each NIC, which a running guest holds in its memory.
  */
 export const getNicAddresses = (nics: readonly VmNic[]): NonNullable<VmSnapshot['nics']> =>
-  nics.map(({ mac, address }) => ({ mac, address }));
+  nics.map(({ mac, address, slot, model }, index) => ({
+    mac,
+    address,
+    ...(getSlot({ slot }, index) !== index && { slot }),
+    ...(model && { model }),
+  }));
 
 /** Returns true if the list contains a volume with the same pool and name. */
 export const includesVolume = (volumes: readonly Volume[], { pool, name }: Volume): boolean =>

@@ -2,6 +2,7 @@
  * The disks, CD drives and NICs of hardware version 2. A device's address depends only on its slot, so a hot-plugged
  * device has the same address after a restart or a migration. The results suit both `-device` and QMP's `device_add`.
  */
+import { getNicModel } from '@quorate/core/compute/nic-options';
 import { MAX_DISKS, MAX_NICS, type VmDisk, type VmNic } from '@quorate/core/compute/vm';
 import { getDiskBus, getDiskSerial } from '@quorate/core/compute/vm-disks';
 import { getVmSettings, type SomeVmSettings, type VmSettings } from '@quorate/core/compute/vm-settings';
@@ -92,15 +93,17 @@ export const buildCdDevice = (vm: SomeVmSettings, drive: number, node: string | 
 });
 
 /** Returns the device of a NIC whose network backend is `net<slot>`. */
-export const buildNicDevice = (vm: SomeVmSettings, { mac, model }: VmNic, slot: number): Properties => {
+export const buildNicDevice = (vm: SomeVmSettings, nic: VmNic, slot: number): Properties => {
   const bootindex = getBootIndex(vm, 'network', slot);
+  const model = getNicModel(vm, nic);
   return {
-    driver: NIC_DRIVERS[model ?? (getVmSettings(vm).profile === 'linux' ? 'virtio' : 'e1000e')],
+    driver: NIC_DRIVERS[model],
     id: nicDeviceId(slot),
     bus: `nic-port${slot}`,
     addr: '0',
     netdev: `net${slot}`,
-    mac,
+    mac: nic.mac,
+    host_mtu: model === 'virtio' ? nic.network.mtu : undefined,
     // A boot ROM is part of the migrated state, and its size can differ between hosts. Only network boot needs it.
     ...(bootindex === undefined ? { romfile: '' } : { bootindex }),
   };

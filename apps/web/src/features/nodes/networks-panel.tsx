@@ -12,7 +12,7 @@ import { ConfirmDialog } from '../../components/confirm-dialog';
 import { ReadFailure } from '../../components/failure-notice';
 import { FormSelect, FormText, FormTextArea } from '../../components/form/fields';
 import { FormDialog, NameField } from '../../components/form/form-dialog';
-import { toList, toOptional } from '../../components/form/form-rules';
+import { toList, toNumber, toOptional } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
 import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
@@ -86,9 +86,13 @@ const NetworkPanel = ({
   const nodesWithoutBridge = network.nodes?.filter(({ hasBridge }) => !hasBridge).map(({ node }) => node) ?? [];
   const facts = [
     type === 'nat' ? 'NAT' : `bridge ${bridge}`,
+    network.vlan && `VLAN ${network.vlan}`,
     cidr ?? 'addresses from an external DHCP server',
     gateway && `gateway ${gateway}`,
     range && `address range ${range.first} to ${range.last}`,
+    network.dns.length > 0 && `DNS ${network.dns.join(' ')}`,
+    network.searchDomains && `search domains ${network.searchDomains.join(' ')}`,
+    network.mtu && `MTU ${network.mtu}`,
   ];
   const [isEditingRules, setEditingRules] = useState(false);
   const blockedReason = network.isBuiltIn
@@ -222,18 +226,23 @@ const NEW_NETWORK = {
   dns: '',
   first: '',
   last: '',
+  searchDomains: '',
+  mtu: '',
+  vlan: '',
 };
 
 /** Whether Quorate assigns the addresses on a bridge, in place of an external DHCP server. */
 const isManagedBridge = ({ type, cidr }: typeof NEW_NETWORK): boolean => type === 'bridge' && cidr.trim() !== '';
 
 const toNetworkInput = (values: typeof NEW_NETWORK) => {
-  const { name, type, bridge, cidr, gateway, dns, first, last } = values;
+  const { name, type, bridge, cidr, gateway, dns, first, last, searchDomains, mtu, vlan } = values;
   return {
     name,
     type,
     cidr: toOptional(cidr),
-    ...(type === 'bridge' ? { bridge } : {}),
+    searchDomains: searchDomains.trim() === '' ? undefined : toList(searchDomains),
+    mtu: mtu.trim() === '' ? undefined : toNumber(mtu),
+    ...(type === 'bridge' ? { bridge, vlan: vlan.trim() === '' ? undefined : toNumber(vlan) } : { dns: toList(dns) }),
     ...(isManagedBridge(values) ? { range: { first, last }, dns: toList(dns), gateway: toOptional(gateway) } : {}),
   };
 };
@@ -293,9 +302,16 @@ const CreateNetworkDialog = ({ onClose }: { readonly onClose: () => void }) => {
           <FormText control={control} name="first" label="First VM address" required mono />
           <FormText control={control} name="last" label="Last VM address" required mono />
           <FormText control={control} name="gateway" label="Gateway" mono />
-          <FormText control={control} name="dns" label="DNS servers" mono />
         </div>
       )}
+      <div className="grid grid-cols-2 gap-3">
+        {(type === 'nat' || isManagedBridge(values)) && (
+          <FormText control={control} name="dns" label="DNS servers" mono />
+        )}
+        <FormText control={control} name="searchDomains" label="Search domains" mono />
+        <FormText control={control} name="mtu" label="MTU" placeholder="1500" mono />
+        {type === 'bridge' && <FormText control={control} name="vlan" label="VLAN tag" placeholder="None" mono />}
+      </div>
     </FormDialog>
   );
 };

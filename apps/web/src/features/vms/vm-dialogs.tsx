@@ -229,7 +229,7 @@ export const EditDialog = ({ vm, onClose }: Props) => {
     <FormDialog
       form={form}
       title={`Edit ${vm.name}`}
-      description="If the VM is running, changes take effect at the next reboot."
+      description="If the VM is running, changes to NICs take effect immediately, and most other changes at the next reboot."
       verb="Save"
       icon={Save}
       incompleteReason={Object.keys(changes).length === 0 ? 'There are no changes to save.' : submitBlockedReason}

@@ -26,7 +26,17 @@ const TINY_LINUX = 'tiny-linux';
 const TINY = 'tiny';
 
 /** The form values of one NIC. `forwards` holds the port forwarding rules as typed. */
-export type NicDraft = { readonly network: string; readonly forwards: string };
+export type NicDraft = {
+  readonly network: string;
+  readonly forwards: string;
+  /** An empty string selects the default model. */
+  readonly model: NonNullable<NicRequest['model']> | '';
+  readonly vlan: string;
+  readonly rateLimitMbps: string;
+  /** Absent for a new NIC. */
+  readonly existing?: Pick<Vm['nics'][number], 'mac' | 'model'>;
+};
+export const NEW_NIC: NicDraft = { network: 'default', forwards: '', model: '', vlan: '', rateLimitMbps: '' };
 /** The form values of the table of VM settings. An empty string leaves the setting at its default. */
 export type SettingDrafts = { readonly [Name in VmSettingName]: string };
 /** The values of the Create VM form. Numbers are held as the text that the user typed. */
@@ -87,7 +97,7 @@ export const createInitialDraft = (images: readonly ImageChoice[], existingNames
   sshKeys: '',
   node: '',
   pool: '',
-  nics: [{ network: 'default', forwards: '' }],
+  nics: [NEW_NIC],
   ha: false,
   start: true,
 });
@@ -128,11 +138,29 @@ export const DISK_MESSAGE = 'Enter a size from 0.001 to 65536 GiB.';
 
 /** Converts a VM's NICs to form values. */
 export const toNicDrafts = ({ nics }: Pick<Vm, 'nics'>): NicDraft[] =>
-  nics.map(({ network, forwards }) => ({ network, forwards: forwards.map(formatForward).join(', ') }));
+  nics.map(({ network, forwards, mac, model, vlan, rateLimitMbps }) => ({
+    network,
+    forwards: forwards.map(formatForward).join(', '),
+    model: model ?? '',
+    vlan: String(vlan ?? ''),
+    rateLimitMbps: String(rateLimitMbps ?? ''),
+    existing: { mac, model },
+  }));
 
 /** Converts the form values of NICs to the NICs of an API request. */
 export const toNicRequests = (nics: readonly NicDraft[]): NicRequest[] =>
-  nics.map(({ network, forwards }) => ({ network, forwards: parseForwards(forwards) ?? [] }));
+  nics.map(({ network, forwards, model, vlan, rateLimitMbps, existing }) => {
+    // An omitted option would keep the current value of an existing NIC.
+    const none = existing === undefined ? undefined : null;
+    return {
+      network,
+      forwards: parseForwards(forwards) ?? [],
+      mac: existing?.mac,
+      model: model === '' || model === existing?.model ? undefined : model,
+      vlan: vlan.trim() === '' ? none : toNumber(vlan),
+      rateLimitMbps: rateLimitMbps.trim() === '' ? none : toNumber(rateLimitMbps),
+    };
+  });
 
 /** Converts a VM's settings to form values. For null, which means a new VM, all values are empty. */
 export const toSettingDrafts = (vm: SomeVmSettings | null): SettingDrafts =>

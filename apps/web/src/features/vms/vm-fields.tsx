@@ -5,6 +5,7 @@
 
 import type { Node } from '@quorate/core/api/nodes';
 import type { Pool } from '@quorate/core/api/pools';
+import { MAX_NICS, NicModelSchema } from '@quorate/core/compute/vm';
 import { Plus, X } from 'lucide-react';
 import { useFieldArray, useFormContext } from 'react-hook-form';
 import { DocumentLink } from '../../components/document-link';
@@ -14,9 +15,9 @@ import { formatBytes } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { IconButton } from '../../ui/icon-button';
 import { describeFencing } from './describe-vm';
-import { parseForwards, type VmDraft } from './vm-draft';
+import { NEW_NIC, parseForwards, type VmDraft } from './vm-draft';
 
-const MAX_NICS = 8;
+const NIC_MODELS = NicModelSchema.options.map((value) => ({ value, label: value }));
 
 /** Gives access to the enclosing form, which must have these fields of a `VmDraft`. */
 const useVmForm = <Keys extends keyof VmDraft>() => useFormContext<Pick<VmDraft, Keys>>();
@@ -88,7 +89,7 @@ export const HaField = ({ pool }: { readonly pool: Pool | undefined }) => {
   );
 };
 
-/** An editable list of NICs, each with a network and port forwarding rules. */
+/** An editable list of NICs, each with a network, port forwarding rules, a model and the options of a bridge. */
 export const NicFields = () => {
   const { control, setValue, watch } = useVmForm<'nics'>();
   const { fields, append, remove } = useFieldArray({ control, name: 'nics' });
@@ -108,7 +109,10 @@ export const NicFields = () => {
               value: name,
               label: name,
             }))}
-            onValue={(network) => !isNat(network) && setValue(`nics.${index}.forwards`, '', { shouldDirty: true })}
+            onValue={(network) => {
+              for (const field of ['vlan', isNat(network) ? 'rateLimitMbps' : 'forwards'] as const)
+                setValue(`nics.${index}.${field}`, '', { shouldDirty: true });
+            }}
           />
           <FormText
             control={control}
@@ -131,6 +135,30 @@ export const NicFields = () => {
           <span className="pt-6.5">
             <IconButton icon={X} label={`Remove NIC ${index + 1}`} onClick={() => remove(index)} />
           </span>
+          <div className="col-span-2 grid grid-cols-3 gap-3">
+            <FormSelect
+              control={control}
+              name={`nics.${index}.model`}
+              label={`NIC ${index + 1} model`}
+              options={nic.existing?.model ? NIC_MODELS : [{ value: '', label: 'Default' }, ...NIC_MODELS]}
+            />
+            {!isNat(nic.network) && (
+              <>
+                <FormText
+                  control={control}
+                  name={`nics.${index}.vlan`}
+                  label={`NIC ${index + 1} VLAN tag`}
+                  placeholder="None"
+                />
+                <FormText
+                  control={control}
+                  name={`nics.${index}.rateLimitMbps`}
+                  label={`NIC ${index + 1} limit (Mbit/s)`}
+                  placeholder="None"
+                />
+              </>
+            )}
+          </div>
         </div>
       ))}
       <div>
@@ -138,7 +166,7 @@ export const NicFields = () => {
           size="small"
           icon={Plus}
           disabledReason={nics.length < MAX_NICS ? null : `A VM can have at most ${MAX_NICS} NICs.`}
-          onClick={() => append({ network: 'default', forwards: '' }, { shouldFocus: false })}
+          onClick={() => append(NEW_NIC, { shouldFocus: false })}
         >
           Add NIC
         </Button>

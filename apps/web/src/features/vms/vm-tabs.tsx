@@ -41,13 +41,14 @@ const NicsPanel = ({ vm: { nics, node } }: { readonly vm: Vm }) => (
     {nics.length === 0 ? (
       <Empty icon={Network} title="The VM has no NICs" />
     ) : (
-      <Table label="NICs" head={<ColumnHeads names={['Network', 'IP address', 'MAC', 'Port forwarding']} />}>
+      <Table label="NICs" head={<ColumnHeads names={['Network', 'IP address', 'MAC', 'Model', 'Port forwarding']} />}>
         {nics.map(({ network, mac, forwards, ...nic }) => (
           <tr key={mac}>
             <RowHead>
               <PageLink href="/networks" className={LINK_CLASSES}>
                 {network}
               </PageLink>
+              {nic.vlan !== undefined && <span className="block text-xs text-soft">VLAN {nic.vlan}</span>}
             </RowHead>
             <Cell>
               {listNicAddresses(nic).length === 0 && <span className="text-soft">assigned by external DHCP</span>}
@@ -59,6 +60,12 @@ const NicsPanel = ({ vm: { nics, node } }: { readonly vm: Vm }) => (
             </Cell>
             <Cell>
               <span className="font-mono text-xs">{mac}</span>
+            </Cell>
+            <Cell>
+              {nic.model}
+              {nic.rateLimitMbps !== undefined && (
+                <span className="block text-xs text-soft">limited to {nic.rateLimitMbps} Mbit/s</span>
+              )}
             </Cell>
             <Cell>
               {forwards.length === 0 && <span className="text-faint">none</span>}

@@ -12,6 +12,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 
 /** The address ranges that are not routed on the internet (RFC 1918 and RFC 6598). */
 const PRIVATE_BLOCKS = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10'];
+/** QEMU's user-mode network stack has a fixed MTU. */
+const MAX_NAT_MTU = 1_500;
 
 /**
  * Returns the network that the request describes. A NAT network without a subnet gets a free /24 in 10.93.0.0/16.
@@ -19,7 +21,13 @@ const PRIVATE_BLOCKS = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64
  * @throws AppError `INVALID_INPUT`, or `IN_USE` if the subnet overlaps with one of `others`.
  */
 export const planNetwork = (input: CreateNetworkInput, others: readonly NetworkPlan[]): NetworkPlan => {
-  const plan = input.type === 'nat' ? planNat(input, others) : planBridge(input);
+  const { mtu, searchDomains, vlan } = input;
+  const plan = {
+    ...(input.type === 'nat' ? planNat(input, others) : planBridge(input)),
+    ...(mtu && { mtu }),
+    ...(searchDomains?.length && { searchDomains }),
+    ...(vlan && { vlan }),
+  };
   const { cidr, gateway, range } = plan;
   if (cidr === null) return plan;
   const { base, prefix } = parseCidr(cidr);
@@ -45,9 +53,15 @@ const planNat = (
   { name, bridge, gateway, dns, range, ...input }: CreateNetworkInput,
   others: readonly NetworkPlan[],
 ): NetworkPlan => {
-  if (bridge !== undefined || gateway !== undefined || dns.length > 0)
+  if (bridge !== undefined || gateway !== undefined || input.vlan !== undefined)
     throw invalidInput(
-      'the bridge, gateway and dns options apply only to bridge networks; in a NAT network, the node provides the gateway and DNS',
+      'the bridge, gateway and vlan options apply only to bridge networks; in a NAT network, the node is the gateway',
+    );
+  if ((input.mtu ?? 0) > MAX_NAT_MTU) throw invalidInput(`the MTU of a NAT network can be at most ${MAX_NAT_MTU}`);
+  const loopback = dns.find((address) => address.startsWith('127.'));
+  if (loopback !== undefined)
+    throw invalidInput(
+      `guests cannot reach the DNS server ${loopback}; omit the dns option to use the node's resolver`,
     );
   const cidr =
     input.cidr ??
@@ -60,7 +74,15 @@ const planNat = (
     throw invalidInput(
       `${cidr} is a public address range and would make internet hosts unreachable; use a subnet of ${PRIVATE_BLOCKS.join(', ')}`,
     );
-  return { name, type: 'nat', bridge: null, cidr, gateway: getNatAddresses(cidr).gateway, range: range ?? null };
+  return {
+    name,
+    type: 'nat',
+    bridge: null,
+    cidr,
+    gateway: getNatAddresses(cidr).gateway,
+    range: range ?? null,
+    ...(dns.length > 0 && { dns }),
+  };
 };
 
 const planBridge = ({ name, bridge, cidr, gateway, dns, range }: CreateNetworkInput): NetworkPlan => {

@@ -2,13 +2,16 @@
  * The network service. It manages the networks, and assigns the MAC address, IP address and port forwards of each NIC.
  * It never configures a host's networking, which is the job of the node's agent. See DESIGN.md.
  */
+
 import { randomBytes } from 'node:crypto';
 import type { CreateNetworkInput, ListNetworksOutput, Network, SetNetworkRulesInput } from '@quorate/core/api/networks';
 import type { NicRequest } from '@quorate/core/api/vms';
 import { DEFAULT_NETWORK, getNatAddresses, type NetworkPlan, planNics } from '@quorate/core/compute/network';
 import { networkCalls } from '@quorate/core/compute/network-calls';
 import { type NetworkRules, NO_RULES } from '@quorate/core/compute/network-rules';
+import { type NodeBridges } from '@quorate/core/compute/nic-options';
 import type { NodeInfo } from '@quorate/core/compute/node';
+import { NetworkConfigSchema } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getLabelFields } from '@quorate/core/resources/metadata';
 import { findMembersWithoutFeature, requireFeature } from '@quorate/core/versions/features';
@@ -28,7 +31,7 @@ const BRIDGES_MAX_AGE_MS = 10_000;
 
 type NetworksContext = FilterUpdatesContext & Pick<ServiceContext, 'etcd' | 'resources' | 'events'>;
 type NicsRequest = Omit<Parameters<typeof planNics>[0], 'newMac' | 'requests'> & {
-  readonly requests: readonly NicRequest[];
+  readonly requests: readonly (NicRequest & { readonly slot?: number })[];
 };
 
 /** Creates the network service, and starts sending filter updates to the nodes. */
@@ -142,6 +145,7 @@ const createNetworkMutations = (context: NetworksContext, deps: MutationDeps) =>
           throw new AppError('IN_USE', { message: `network ${name} already exists`, hint: 'Choose a different name.' });
         if (records.length >= MAX_NETWORKS) throw tooManyNetworksError();
         const plan = planNetwork(input, [DEFAULT_NETWORK, ...records]);
+        if (hasNewOptions(plan)) requireFeature('network-options', observer.feed.get().members);
         audit.change({ after: plan });
         const record: NetworkRecord = {
           ...plan,
@@ -216,15 +220,12 @@ const createNetworkMutations = (context: NetworksContext, deps: MutationDeps) =>
 };
 
 const createBridgeQueries = ({ clock, signal: serviceSignal }: NetworksContext, { links }: FilterSources) => {
-  const cache = new Map<string, { readonly bridges: readonly string[] | null; readonly atMs: number }>();
+  const cache = new Map<string, { readonly bridges: NodeBridges | null; readonly atMs: number }>();
   /** Returns a node's bridges, or null if the node does not respond. */
-  const fetchBridges = (node: string, signal: AbortSignal): Promise<readonly string[] | null> =>
+  const fetchBridges = (node: string, signal: AbortSignal): Promise<NodeBridges | null> =>
     links
       .call({ node, call: networkCalls.bridges }, {}, { signal: withTimeout(signal, links.statusTimeoutMs(node)) })
-      .then(
-        ({ bridges }) => bridges,
-        () => null,
-      );
+      .catch(() => null);
 
   const readBridges = createNodeQueryCache({ clock, links, signal: serviceSignal }, (node, signal) =>
     links.call({ node, call: networkCalls.bridges }, {}, { signal }),
@@ -247,6 +248,10 @@ const createBridgeQueries = ({ clock, signal: serviceSignal }: NetworksContext, 
 
   return { getBridges, fetchAllBridges };
 };
+
+/** Returns true if the network has an option that 0.3.2 does not know. */
+const hasNewOptions = ({ type, dns, mtu, searchDomains, vlan }: NetworkPlan): boolean =>
+  [mtu, searchDomains, vlan, type === 'nat' ? dns : undefined].some((option) => option !== undefined);
 
 const requireNat = (network: NetworkPlan): NetworkPlan => {
   if (network.type === 'nat') return network;
@@ -273,14 +278,9 @@ const requireFilteringNodes = (nodes: readonly NodeInfo[]): void => {
 const newMac = (): string =>
   ['52', '54', ...[...randomBytes(4)].map((byte) => byte.toString(16).padStart(2, '0'))].join(':');
 
-const toNetworkPlan = ({ name, type, bridge, cidr, gateway, dns, range }: NetworkPlan): NetworkPlan => ({
-  name,
-  type,
-  bridge,
-  cidr,
-  gateway,
-  range,
-  ...(dns && { dns }),
+const toNetworkPlan = (network: NetworkPlan): NetworkPlan => ({
+  ...NetworkConfigSchema.parse(network),
+  range: network.range,
 });
 
 const requireNetwork = (name: string, records: readonly NetworkRecord[]): NetworkPlan => {
@@ -314,7 +314,7 @@ const toApiNetwork = (
   return {
     ...toNetworkPlan(network),
     ...getLabelFields('id' in network ? network.metadata : undefined),
-    dns: type === 'nat' && cidr !== null ? [getNatAddresses(cidr).dns] : dns,
+    dns: type === 'nat' && cidr !== null && dns.length === 0 ? [getNatAddresses(cidr).dns] : dns,
     rules,
     isBuiltIn: !('id' in network),
     nodes:

@@ -29,13 +29,26 @@ const NetworkReportSchema = z.object({ nodesWithoutBridge: z.array(z.string()) }
 export type NetworkReport = z.infer<typeof NetworkReportSchema>;
 
 /** Returns the configuration of a network, without the other fields of its record. */
-export const getNetworkSpec = ({ type, bridge, cidr, gateway, dns = [], range }: NetworkPlan) => ({
+export const getNetworkSpec = ({
+  type,
+  bridge,
+  cidr,
+  gateway,
+  dns = [],
+  range,
+  mtu,
+  searchDomains,
+  vlan,
+}: NetworkPlan) => ({
   type,
   bridge,
   cidr,
   gateway,
   dns,
   range,
+  ...(mtu && { mtu }),
+  ...(searchDomains && { searchDomains }),
+  ...(vlan && { vlan }),
 });
 
 const networkResource: ResourceDefinition<NetworkRecord, NetworkReport, never> = {

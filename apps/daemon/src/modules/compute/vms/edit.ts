@@ -2,6 +2,7 @@
 
 import type { EditVmInput, ResizeVmInput } from '@quorate/core/api/vms';
 import { listMissingFirmwareKinds } from '@quorate/core/compute/firmware';
+import { validateNicOptions } from '@quorate/core/compute/nic-options';
 import { getNicAddresses } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { getAllDisks, withChangedDisk } from '@quorate/core/compute/vm-disks';
@@ -13,6 +14,7 @@ import { type ChangeHooks, type ChangePlan, createChangeFactory } from './change
 import { getCustomNetworkWarnings } from './cloud-init';
 import type { VmsDeps } from './deps';
 import { requireDisk } from './disks';
+import { planEditedNics } from './edit-nics';
 import { provideFirmwareForEdit } from './firmware';
 import { planEditedSettings } from './hardware';
 import { validateIsos, withInsertedIsos } from './isos';
@@ -62,10 +64,7 @@ const planEdit = async (
       message: `high availability requires a shared storage pool, but VM ${current.name} has a disk in pool ${unsharedDisk.volume.pool.name}, which is not shared`,
       hint: `Migrate the VM to a shared pool first: "quorate vm migrate ${current.name} --pool POOL".`,
     });
-  const nics =
-    input.nics === undefined
-      ? current.nics
-      : await planNics({ name: current.name, requests: input.nics, currentNics: current.nics, node });
+  const nics = await planEditedNics(deps, { record, input, planNics }, signal);
   // Memory snapshots of 0.3.2 do not record their NICs. A revert must know whether this edit changed them.
   const snapshots = current.snapshots.map((entry) =>
     entry.hasMemory ? { ...entry, nics: entry.nics ?? getNicAddresses(current.nics) } : entry,
@@ -84,6 +83,7 @@ const planEdit = async (
   };
   validateDisks(spec, getAllDisks(spec));
   await validateIsos(deps, { vm: spec, iso: input.iso, secondIso: input.secondIso }, signal);
+  validateNicOptions(spec);
   requireQuota(deps.config, inventory, spec);
   // Only capacity is checked. New rules may exclude the current node, because they apply to the VM's next placement.
   const isGrowing =
@@ -94,7 +94,8 @@ const planEdit = async (
   return {
     record: { ...record, spec },
     payload: { iso: input.iso ?? null, ...(input.secondIso && { secondIso: input.secondIso }) },
-    needsJob: typeof input.iso === 'string' || typeof input.secondIso === 'string' || listMissingFirmwareKinds(spec).length > 0,
+    needsJob:
+      typeof input.iso === 'string' || typeof input.secondIso === 'string' || listMissingFirmwareKinds(spec).length > 0,
     warnings: input.nics === undefined ? [] : getCustomNetworkWarnings(spec),
     allocationGuard: inventory.allocationGuard,
   };

@@ -2,9 +2,11 @@
  * Connects the scheduler (`@quorate/core/compute/placement`) to the cluster. VMs, nodes and pools come from caches.
  * Free space and bridges are known only to the nodes, so they are checked last, starting with the best node.
  */
+
 import type { NicRequest } from '@quorate/core/api/vms';
 import { getRequiredCapabilities } from '@quorate/core/compute/capabilities';
 import { createClusterLoad, type PlacementVm } from '@quorate/core/compute/cluster-load';
+import { findBridgeProblem } from '@quorate/core/compute/nic-options';
 import {
   checkFreeSpace,
   compareEvaluations,
@@ -49,7 +51,7 @@ type VmRequirements = Omit<PlacementRequest, 'vm'> &
   };
 type NicsRequest = {
   readonly name: string;
-  readonly requests: readonly NicRequest[];
+  readonly requests: readonly (NicRequest & { readonly slot?: number })[];
   readonly currentNics?: readonly VmNic[];
   /** The VM's node. Without it, `place` checks the port forwards against each candidate node. */
   readonly node?: string;
@@ -252,12 +254,12 @@ const probeNode = async (
     const rejection = checkFreeSpace({ node, pool: name, bytes }, freeBytes);
     if (rejection !== null) rejections.push(rejection);
   }
-  const needed = requirements.nics.flatMap(({ network }) => network.bridge ?? []);
-  const bridges = needed.length === 0 ? [] : await deps.networks.getBridges(node, { maxAgeMs, signal });
-  const missing = needed.find((bridge) => !bridges?.includes(bridge));
-  if (missing !== undefined && !(bridges === null && requirements.acceptsOfflineNode)) {
-    const problem = bridges === null ? 'did not report its network bridges' : `has no bridge named ${missing}`;
-    rejections.push({ code: 'NODE_UNSCHEDULABLE', message: `node ${node} ${problem}` });
+  const bridged = requirements.nics.filter(({ network }) => network.bridge !== null);
+  if (bridged.length > 0) {
+    const bridges = await deps.networks.getBridges(node, { maxAgeMs, signal });
+    const unreported = requirements.acceptsOfflineNode ? null : 'did not report its network bridges';
+    const problem = bridges === null ? unreported : bridged.map((nic) => findBridgeProblem(nic, bridges)).find(Boolean);
+    if (problem) rejections.push({ code: 'NODE_UNSCHEDULABLE', message: `node ${node} ${problem}` });
   }
   return { ...evaluation, rejections };
 };

@@ -8,6 +8,7 @@ import type { RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
 import type { CloneVmInput, CreateVmInput, VmTask } from '@quorate/core/api/vms';
 import { getRequiredCapabilities } from '@quorate/core/compute/capabilities';
 import { listFirmwareKinds, nameFirmwareVolumes } from '@quorate/core/compute/firmware';
+import { toClonedNicRequest, validateNicOptions } from '@quorate/core/compute/nic-options';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { seedCalls } from '@quorate/core/compute/seed-calls';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
@@ -125,6 +126,7 @@ const planCreate = async (deps: VmsDeps, request: CreateVmInput, context: Reques
   if (!start) cluster.requireSizeFits(input);
   const settings = planNewSettings(deps, { input, image: (image ?? iso)?.defaults, nodes: cluster.nodes });
   await validateIsos(deps, { vm: { ...settings, name }, secondIso: input.secondIso }, signal);
+  validateNicOptions({ ...settings, name, nics });
   const pool = await choosePool(input, cluster);
   const first = { pool, sizeBytes: input.diskBytes, image: image?.name ?? null };
   const plannedDisks = await planNewVmDisks(deps, { input, settings, cluster, first }, signal);
@@ -185,7 +187,7 @@ const planClone = async (
   await requireIdle(deps, original.value, signal);
   await requireStopped(deps, { record: original.value, to: 'clone it' }, signal);
   const pools = originalSpec.disks.map(({ volume }) => ({ name: volume.pool.name, bytes: 0 }));
-  const requests = originalSpec.nics.map(({ network }) => ({ network: network.name, forwards: [] }));
+  const requests = originalSpec.nics.map(toClonedNicRequest);
   const nics = await cluster.planNics({ name: as, requests });
   await cluster.place({
     ...getRequirements(originalSpec),
@@ -235,6 +237,7 @@ const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, context: 
   // The rules must not prevent a restore, for example in a rebuilt cluster whose nodes have no labels yet.
   const requirements = { name, cpus, pools, nics, placement, labels, node: input.node, ignoresRules: !start };
   const settings = getVmSettings(template.settings ?? {});
+  validateNicOptions({ ...settings, name, nics });
   const capabilities = getRequiredCapabilities(settings);
   const node = await cluster.place({ ...requirements, capabilities, memoryBytes: start ? memoryBytes : 0 });
   const { fields, volume } = newVmIdentity(deps, name, context);

@@ -2,10 +2,12 @@
  * The read-only VM API, which combines each VM's record with its stored status. Both come from the replica's cache.
  * This file also has the functions that query nodes directly, for decisions that must not rely on a stored status.
  */
+
 import { filterBySearch } from '@quorate/core/api/search';
 import type { ListVmsInput, ListVmsOutput, Vm } from '@quorate/core/api/vms';
+import { getNicModel, getVlan } from '@quorate/core/compute/nic-options';
 import { findRuleViolations } from '@quorate/core/compute/placement';
-import { hasProcess, type VmState, type VmStatus } from '@quorate/core/compute/vm';
+import { getSlot, hasProcess, type VmState, type VmStatus } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -188,9 +190,12 @@ export const toVm = async (deps: VmsDeps, vm: VmResource, signal: AbortSignal): 
     placementProblem: findPlacementProblem(deps, vm),
     ...toStorageFields(spec, getReport(deps, vm)),
     cloudInit: spec.cloudInit,
-    nics: spec.nics.map((nic) => ({
+    nics: spec.nics.map((nic, index) => ({
       ...nic,
       network: nic.network.name,
+      slot: getSlot(nic, index),
+      model: getNicModel(spec, nic),
+      vlan: getVlan(nic),
       guestAddresses: getGuestAddresses(deps, vm, nic.mac),
     })),
     ssh: describeSshAccess(deps, record),

@@ -13,6 +13,9 @@ import type { VmsDeps } from './deps';
 import { LOCATE_TIMEOUT_MS } from './locator';
 import type { PlacementState } from './placement-state';
 
+/** The options of a backed-up NIC that a request can replace or remove. */
+const NIC_OPTIONS = ['model', 'vlan', 'rateLimitMbps'] as const;
+
 type Template = Awaited<ReturnType<VmsDeps['backups']['getVmTemplate']>>;
 type Restore = { readonly input: RestoreVmBackupInput; readonly template: Template; readonly cluster: PlacementState };
 
@@ -64,7 +67,10 @@ const planRestoredNics = async (deps: VmsDeps, restore: Restore, keepsIdentity: 
       throw new AppError('IN_USE', { message: `another VM has the MAC address ${mac}`, hint: NEW_IDENTITY_HINT });
     // Options such as a VLAN tag have no meaning in another network.
     const kept = nic.network.name === networks[index] ? options : { model: options.model };
-    const requested = Object.entries(nic).filter(([key]) => key in (requests[index] ?? {}));
+    const requested = NIC_OPTIONS.filter((key) => input.nics?.[index]?.[key] !== undefined).map((key) => [
+      key,
+      nic[key],
+    ]);
     return {
       ...nic,
       ...kept,

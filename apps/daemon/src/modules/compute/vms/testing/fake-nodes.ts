@@ -190,7 +190,7 @@ const createFakeServices = (nodes: readonly FakeNode[]) => ({
   },
   networks: {
     planNics: async () => [],
-    getBridges: async () => [],
+    getBridges: async () => ({ bridges: [] }),
     getNetworksByNode: async () => () => [],
     places: async () => [],
   },

@@ -1,0 +1,206 @@
+// Tests changes to the NICs of running VMs, with real QEMU processes that have dropped their privileges if possible.
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { copyFileSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Forward, NetworkConfig, VmNic, VmSpec } from '@quorate/core/compute/vm';
+import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { FILES } from '@quorate/qemu/arguments';
+import type { Launcher } from '@quorate/qemu/launcher';
+import { openQmp } from '@quorate/qemu/qmp';
+import { connectSocket } from '@quorate/qemu/sockets';
+import { createTestLauncher, installedQemu } from '@quorate/qemu/testing/installed';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { startNetworkService } from '../networks/service';
+import { linkInMemory } from '../testing/link-in-memory';
+import { openTestNode } from '../testing/test-node';
+
+const LINUX_IMAGE = join(import.meta.dirname, '../../../../.quorate/tools/tiny-linux.qcow2');
+const PATH = `${process.env.PATH}:/usr/sbin:/sbin`;
+const FORWARD_ADDRESS = '127.0.172.2';
+const VERSION_2 = { hardwareVersion: 2 } as const;
+const POLL = { timeout: 45_000, interval: 20 };
+const hasNamespaces =
+  spawnSync('unshare', ['--net', 'ip', 'tuntap', 'add', 'dev', 'trial', 'mode', 'tap'], { env: { PATH } }).status === 0;
+
+/** Returns a NIC in the NAT network 10.93.`id`.0/24. */
+const natNic = (id: number, fields: Partial<VmNic> = {}, options: Partial<NetworkConfig> = {}): VmNic => ({
+  network: { name: `nat${id}`, type: 'nat', bridge: null, cidr: `10.93.${id}.0/24`, gateway: null, ...options },
+  ...{ mac: `52:54:00:00:01:0${id}`, address: `10.93.${id}.3`, forwards: [], ...fields },
+});
+const toForwards = (...ports: number[]): Forward[] =>
+  ports.map((hostPort) => ({ protocol: 'tcp', hostPort, guestPort: 80 }));
+
+/** Creates a network namespace with the bridge br0, and a script in `dir` that runs `ip` there. */
+const createBridgedHost = async (dir: string): Promise<string[]> => {
+  const holder = spawn('unshare', ['--net', 'sh', '-c', 'echo; exec cat']);
+  onTestFinished(() => void holder.kill());
+  await once(holder.stdout, 'data');
+  const enter = ['nsenter', `--target=${holder.pid}`, '--net'];
+  writeFileSync(join(dir, 'ip'), `#!/bin/sh\nPATH='${PATH}'\nexec ${enter.join(' ')} ip "$@"\n`, { mode: 0o755 });
+  const input = 'link add br0 up type bridge\naddress add 192.168.7.1/24 dev br0\n';
+  execFileSync(join(dir, 'ip'), ['-batch', '-'], { input });
+  return enter;
+};
+
+const setUp = async ({ hasBridge = false, ...overrides }: Partial<Launcher> & { hasBridge?: boolean } = {}) => {
+  const dir = mkdtempSync(join(tmpdir(), 'quorate-nics-'));
+  const link = linkInMemory({ dir, searchPath: `${dir}:${PATH}` });
+  const enter = hasBridge ? await createBridgedHost(dir) : [];
+  const detached = await createTestLauncher(PATH);
+  const helperPids: number[] = [];
+  const launcher: Launcher = {
+    ...detached,
+    ...overrides,
+    launch: (launch) => detached.launch({ ...launch, command: [...enter, ...launch.command] }),
+    helper: async (helper) => helperPids[helperPids.push(await detached.helper(helper)) - 1] ?? 0,
+  };
+  onTestFinished(async () => {
+    await link.close();
+    for (const pid of helperPids) if (existsSync(`/proc/${pid}/cwd`)) process.kill(pid, 'SIGKILL');
+    rmSync(dir, { recursive: true, force: true, maxRetries: 5 });
+  });
+  const forwarding = { forward_address: FORWARD_ADDRESS, forward_ports: '80,18100-18199' };
+  const node = await openTestNode({
+    launcher,
+    networks: await startNetworkService(link.context, { forwarding, launcher }),
+  });
+  let serial = 1;
+  /** Sends new NICs, and returns the VM's status once the node has tried the change. */
+  const setNics = async ({ spec }: { readonly spec: VmSpec }, nics: VmNic[]) => {
+    const changeId = String(++serial);
+    const desired = { id: spec.id, spec: { ...spec, nics }, fence: '1', changeId, power: null };
+    await node.call(vmCalls.converge, { vms: [desired] });
+    await expect.poll(async () => (await node.status(spec))?.change?.id, POLL).toBe(changeId);
+    const status = await node.status(spec);
+    return { isRestartNeeded: status?.isRestartNeeded, error: status?.change?.error?.message };
+  };
+  const monitor = async (vm: { readonly dir: string }, command: string) => {
+    const qmp = openQmp(await connectSocket(join(vm.dir, FILES.spareMonitor)));
+    return String(await qmp.run('human-monitor-command', { 'command-line': command }).finally(qmp.close));
+  };
+  const bootLinux = async (nics: VmNic[]) => {
+    const vm = node.createVm({ ...VERSION_2, memoryBytes: 2 ** 28, nics });
+    copyFileSync(LINUX_IMAGE, vm.disk);
+    await node.call(vmCalls.start, vm);
+    const terminal = await node.serial(vm);
+    await expect.poll(terminal.text, { timeout: 150_000 }).toContain('login:');
+    await terminal.type('root\n', '# ');
+    return { ...vm, terminal };
+  };
+  const listLinks = () => execFileSync(join(dir, 'ip'), ['link', 'show'], { encoding: 'utf8' });
+  return { node, launcher, setNics, monitor, bootLinux, listLinks };
+};
+const APPLIED = { isRestartNeeded: false, error: undefined };
+const RESTART_NEEDED = { isRestartNeeded: true, error: undefined };
+
+describe.skipIf(installedQemu === null)('the NICs of a running VM', () => {
+  it('get new port forwards, also with hardware version 1, whose NICs change only with a restart', async () => {
+    const { node, launcher, setNics, monitor } = await setUp();
+    const vm = await node.boot({ nics: [natNic(0, { forwards: toForwards(18_101) })] });
+    const listPorts = async () => (await monitor(vm, 'info usernet')).match(/\b181\d\d\b/g)?.sort();
+    const setForwards = (...ports: number[]) => setNics(vm, [natNic(0, { forwards: toForwards(...ports) })]);
+    expect(await setForwards(18_103, 18_102)).toEqual(APPLIED);
+    expect(await listPorts()).toEqual(['18102', '18103']);
+
+    const occupant = createServer().listen(18_104, FORWARD_ADDRESS);
+    onTestFinished(() => void occupant.close());
+    expect((await setForwards(18_102, 18_104)).error).toContain('cannot forward port 18104/tcp');
+    if (launcher.users !== null) expect(await setForwards(18_102, 80)).toEqual(RESTART_NEEDED);
+    expect(await setNics(vm, [natNic(0, { forwards: toForwards(18_102) }), natNic(1)])).toEqual(RESTART_NEEDED);
+    expect(await setForwards(18_102)).toEqual(APPLIED);
+    expect(await listPorts()).toEqual(['18102']);
+  });
+
+  it('are attached with the hardware that a new process has, so that the memory of the VM loads there', async () => {
+    const { node, setNics, monitor } = await setUp();
+    const vm = await node.boot({ ...VERSION_2, nics: [natNic(2, { slot: 2 })] });
+    const nics = [
+      natNic(2, { slot: 2 }),
+      natNic(0, { slot: 0 }, { mtu: 1_400 }),
+      natNic(5, { slot: 5, model: 'e1000e' }),
+    ];
+    expect(await setNics(vm, nics)).toEqual(APPLIED);
+    await node.restart();
+    expect(await node.status(vm)).toMatchObject({ state: 'running', isRestartNeeded: false });
+    expect(await monitor(vm, 'info network')).toMatch(/nic-device5:.*model=e1000e,macaddr=52:54:00:00:01:05/);
+
+    await (await node.serial(vm)).type('C', 'count 1');
+    const snapshot = await node.call(vmCalls.snapshot, { ...vm, name: 'attached' });
+    await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, nics, snapshots: [snapshot] } });
+    await node.call(vmCalls.revert, { ...vm, name: 'attached', hasMemory: true });
+    await (await node.serial(vm)).type('C', 'count 2');
+  });
+
+  it('wait for a restart if the sandbox of the process does not allow their network', async () => {
+    const { node, setNics } = await setUp({ getNetworkTypes: ({ nics }) => (nics.length === 0 ? [] : ['nat']) });
+    expect(await setNics(await node.boot(VERSION_2), [natNic(0)])).toEqual(RESTART_NEEDED);
+  });
+
+  it('are disconnected even if the guest does not release them', { tags: ['extended'] }, async () => {
+    const { node, setNics, monitor } = await setUp();
+    const vm = await node.boot({ ...VERSION_2, nics: [natNic(0, { forwards: toForwards(18_105) })] });
+    expect(await setNics(vm, [])).toEqual(RESTART_NEEDED);
+    expect(await monitor(vm, 'info usernet')).not.toContain('18105');
+    await node.restart(() => monitor(vm, 'system_reset'));
+    await expect.poll(() => node.status(vm), POLL).toMatchObject({ isRestartNeeded: false });
+  });
+});
+
+describe.skipIf(installedQemu === null || !existsSync(LINUX_IMAGE))(
+  'the NICs of a running Linux guest',
+  { tags: ['extended'], timeout: 240_000 },
+  () => {
+    const waitForNic = (name: string) =>
+      `until [ -e /sys/class/net/${name} ]; do sleep 1; done; ip link set ${name} up`;
+
+    it("get the network's options by DHCP, and keep working after a removal and a revert", async () => {
+      const { node, setNics, bootLinux } = await setUp();
+      const vm = await bootLinux([natNic(0)]);
+      const options = { dns: ['192.0.2.53', '192.0.2.54'], mtu: 1_400, searchDomains: ['corp.example'] };
+      const added = natNic(1, { slot: 1, forwards: toForwards(18_106) }, options);
+      expect(await setNics(vm, [natNic(0), added])).toEqual(APPLIED);
+      const script = "echo '#!/bin/sh' >/tmp/s; echo 'echo \"$ip;$dns;$mtu;$search\"' >>/tmp/s; chmod +x /tmp/s";
+      await vm.terminal.type(`${script}; ${waitForNic('eth1')}\n`, '# ');
+      await vm.terminal.type('udhcpc -qi eth1 -s /tmp/s\n', '10.93.1.3;192.0.2.53 192.0.2.54;1400;corp.example');
+      await vm.terminal.type('cat /sys/class/net/eth1/mtu\n', '1400');
+      await vm.terminal.type('ip address add 10.93.1.3/24 dev eth1; echo page >/tmp/index.html\n', '# ');
+      await vm.terminal.type('httpd -h /tmp; echo up-$?\n', 'up-0');
+      const fetchPage = async () =>
+        (await fetch(`http://${FORWARD_ADDRESS}:18106/`, { headers: { connection: 'close' } })).text();
+      expect(await fetchPage()).toBe('page\n');
+
+      await setNics(vm, [added]);
+      await expect.poll(() => node.status(vm), POLL).toMatchObject({ isRestartNeeded: false });
+      await vm.terminal.type('echo $(ls /sys/class/net)\n', '\neth1 lo');
+      expect(await fetchPage()).toBe('page\n');
+      const snapshot = await node.call(vmCalls.snapshot, { ...vm, name: 'removed' });
+      await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, nics: [added], snapshots: [snapshot] } });
+      await node.call(vmCalls.revert, { ...vm, name: 'removed', hasMemory: true });
+      await expect.poll(fetchPage, POLL).toBe('page\n');
+    });
+
+    it.skipIf(!hasNamespaces)('are attached to a bridge, but never with a tag that the bridge ignores', async () => {
+      const { node, setNics, bootLinux, listLinks } = await setUp({ hasBridge: true });
+      const vm = await bootLinux([]);
+      const network = { name: 'office', type: 'bridge', bridge: 'br0', cidr: null, gateway: null } as const;
+      const nic = { network, mac: '52:54:00:00:02:01', address: null, forwards: [] };
+      expect((await setNics(vm, [{ ...nic, vlan: 20 }])).error).toContain('br0 on this node is not VLAN-aware');
+      expect(listLinks()).not.toContain(': qt');
+
+      expect(await setNics(vm, [nic])).toEqual(APPLIED);
+      await vm.terminal.type(`${waitForNic('eth0')}; ip address add 192.168.7.2/24 dev eth0\n`, '# ');
+      await vm.terminal.type('ping -c 1 -w 30 192.168.7.1\n', '1 packets received');
+      expect((await setNics(vm, [{ ...nic, vlan: 20 }])).error).toContain('not VLAN-aware');
+      expect(listLinks()).not.toContain('master br0');
+      expect(await setNics(vm, [nic])).toEqual(APPLIED);
+      await vm.terminal.type('ping -c 1 -w 30 192.168.7.1\n', '1 packets received');
+
+      await setNics(vm, []);
+      expect(listLinks()).not.toContain(': qt');
+      await expect.poll(() => node.status(vm), POLL).toMatchObject({ isRestartNeeded: false });
+    });
+  },
+);

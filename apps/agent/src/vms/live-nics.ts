@@ -1,0 +1,177 @@
+/**
+ * Makes the NICs of a running VM match its spec, as far as that is possible without a restart. The run's spec records
+ * each step, so the remaining differences show as `isRestartNeeded`. See "Changing the NICs of a running VM" in
+ * apps/daemon/src/modules/compute/networks/DESIGN.md.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { getNicModel } from '@quorate/core/compute/nic-options';
+import type { Forward, VmNic } from '@quorate/core/compute/vm';
+import { getVmSettings } from '@quorate/core/compute/vm-settings';
+import { removeDevice } from '@quorate/qemu/hot-plug';
+import { buildNicDevice, nicDeviceId } from '@quorate/qemu/machine/devices';
+import type { Qmp } from '@quorate/qemu/qmp';
+import type { NicHotPlug, RunningVm } from '../networks/hot-plug';
+import { listSlottedNics, type SlottedNic } from '../networks/nic-plan';
+import type { ActiveRun } from './active-run';
+import type { ManagedVm } from './managed-vm';
+
+/** Linux releases a NIC within about 2 seconds, or 5 seconds with native PCIe hot-plug. */
+const RELEASE_WAIT_MS = 8_000;
+
+/** One attempt to change the NICs. `running` returns the VM with the current spec of its run. */
+type Session = {
+  readonly hotPlug: NicHotPlug;
+  readonly desired: readonly SlottedNic[];
+  readonly running: () => RunningVm;
+  /** Records the NIC that the process has in a slot. */
+  readonly record: (slot: number, nic: SlottedNic | null) => Promise<void>;
+};
+
+/**
+ * Applies the NICs in the VM's spec to its process. The caller holds the VM's lock. It is safe to repeat.
+ *
+ * @param releaseWaitMs - How long to wait for the guest to release a removed NIC, which is disconnected in any case.
+ * @throws AppError `NODE_UNSCHEDULABLE` if a bridge or a port is not available, or `QEMU_FAILED`.
+ */
+export const applyNics = async (vm: ManagedVm, signal: AbortSignal, releaseWaitMs = RELEASE_WAIT_MS): Promise<void> => {
+  const { activeRun } = vm;
+  const { hotPlug } = vm.context.networks;
+  if (!activeRun?.qmp || hotPlug === undefined || vm.transientState !== null) return;
+  const session = openSession(vm, { activeRun, qmp: activeRun.qmp, hotPlug, signal });
+  // A paused guest misses a hot-plug event, and hardware version 1 has no slots.
+  const canHotPlug = vm.record.state === 'running' && getVmSettings(activeRun.run.spec).hardwareVersion > 1;
+  // Removals come first, because they free the slots and the ports that other NICs may need.
+  await removeForwards(session);
+  if (canHotPlug) await detachNics(session, releaseWaitMs);
+  await updateNics(session);
+  if (canHotPlug) await attachNics(session);
+  // The spec can list the same NICs in another order, or without their slots.
+  if (isSameNics(listSlottedNics(activeRun.run.spec), session.desired))
+    await saveRunNics(vm, activeRun, vm.record.spec.nics);
+};
+
+/**
+ * Continues in the background what `applyNics` had to leave open, for example because the guest was paused or had not
+ * released a NIC. Does nothing while the VM is busy.
+ */
+export const retryNicsInBackground = (vm: ManagedVm): void => {
+  const { activeRun, context, record } = vm;
+  if (activeRun === null || !vm.isIdle || record.move !== null) return;
+  if (isDeepStrictEqual(activeRun.run.spec.nics, record.spec.nics)) return;
+  void vm
+    .withLock(null, context.signal, (signal) => applyNics(vm, signal, 0))
+    .catch((err: unknown) => context.logger.debug({ vm: record.spec.name, err }, 'failed to change the NICs of a VM'));
+};
+
+const saveRunNics = async (vm: ManagedVm, activeRun: ActiveRun, nics: VmNic[]): Promise<void> => {
+  if (vm.activeRun !== activeRun || activeRun.exitHandled !== null) vm.throwInvalidState('the QEMU process has exited');
+  if (JSON.stringify(activeRun.run.spec.nics) === JSON.stringify(nics)) return;
+  const run = { ...activeRun.run, spec: { ...activeRun.run.spec, nics } };
+  await vm.save({ run });
+  activeRun.run = run;
+};
+
+const openSession = (
+  vm: ManagedVm,
+  { activeRun, qmp, hotPlug, signal }: { activeRun: ActiveRun; qmp: Qmp; hotPlug: NicHotPlug; signal: AbortSignal },
+): Session => ({
+  hotPlug,
+  desired: listSlottedNics(vm.record.spec),
+  running: () => ({ spec: activeRun.run.spec, dir: vm.dir, qmp, signal }),
+  record: (slot, nic) => {
+    const others = listSlottedNics(activeRun.run.spec).filter((entry) => entry.slot !== slot);
+    return saveRunNics(vm, activeRun, listSlottedNics({ nics: nic === null ? others : [...others, nic] }));
+  },
+});
+
+/** Compares without regard to the order of the fields, or to fields that are undefined. */
+const isSameNics = (a: readonly SlottedNic[], b: readonly SlottedNic[]): boolean =>
+  isDeepStrictEqual(JSON.parse(JSON.stringify(a)), JSON.parse(JSON.stringify(b)));
+
+const listActual = ({ running }: Session): SlottedNic[] => listSlottedNics(running().spec);
+
+/** Returns the desired state of a NIC that stays in its slot and its network, or undefined if the NIC must go. */
+const findDesired = ({ desired }: Session, nic: SlottedNic): SlottedNic | undefined =>
+  desired.find(
+    ({ slot, mac, network }) =>
+      !nic.isDetaching && slot === nic.slot && mac === nic.mac && network.name === nic.network.name,
+  );
+
+const includesForward = (forwards: readonly Forward[], forward: Forward): boolean =>
+  forwards.some((entry) => isDeepStrictEqual(entry, forward));
+
+const removeForwards = async (session: Session): Promise<void> => {
+  for (const nic of listActual(session)) {
+    const wanted = findDesired(session, nic)?.forwards ?? nic.forwards;
+    const removed = nic.forwards.filter((forward) => !includesForward(wanted, forward));
+    if (removed.length === 0) continue;
+    for (const forward of removed) await session.hotPlug.removeForward(session.running(), nic, forward);
+    await session.record(nic.slot, { ...nic, forwards: nic.forwards.filter((entry) => !removed.includes(entry)) });
+  }
+};
+
+const canAttach = ({ hotPlug, running }: Session, nic: SlottedNic): boolean =>
+  hotPlug.allowsNetworkType(running().spec, nic.network.type) &&
+  hotPlug.canChangeSlot(running().spec, nic) &&
+  nic.forwards.every(hotPlug.canForward);
+
+const detachNics = async (session: Session, waitMs: number): Promise<void> => {
+  const { desired, hotPlug, record, running } = session;
+  // A NIC stays connected until the restart if the NIC that replaces it requires one.
+  const isReplaceable = (nic: SlottedNic): boolean =>
+    hotPlug.canChangeSlot(running().spec, nic) &&
+    desired.every((next) => next.slot !== nic.slot || canAttach(session, next));
+  const removed = listActual(session).filter(
+    (nic) => nic.isDetaching || (findDesired(session, nic) === undefined && isReplaceable(nic)),
+  );
+  for (const nic of removed) await record(nic.slot, { ...nic, isDetaching: true });
+  for (const nic of removed) await hotPlug.disconnect(running(), nic);
+  const { qmp, signal } = running();
+  const areGone = await Promise.all(
+    // A guest that has already ignored the request is not waited for again.
+    removed.map((nic) => removeDevice(qmp, nicDeviceId(nic.slot), { waitMs: nic.isDetaching ? 0 : waitMs, signal })),
+  );
+  for (const [index, nic] of removed.entries()) if (areGone[index]) await record(nic.slot, null);
+};
+
+/** Changes the NICs that stay. Their model and their IP address change only with a restart. */
+const updateNics = async (session: Session): Promise<void> => {
+  const { hotPlug, record, running } = session;
+  for (const actual of listActual(session)) {
+    const wanted = findDesired(session, actual);
+    if (wanted === undefined) continue;
+    await hotPlug.updateTap(running(), actual, wanted);
+    const isSameModel = getNicModel(running().spec, actual) === getNicModel(running().spec, wanted);
+    let nic = {
+      ...wanted,
+      model: (isSameModel ? wanted : actual).model,
+      address: actual.address,
+      forwards: actual.forwards,
+    };
+    for (const forward of wanted.forwards) {
+      if (includesForward(nic.forwards, forward) || !hotPlug.canForward(forward)) continue;
+      await hotPlug.addForward(running(), nic, forward);
+      nic = { ...nic, forwards: [...nic.forwards, forward] };
+      await record(nic.slot, nic);
+    }
+    nic = { ...nic, forwards: wanted.forwards.filter((forward) => includesForward(nic.forwards, forward)) };
+    if (!isSameNics([nic], [actual])) await record(nic.slot, nic);
+  }
+};
+
+const attachNics = async (session: Session): Promise<void> => {
+  const { desired, hotPlug, record, running } = session;
+  for (const nic of desired) {
+    if (listActual(session).some(({ slot }) => slot === nic.slot) || !canAttach(session, nic)) continue;
+    // If the agent dies during the next steps, the next agent removes what exists and starts over.
+    await record(nic.slot, { ...nic, isDetaching: true });
+    try {
+      await hotPlug.connect(running(), nic);
+      await running().qmp.run('device_add', buildNicDevice(running().spec, nic, nic.slot));
+    } catch (error) {
+      await detachNics(session, 0).catch(() => undefined);
+      throw error;
+    }
+    await record(nic.slot, nic);
+  }
+};

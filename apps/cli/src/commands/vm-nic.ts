@@ -1,0 +1,199 @@
+// Implements `quorate vm nic`, which lists, adds, changes and removes the NICs of a running or stopped VM.
+
+import { EditVmInputSchema, NamedVmSchema, type NicRequest, type Vm, VmSchema } from '@quorate/core/api/vms';
+import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
+import { NicModelSchema } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
+import { type Command, Option } from 'commander';
+import type { Session } from '../session';
+import { type Column, formatTable } from '../view/table';
+import {
+  type CommandFactory,
+  defineCommand,
+  defineCommandGroup,
+  parseWholeNumber,
+  printResult,
+  validateInput,
+} from './command';
+import { defineVmChangeCommand, runChange } from './vm-change';
+import { type TaskOptions, VM_ARGUMENT } from './vm-task';
+
+type NicOptions = Partial<Readonly<Record<'address' | 'mac' | 'model' | 'vlan' | 'rate', string>>> & {
+  readonly forward?: readonly string[];
+};
+type NicEdit = TaskOptions & { readonly name: string; readonly verb: string; readonly change: object };
+
+const SLOT_ARGUMENT = ['<slot>', 'slot of the NIC, as shown by "quorate vm nic list"'] as const;
+const INLINE_OPTIONS = ['mac', 'model', 'vlan', 'rate'];
+
+const COLUMNS: readonly Column<Vm['nics'][number]>[] = [
+  { title: 'SLOT', cell: ({ slot }) => String(slot ?? '-') },
+  { title: 'NETWORK', cell: ({ network }) => network },
+  { title: 'ADDRESSES', cell: (nic) => listNicAddresses(nic).join(' ') || '-' },
+  { title: 'MAC', cell: ({ mac }) => mac },
+  { title: 'MODEL', cell: ({ model }) => model ?? 'virtio' },
+  { title: 'VLAN', cell: ({ vlan }) => String(vlan ?? '-') },
+  { title: 'RATE LIMIT', cell: ({ rateLimitMbps }) => (rateLimitMbps ? `${rateLimitMbps} Mbit/s` : '-') },
+  {
+    title: 'FORWARDED PORTS',
+    cell: ({ forwards }) =>
+      forwards.map(({ hostPort, guestPort, protocol }) => `${hostPort}:${guestPort}/${protocol}`).join(' '),
+  },
+];
+
+/** Parses the value of `--forward`. Throws `INVALID_INPUT`. */
+export const parsePortForward = (text: string): NicRequest['forwards'][number] => {
+  const [, protocol, host, guest] = /^(?:(tcp|udp):)?(\d{1,5}):(\d{1,5})$/.exec(text) ?? [];
+  if (guest !== undefined)
+    return { protocol: protocol === 'udp' ? 'udp' : 'tcp', hostPort: Number(host), guestPort: Number(guest) };
+  throw new AppError('INVALID_INPUT', {
+    message: `invalid port forwarding rule ${JSON.stringify(text)}`,
+    hint: 'Use the format NODE_PORT:GUEST_PORT, for example --forward 2222:22.',
+  });
+};
+
+/** Returns undefined if the option is missing, and null for "none". */
+const parseNumberOrNone = (option: string, text: string | undefined): number | null | undefined => {
+  if (text === undefined) return undefined;
+  return text === 'none' ? null : parseWholeNumber(option, text);
+};
+
+/** The API's schema validates the result. */
+const parseNicOptions = ({ address, mac, model, vlan, rate, forward }: NicOptions) => ({
+  address,
+  ...(mac !== undefined && { mac: mac.toLowerCase() }),
+  model: model as NicRequest['model'],
+  vlan: parseNumberOrNone('--vlan', vlan),
+  rateLimitMbps: parseNumberOrNone('--rate', rate),
+  forwards: forward?.filter((text) => text !== 'none').map(parsePortForward),
+});
+
+/** Parses the value of `--network`, such as "office=192.168.7.5,vlan=20". Throws `INVALID_INPUT`. */
+export const parseNetworkOption = (text: string): Omit<NicRequest, 'forwards'> => {
+  const [[network = '', address] = [], ...options] = text.split(',').map((part) => part.split('='));
+  const invalid = options.find(([key = '', value]) => !INLINE_OPTIONS.includes(key) || !value);
+  if (invalid !== undefined)
+    throw new AppError('INVALID_INPUT', {
+      message: `invalid option ${JSON.stringify(invalid.join('='))} in --network`,
+      hint: 'The options are mac=ADDRESS, model=MODEL, vlan=ID and rate=MBITS, for example --network office,vlan=20.',
+    });
+  const { forwards: _, ...nic } = parseNicOptions({ ...Object.fromEntries(options), address });
+  return { network, ...nic };
+};
+
+const withNicOptions = (command: Command): Command =>
+  command
+    .option('--address <address>', 'fixed IP address, in a network whose addresses Quorate assigns')
+    .addOption(new Option('--model <model>', 'device model').choices(NicModelSchema.options))
+    .option('--vlan <id>', 'VLAN tag on a VLAN-aware bridge, or "none"')
+    .option('--rate <mbits>', 'limit for each direction in Mbit/s, for a NIC on a bridge, or "none"')
+    .option(
+      '--forward <[udp:]host:guest>',
+      'forward a port on the node to this NIC; repeat for each port, or use "none"',
+      (value: string, before: readonly string[] = []) => [...before, value],
+    );
+
+const getVm = async (session: Session, name: string): Promise<Vm> =>
+  (await session.connect()).request(VmSchema, (api, callOptions) => api.vms.get.query({ name }, callOptions));
+
+const editNics = async (session: Session, { name, verb, change, wait }: NicEdit): Promise<void> => {
+  const input = validateInput(EditVmInputSchema, { name, ...change }, `vm nic ${verb}`);
+  // A 0.3.2 replica would ignore the change and report success.
+  if ((await getVm(session, name)).hasGuestAgent === undefined)
+    throw new AppError('CONFLICT', {
+      message: `"vm nic ${verb}" requires Quorate 0.4.0 on the replicas`,
+      hint: `Finish the upgrade, or use "quorate vm set ${name} --network".`,
+    });
+  await runChange(session, {
+    wait,
+    request: (api, callOptions) => api.vms.edit.mutate(input, callOptions),
+    formatSuccess: async () => {
+      const vm = await getVm(session, name);
+      const pending = vm.isRestartNeeded
+        ? `The running VM has pending changes. To apply them, run "quorate vm reboot ${name}".\n`
+        : '';
+      return `Updated the NICs of VM ${name}.\n${pending}${formatNics(vm, session)}`.trimEnd();
+    },
+  });
+};
+
+const formatNics = ({ name, nics }: Vm, { terminal }: Session): string =>
+  nics.length === 0
+    ? `VM ${name} has no NICs. To add a NIC, run "quorate vm nic add ${name} NETWORK".\n`
+    : formatTable(COLUMNS, nics, terminal);
+
+const listCommand: CommandFactory = (run) =>
+  defineCommand('list', 'List the NICs of a VM, with their addresses.', ['quorate vm nic list web1'])
+    .argument(...VM_ARGUMENT)
+    .action(
+      run(async (session, _options, [name = '']) => {
+        const vm = await getVm(session, validateInput(NamedVmSchema, { name }, 'vm nic list').name);
+        printResult(session, { nics: vm.nics }, () => formatNics(vm, session));
+      }),
+    );
+
+const addCommand: CommandFactory = (run) =>
+  withNicOptions(
+    defineVmChangeCommand('add', 'Add a NIC to a running or stopped VM.', [
+      'quorate vm nic add web1 backstage',
+      'quorate vm nic add web1 office --vlan 20 --rate 100',
+    ]),
+  )
+    .alias('attach')
+    .argument('<network>', 'network to connect the NIC to')
+    .option('--mac <address>', 'MAC address (default: a random address)')
+    .action(
+      run((session, options: TaskOptions & NicOptions, [name = '', network]) =>
+        editNics(session, {
+          ...options,
+          name,
+          verb: 'add',
+          change: { addNic: { network, ...parseNicOptions(options) } },
+        }),
+      ),
+    );
+
+const setCommand: CommandFactory = (run) =>
+  withNicOptions(
+    defineVmChangeCommand('set', 'Change a NIC of a running or stopped VM. The NIC keeps its slot and MAC address.', [
+      'quorate vm nic set web1 0 --forward 2222:22 --forward 8081:80',
+      'quorate vm nic set web1 1 --vlan 30 --rate none',
+    ]),
+  )
+    .argument(...SLOT_ARGUMENT)
+    .option('--network <name>', 'network to connect the NIC to')
+    .action(
+      run(
+        async (session, options: TaskOptions & NicOptions & { readonly network?: string }, [name = '', slot = '']) => {
+          const changes = { network: options.network, ...parseNicOptions(options) };
+          if (Object.values(changes).every((value) => value === undefined))
+            throw new AppError('INVALID_INPUT', {
+              message: 'no changes were specified',
+              hint: 'Run "quorate vm nic set --help" to list the options.',
+            });
+          const setNic = { ...changes, slot: parseWholeNumber('the slot', slot) };
+          await editNics(session, { ...options, name, verb: 'set', change: { setNic } });
+        },
+      ),
+    );
+
+const removeCommand: CommandFactory = (run) =>
+  defineVmChangeCommand('remove', 'Remove a NIC from a running or stopped VM, and release its addresses.', [
+    'quorate vm nic remove web1 1',
+  ])
+    .alias('detach')
+    .argument(...SLOT_ARGUMENT)
+    .action(
+      run(async (session, options: TaskOptions, [name = '', slot = '']) => {
+        const change = { removeNic: parseWholeNumber('the slot', slot) };
+        await editNics(session, { ...options, name, verb: 'remove', change });
+      }),
+    );
+
+/** The `quorate vm nic` command group. */
+export const vmNicCommand = defineCommandGroup('nic', 'Manage the network interfaces (NICs) of a VM.', [
+  listCommand,
+  addCommand,
+  setCommand,
+  removeCommand,
+]);

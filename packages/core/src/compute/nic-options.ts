@@ -1,0 +1,102 @@
+/** The slot, model, VLAN tag and rate limit of a NIC: how they are planned and validated. Pure. */
+import { AppError } from '../errors/app-error';
+import { requireHardwareVersion2 } from './hardware-rules';
+import { getSlot, MAX_NICS, type NetworkConfig, type VmNic, type VmSpec } from './vm';
+import { getVmSettings, type SomeVmSettings } from './vm-settings';
+
+/** An option that is undefined keeps the NIC's current value, and null removes it. */
+export type NicOptionsRequest = {
+  readonly model?: VmNic['model'] | undefined;
+  readonly vlan?: number | null | undefined;
+  readonly rateLimitMbps?: number | null | undefined;
+};
+
+/** Returns the VLAN of a NIC, or undefined if the NIC is on the bridge's untagged network. */
+export const getVlan = ({ network, vlan }: Pick<VmNic, 'network' | 'vlan'>): number | undefined => network.vlan ?? vlan;
+
+/** Returns the model of a NIC, which defaults to that of the VM's profile. */
+export const getNicModel = (vm: SomeVmSettings, { model }: Pick<VmNic, 'model'>): NonNullable<VmNic['model']> =>
+  model ?? (getVmSettings(vm).profile === 'linux' ? 'virtio' : 'e1000e');
+
+/**
+ * Returns the options of a NIC after a request. Options without a value are left out.
+ *
+ * @param existing - The NIC that the request changes, if any. Its VLAN tag is not carried over to another network.
+ * @throws AppError `INVALID_INPUT` for an option that the network does not allow.
+ */
+export const planNicOptions = (
+  { network, ...request }: NicOptionsRequest & { readonly network: NetworkConfig },
+  existing: VmNic | undefined,
+): Pick<VmNic, 'model' | 'vlan' | 'rateLimitMbps'> => {
+  const {
+    model = existing?.model,
+    vlan = existing?.network.name === network.name ? existing.vlan : undefined,
+    rateLimitMbps = network.type === 'bridge' ? existing?.rateLimitMbps : undefined,
+  } = request;
+  if (network.type === 'nat' && (vlan || rateLimitMbps))
+    throw new AppError('INVALID_INPUT', {
+      message: `${vlan ? 'a VLAN tag' : 'a rate limit'} requires a bridge network, but ${network.name} is a NAT network`,
+      hint: 'Create a bridge network with "quorate network create NAME --bridge BRIDGE".',
+    });
+  if (vlan && network.vlan !== undefined && vlan !== network.vlan)
+    throw new AppError('INVALID_INPUT', {
+      message: `all NICs in network ${network.name} are in VLAN ${network.vlan}, so a NIC cannot use VLAN ${vlan}`,
+      hint: 'Omit the VLAN tag, or choose another network.',
+    });
+  return {
+    ...(model && { model }),
+    ...(vlan && network.vlan === undefined && { vlan }),
+    ...(rateLimitMbps && { rateLimitMbps }),
+  };
+};
+
+/**
+ * Returns the `slot` field for each NIC. A NIC with a slot keeps it, and the others get the lowest free slots. The field
+ * is left out where it equals the index, so that the spec of a VM from 0.3.2 does not change.
+ */
+export const assignSlots = (kept: readonly (number | undefined)[]): Pick<VmNic, 'slot'>[] => {
+  const free = Array.from({ length: MAX_NICS }, (_, slot) => slot).filter((slot) => !kept.includes(slot));
+  return kept.map((slot) => slot ?? free.shift()).map((slot, index) => (slot === index ? {} : { slot }));
+};
+
+/** Returns the request for the NIC of a clone, which has the original's options but its own addresses. */
+export const toClonedNicRequest = (nic: VmNic, index: number) => {
+  const { network, model, vlan, rateLimitMbps } = nic;
+  return { network: network.name, forwards: [], slot: getSlot(nic, index), model, vlan, rateLimitMbps };
+};
+
+/**
+ * Checks that a VM's hardware supports the options of its NICs. A VM with hardware version 1 can run on a 0.3.2 node,
+ * which would ignore a VLAN tag and connect the NIC to the untagged network.
+ *
+ * @throws AppError `INVALID_INPUT`.
+ */
+export const validateNicOptions = (vm: SomeVmSettings & Pick<VmSpec, 'name' | 'nics'>): void => {
+  for (const nic of vm.nics) {
+    if (getVlan(nic) !== undefined) requireHardwareVersion2(vm, 'a VLAN tag');
+    if (nic.rateLimitMbps !== undefined) requireHardwareVersion2(vm, 'a network rate limit');
+    if ((nic.model ?? 'virtio') !== 'virtio') requireHardwareVersion2(vm, `the NIC model ${nic.model}`);
+  }
+};
+
+/** What a node reports about its bridges. `details` is absent on 0.3.2 nodes. */
+export type NodeBridges = {
+  readonly bridges: readonly string[];
+  readonly details?: readonly { readonly name: string; readonly mtu: number; readonly isVlanAware: boolean }[];
+};
+
+/** Returns why a node cannot attach a NIC, as a phrase that follows the node's name, or null if the node can. */
+export const findBridgeProblem = (
+  nic: Pick<VmNic, 'network' | 'vlan'>,
+  { bridges, details }: NodeBridges,
+): string | null => {
+  const { bridge, mtu, name } = nic.network;
+  if (bridge === null) return null;
+  if (!bridges.includes(bridge)) return `has no bridge named ${bridge}`;
+  const found = details?.find((entry) => entry.name === bridge);
+  if (getVlan(nic) !== undefined && !found?.isVlanAware)
+    return `cannot use VLAN ${getVlan(nic)}, because its bridge ${bridge} is not VLAN-aware (vlan_filtering is off)`;
+  if (mtu !== undefined && found !== undefined && found.mtu < mtu)
+    return `has an MTU of ${found.mtu} on bridge ${bridge}, but network ${name} requires ${mtu}`;
+  return null;
+};
