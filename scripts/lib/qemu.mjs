@@ -1,11 +1,14 @@
 // Provides QEMU for the VM tests.
+import { existsSync } from 'node:fs';
 import { capture, which } from './exec.mjs';
 import { canInstallPackages } from './optional-tools.mjs';
 import { SetupProblem } from './problem.mjs';
 
-const packages = ['qemu-system-x86', 'qemu-utils'];
+const packages = ['qemu-system-x86', 'qemu-utils', 'ovmf', 'swtpm'];
 const advice = `Run "apt-get install --no-install-recommends ${packages.join(' ')}" as root.`;
 const isInstalled = () => which('qemu-system-x86_64') !== undefined && which('qemu-img') !== undefined;
+/** Without these packages, only the tests of UEFI and the TPM are skipped. */
+const hasFirmware = () => which('swtpm') !== undefined && existsSync('/usr/share/OVMF');
 
 /**
  * Finds QEMU on the PATH. As root on a system with apt, installs QEMU if it is missing.
@@ -14,9 +17,9 @@ const isInstalled = () => which('qemu-system-x86_64') !== undefined && which('qe
  * @throws {SetupProblem} if QEMU is missing and cannot be installed
  */
 export async function ensureQemu({ log }) {
-  if (isInstalled()) return;
+  if (isInstalled() && (hasFirmware() || !canInstallPackages())) return;
   if (!canInstallPackages()) throw new SetupProblem('QEMU was not found', { detail: advice });
-  log('QEMU is not on the PATH; installing it with apt-get');
+  log('QEMU, OVMF or swtpm is missing; installing them with apt-get');
   const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
   await capture('apt-get', ['-q', 'update'], { env });
   const { stderr } = await capture('apt-get', ['-q', 'install', '-y', '--no-install-recommends', ...packages], { env });

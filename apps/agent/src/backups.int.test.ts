@@ -1,19 +1,27 @@
 // Tests VM backups and boot tests on one node, with real QEMU processes that run the tiny test guest.
 
-// @module-tag extended
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { backupCalls } from '@quorate/core/compute/backup-calls';
+// @module-tag extended
+import {
+  type FirmwareVolumes,
+  firmwareCalls,
+  listFirmwareKinds,
+  mapFirmwareKinds,
+} from '@quorate/core/compute/firmware';
 import { poolCalls } from '@quorate/core/compute/pool-calls';
 import type { Volume } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
+import type { SomeVmSettings } from '@quorate/core/compute/vm-settings';
 import { FILES } from '@quorate/qemu/arguments';
 import { BACKUP_SOCKET } from '@quorate/qemu/backup-server';
 import { openQmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
+import { hasOvmf, hasSwtpm, writeUefiGuest } from '@quorate/qemu/testing/firmware';
 import { createTestLauncher, installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -49,14 +57,25 @@ const setUp = async (writtenSize: string) => {
   const volumes = ['a.qcow2', 'b.qcow2'].map((name): Volume => ({ pool, name, format: 'qcow2' }));
   const takeBackup = (signal?: AbortSignal) =>
     node.call(poolCalls.mark, { pool }).then(() => node.call(backupCalls.take, { id: vm.id, volumes }, signal));
-  const verifyBackup = (backupVolumes: readonly Volume[]) => {
+  const verifyBackup = (
+    backupVolumes: readonly Volume[],
+    settings?: SomeVmSettings,
+    firmware: FirmwareVolumes = {},
+  ) => {
     const sha256Of = ({ name }: Volume) =>
       createHash('sha256')
         .update(readFileSync(join(path, name)))
         .digest('hex');
     return node.call(backupCalls.prove, {
       cpus: 1,
-      memoryBytes: 16 * MIB,
+      memoryBytes: (settings?.firmware === 'uefi' ? 128 : 16) * MIB,
+      settings,
+      ...Object.fromEntries(
+        listFirmwareKinds(firmware).map((kind) => [
+          kind,
+          firmware[kind] && { volume: firmware[kind], sha256: sha256Of(firmware[kind]) },
+        ]),
+      ),
       disks: backupVolumes.map((volume) => ({ volume, sha256: sha256Of(volume) })),
     });
   };
@@ -94,6 +113,32 @@ describe.skipIf(installedQemu === null)('backup of a running VM', () => {
     expect(await verifyBackup(volumes)).toMatchObject({ isGood: false, words: expect.stringContaining('disk 0') });
     expect([findQemusUnder(node.dir).length, readdirSync(join(node.dir, 'proofs'))]).toEqual([1, []]);
   });
+
+  it.skipIf(!hasOvmf || !hasSwtpm)(
+    'runs the boot test with the firmware and the profile of the VM',
+    { timeout: 400_000 },
+    async () => {
+      const { node, path, verifyBackup, takeBackup, volumes } = await setUp('1M');
+      await takeBackup();
+      const disks = volumes.slice(0, 1);
+      const sata = { hardwareVersion: 2, profile: 'windows' } as const;
+      expect(await verifyBackup(disks, sata)).toMatchObject({ isGood: true });
+
+      const pool = { name: 'copies', type: 'dir', path } as const;
+      const firmware = mapFirmwareKinds(['firmwareVars', 'tpmState'], (name) => ({ pool, name, format: 'qcow2' }));
+      // The test node finds a pool by its name, and the pool service by its path.
+      symlinkSync(path, join(node.dir, pool.name));
+      await node.call(firmwareCalls.create, { volumes: firmware });
+      const uefi = { ...sata, firmware: 'uefi', tpm: true } as const;
+      expect(await verifyBackup(disks, uefi, firmware)).toMatchObject({
+        isGood: false,
+        words: expect.stringContaining('no bootable disk'),
+      });
+      await writeUefiGuest(join(path, 'a.qcow2'));
+      expect(await verifyBackup(disks, uefi, firmware)).toMatchObject({ isGood: true });
+      expect(readdirSync(join(node.dir, 'proofs'))).toEqual([]);
+    },
+  );
 
   it('cancels a QEMU backup job that a previous agent left running', async () => {
     const { node, vm } = await setUp('1M');

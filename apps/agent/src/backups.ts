@@ -5,13 +5,14 @@
 
 import { createHash, randomUUID } from 'node:crypto';
 import { createReadStream } from 'node:fs';
-import { mkdir, readdir, rm } from 'node:fs/promises';
+import { copyFile, mkdir, readdir, rm } from 'node:fs/promises';
 import { freemem } from 'node:os';
 import { join } from 'node:path';
 import { backupCalls, MAX_BOOT_TEST_OUTPUT_CHARS } from '@quorate/core/compute/backup-calls';
 import { listFirmwareKinds } from '@quorate/core/compute/firmware';
 import type { VmDisk, VmSpec, Volume } from '@quorate/core/compute/vm';
 import { getAttachedDisks } from '@quorate/core/compute/vm-disks';
+import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { createMutex } from '@quorate/kit/mutex';
@@ -19,6 +20,7 @@ import { diskNode } from '@quorate/qemu/arguments';
 import { type BootTestResult, bootTestRunName, runBootTest } from '@quorate/qemu/boot-test';
 import { validateDiskHeader } from '@quorate/qemu/disk-header';
 import { onlineDisks } from '@quorate/qemu/disks';
+import { stopSwtpm } from '@quorate/qemu/firmware/swtpm';
 import type { Launcher } from '@quorate/qemu/launcher';
 import { cleanUpLiveBackup, copyRunningDisks } from '@quorate/qemu/live-backup';
 import type { Qemu } from '@quorate/qemu/probe';
@@ -48,6 +50,7 @@ export const startBackupService = async (
   for (const id of await readdir(deps.bootTestRoot).catch(() => [])) {
     const leftover = await findQemu(join(deps.bootTestRoot, id));
     if (leftover !== null) await services.launcher.kill({ name: bootTestRunName(id), pid: leftover.pid });
+    await stopSwtpm({ launcher: services.launcher, id, dir: join(deps.bootTestRoot, id) });
     await rm(join(deps.bootTestRoot, id), { recursive: true, force: true });
   }
   for (const { id } of services.vms.specs())
@@ -160,7 +163,7 @@ const findVolumeProblem = async (
 /** Verifies the backup's volumes, then boots a temporary VM without a network from overlays on top of them. */
 const verifyBackup = async (
   deps: BackupContext,
-  { cpus, memoryBytes, disks, seed }: VerifyInput,
+  { cpus, memoryBytes, settings, disks, seed, firmwareVars, tpmState }: VerifyInput,
   { signal, progress }: CallContext,
 ): Promise<BootTestResult> => {
   const { qemu, launcher, pools, bootTestRoot } = deps;
@@ -173,8 +176,11 @@ const verifyBackup = async (
     const problem = await findVolumeProblem(deps, disk, signal);
     if (problem !== null) return { isGood: false, words: `disk ${index} ${problem}`, consoleText: '' };
   }
-  const seedProblem = seed === undefined ? null : await findVolumeProblem(deps, seed, signal);
-  if (seedProblem !== null) return { isGood: false, words: `the cloud-init seed ${seedProblem}`, consoleText: '' };
+  const others = { 'cloud-init seed': seed, 'UEFI variable store': firmwareVars, 'TPM state': tpmState };
+  for (const [what, entry] of Object.entries(others)) {
+    const problem = entry === undefined ? null : await findVolumeProblem(deps, entry, signal);
+    if (problem !== null) return { isGood: false, words: `the ${what} ${problem}`, consoleText: '' };
+  }
   if (freemem() < memoryBytes)
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `the boot test requires ${formatBytes(memoryBytes)} of memory, but this node has only ${formatBytes(freemem())} free`,
@@ -187,12 +193,14 @@ const verifyBackup = async (
   try {
     const getPath = ({ name }: Volume): string => join(dir, name);
     const overlays: VmDisk[] = [];
-    for (const { volume } of disks) {
+    for (const { volume, slot, bus, serial } of disks) {
       const sizeBytes = (await pools.getDriver(volume.pool).describe(volume.name))?.virtualBytes ?? 0;
       const base = { name: pools.getPath(volume), format: 'qcow2' };
       await pools.tool.create({ path: getPath(volume), format: 'qcow2', sizeBytes, base }, signal);
-      overlays.push({ volume, sizeBytes, image: null });
+      overlays.push({ volume, sizeBytes, image: null, slot, bus, serial });
     }
+    for (const { volume } of [firmwareVars, tpmState].flatMap((entry) => entry ?? []))
+      await copyFile(pools.getPath(volume), getPath(volume));
     const defaults = {
       iso: null,
       seed: null,
@@ -203,9 +211,15 @@ const verifyBackup = async (
       createdAt: '',
       createdBy: '',
     };
-    const spec: VmSpec = { ...defaults, id, name: 'proof', cpus, memoryBytes, disks: overlays };
+    // This node may have another CPU than the VM's node, and the test VM has only disks to boot from.
+    const overrides = { cpuModel: 'host' as const, bootOrder: ['disk' as const], cpus, memoryBytes };
+    const volumes = { disks: overlays, firmwareVars: firmwareVars?.volume, tpmState: tpmState?.volume };
+    const spec: VmSpec = { ...defaults, ...getVmSettings(settings ?? {}), ...overrides, ...volumes, id, name: 'proof' };
     progress({ percent: null, words: 'running the boot test without a network' });
-    const result = await runBootTest({ qemu, launcher, spec, dir, getPath }, signal);
+    const { prepareRun, releaseTpm } = deps.vms.firmware.forTemporaryVm(getPath);
+    const result = await prepareRun({ spec, dir }, signal)
+      .then((firmware) => runBootTest({ qemu, launcher, spec, dir, getPath, firmware }, signal))
+      .finally(() => releaseTpm({ spec, dir }));
     return { ...result, words: `the disks passed the checksum and integrity checks; ${result.words}` };
   } finally {
     await rm(dir, { recursive: true, force: true });

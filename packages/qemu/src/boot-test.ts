@@ -2,15 +2,18 @@
  * Runs the boot test of VM backup verification. It starts a temporary VM without a network, on disks that the caller
  * has prepared, and checks whether the guest boots.
  */
+
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { stripVTControlCharacters } from 'node:util';
-import type { VmSpec, Volume } from '@quorate/core/compute/vm';
+import { getSlot, type VmSpec, type Volume } from '@quorate/core/compute/vm';
+import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
-import { FILES } from './arguments';
+import { diskNode, FILES } from './arguments';
+import { decideBootVerdict, OS_WRITE_BYTES } from './boot-verdict';
 import { describeExit } from './exit-report';
 import type { Launcher } from './launcher';
 import { buildQemuArguments } from './machine/command-line';
@@ -18,7 +21,6 @@ import { selectEmulator } from './machine/emulators';
 import type { Qemu } from './probe';
 import { connectMonitor, isAlive, launchQemu, waitForProcessExit } from './process';
 import type { Qmp } from './qmp';
-import { TINY_GREETING } from './tiny-guest';
 
 type BootTestOptions = {
   readonly qemu: Qemu;
@@ -26,22 +28,25 @@ type BootTestOptions = {
   readonly spec: VmSpec;
   readonly dir: string;
   readonly getPath: (volume: Volume) => string;
+  /** The QEMU arguments for the UEFI firmware and the TPM. */
+  readonly firmware: readonly string[];
 };
 /** The result of a boot test. `isGood` is true if the test passed, and `words` describes what was observed. */
 export type BootTestResult = { readonly isGood: boolean; readonly words: string; readonly consoleText: string };
 
-const FIRMWARE_LOG = 'firmware.log';
-/** If no disk is bootable, the firmware resets immediately, which stops the VM. The firmware logs to I/O port 0x402. */
-const BOOT_TEST_ARGUMENTS = [
+const BIOS_LOG = 'firmware.log';
+/** If no disk is bootable, the BIOS resets immediately, which stops the VM. The BIOS logs to I/O port 0x402. */
+const BIOS_ARGUMENTS = [
   ...['-no-reboot', '-boot', 'strict=on,reboot-timeout=0'],
-  ...['-chardev', `file,id=firmware,path=${FIRMWARE_LOG}`, '-device', 'isa-debugcon,iobase=0x402,chardev=firmware'],
+  ...['-chardev', `file,id=firmware,path=${BIOS_LOG}`, '-device', 'isa-debugcon,iobase=0x402,chardev=firmware'],
 ];
-const FIRMWARE_BOOT_MESSAGE = 'Booting from 0000:7c00';
-const FIRMWARE_TIMEOUT_MS = 120_000;
-const WATCH_SECONDS = 30;
+const BIOS_BOOT_MESSAGE = 'Booting from 0000:7c00';
 const KILL_TIMEOUT_MS = 10_000;
 const TAIL_BYTES = 8_192;
 const StatusSchema = z.object({ status: z.string() });
+const BlockStatsSchema = z.array(
+  z.object({ 'node-name': z.string().optional(), stats: z.object({ rd_bytes: z.number(), wr_bytes: z.number() }) }),
+);
 
 /** Returns the run name of a boot test, by which a restarted agent can kill a leftover test VM. */
 export const bootTestRunName = (id: string): string => `quorate-proof-${id}`;
@@ -51,15 +56,15 @@ export const bootTestRunName = (id: string): string => `quorate-proof-${id}`;
  * @throws AppError `QEMU_FAILED` if QEMU fails before the guest starts.
  */
 export const runBootTest = async (
-  { qemu, launcher, spec, dir, getPath }: BootTestOptions,
+  { qemu, launcher, spec, dir, getPath, firmware }: BootTestOptions,
   signal: AbortSignal,
 ): Promise<BootTestResult> => {
   const name = bootTestRunName(spec.id);
   const { system, accel } = selectEmulator(qemu, spec);
   const command = [
     system,
-    ...buildQemuArguments({ spec, accel, getPath, network: [], board: null, isIncoming: false }),
-    ...BOOT_TEST_ARGUMENTS,
+    ...buildQemuArguments({ spec, accel, getPath, firmware, network: [], board: null, isIncoming: false }),
+    ...(getVmSettings(spec).firmware === 'bios' ? BIOS_ARGUMENTS : []),
   ];
   const process = await launchQemu(launcher, { spec, name, dir, command, disks: [], others: [], signal });
   let qmp: Qmp | null = null;
@@ -69,7 +74,7 @@ export const runBootTest = async (
       throw new AppError('QEMU_FAILED', {
         message: `failed to start a test VM from the backup: ${await describeExit(dir, { run: name, aliveAtBytes: 0 })}`,
       });
-    return await observeBoot(qmp, dir, signal);
+    return await observeBoot(qmp, { spec, dir }, signal);
   } finally {
     qmp?.close();
     if (process !== null && (await isAlive(process)))
@@ -80,39 +85,45 @@ export const runBootTest = async (
 const readTail = async (path: string): Promise<string> =>
   text(createReadStream(path, { start: Math.max(0, (await stat(path)).size - TAIL_BYTES) }));
 
-const observeBoot = (qmp: Qmp, dir: string, signal: AbortSignal): Promise<BootTestResult> => {
+/** Returns the bytes that the guest has read from and written to its disks, without the firmware's own files. */
+const readDiskTraffic = async (qmp: Qmp, { disks }: VmSpec) => {
+  const nodes = disks.map((disk, index) => diskNode(getSlot(disk, index)));
+  const all = BlockStatsSchema.parse(await qmp.run('query-blockstats', {}, { timeoutMs: null }));
+  const stats = all.flatMap((entry) => (nodes.includes(entry['node-name'] ?? '') ? [entry.stats] : []));
+  const sum = (key: 'rd_bytes' | 'wr_bytes'): number => stats.reduce((bytes, entry) => bytes + entry[key], 0);
+  return { readBytes: sum('rd_bytes'), writtenBytes: sum('wr_bytes') };
+};
+
+const observeBoot = (
+  qmp: Qmp,
+  { spec, dir }: Pick<BootTestOptions, 'dir' | 'spec'>,
+  signal: AbortSignal,
+): Promise<BootTestResult> => {
+  const { firmware } = getVmSettings(spec);
   const startedAt = performance.now();
-  let bootedAt: number | null = null;
+  let activity = { summary: '', at: startedAt };
+  let osWriteAt: number | null = null;
+  let resets = 0;
+  qmp.listen((event) => {
+    if (event === 'RESET') resets += 1;
+  });
   const check = async (): Promise<BootTestResult | null> => {
     const { status } = StatusSchema.parse(await qmp.run('query-status'));
-    if (bootedAt === null && (await readTail(join(dir, FIRMWARE_LOG))).includes(FIRMWARE_BOOT_MESSAGE))
-      bootedAt = performance.now();
-    const consoleText = stripVTControlCharacters(await readTail(join(dir, FILES.consoleLog))).replaceAll(
-      /[^\P{Cc}\n]/gu,
-      '',
-    );
-    const result = (isGood: boolean, message: string): BootTestResult => ({ isGood, words: message, consoleText });
-    const hasStopped = status !== 'running';
-    if (bootedAt === null)
-      return hasStopped || performance.now() - startedAt > FIRMWARE_TIMEOUT_MS
-        ? result(false, 'the firmware found no bootable disk')
-        : null;
-    if (hasStopped)
-      return result(
-        false,
-        `the test VM booted, but then ${status === 'shutdown' ? 'reset or powered off' : `stopped (${status})`}`,
-      );
-    if (consoleText.includes(TINY_GREETING))
-      return result(true, 'the test VM booted and printed its startup message on the serial console');
-    if (/ login: *$/m.test(consoleText))
-      return result(true, 'the test VM booted and showed a login prompt on the serial console');
-    const hasRunLongEnough = performance.now() - bootedAt > WATCH_SECONDS * 1_000;
-    return hasRunLongEnough
-      ? result(
-          true,
-          `the test VM booted and ran for ${WATCH_SECONDS} s without a panic or reset, but showed no login prompt on the serial console`,
-        )
-      : null;
+    const { readBytes, writtenBytes } = await readDiskTraffic(qmp, spec);
+    const output = await readTail(join(dir, FILES.consoleLog));
+    const consoleText = stripVTControlCharacters(output).replaceAll(/[^\P{Cc}\n]/gu, '');
+    const now = performance.now();
+    const summary = `${readBytes} ${writtenBytes} ${output}`;
+    if (summary !== activity.summary) activity = { summary, at: now };
+    if (writtenBytes >= OS_WRITE_BYTES) osWriteAt ??= now;
+    const verdict = decideBootVerdict({
+      ...{ firmware, status, consoleText, resets, writtenBytes },
+      hasStartedBootSector: firmware === 'bios' && (await readTail(join(dir, BIOS_LOG))).includes(BIOS_BOOT_MESSAGE),
+      elapsedMs: now - startedAt,
+      idleMs: now - activity.at,
+      sinceOsWriteMs: osWriteAt === null ? null : now - osWriteAt,
+    });
+    return verdict && { ...verdict, consoleText };
   };
   return qmp.until(check, { signal, everyMs: 200 });
 };

@@ -62,6 +62,15 @@ export const startFirmwareService = async (
      * @throws AppError `QEMU_MISSING` with the package to install, or an error about a volume.
      */
     prepareRun: (vm: StartingVm, runSignal: AbortSignal) => prepareRun(context, vm, runSignal),
+    /** Returns `prepareRun` and `releaseTpm` for a temporary VM, whose volumes are not in a pool. */
+    forTemporaryVm: (getPath: FirmwareDeps['getPath']) => {
+      const tpms = createTpms({ ...deps, getPath });
+      return {
+        prepareRun: (vm: VmLocation, runSignal: AbortSignal) =>
+          prepareRun({ ...deps, getPath, tpms }, { ...vm, isIncoming: false }, runSignal),
+        releaseTpm: (vm: VmLocation) => tpms.release(vm, false),
+      };
+    },
     saveTpm: context.tpms.save,
     releaseTpm: context.tpms.release,
     ...createSnapshotOperations(context),

@@ -200,7 +200,6 @@ const prepareSource = async (
       { waitMs, isForced: false, state },
       AbortSignal.any([signal, requireActiveMigration(vm, mark.attempt)]),
     );
-  // The TPM's volume is copied next. The pool of a VM that a disk error has paused cannot be written.
   if (!isPausedByDisk(state)) await vm.context.firmware.saveTpm({ spec: vm.record.spec, dir: vm.dir }, isRunning);
   const pausesGuest =
     process !== undefined &&

@@ -23,7 +23,7 @@ describe('ensureQemu', () => {
     );
     expect([await ensure(), await ensure()]).toEqual(['7.2.22', '7.2.22']);
     expect(readFileSync(join(bin, 'calls'), 'utf8')).toMatch(
-      /^update .*\ninstall --no-install-recommends qemu-system-x86 qemu-utils .*\n$/,
+      /^update .*\ninstall --no-install-recommends qemu-system-x86 qemu-utils .*ovmf swtpm .*\n$/,
     );
   });
 

@@ -4,7 +4,7 @@ import { exec } from '@quorate/kit/exec';
 import { probeQemu } from '@quorate/qemu/probe';
 
 /** QEMU's recommended packages include desktop libraries: several hundred packages that a server does not need. */
-const INSTALL = ['install', '--no-install-recommends', 'qemu-system-x86', 'qemu-utils'];
+const INSTALL = ['install', '--no-install-recommends', 'qemu-system-x86', 'qemu-utils', 'ovmf', 'swtpm'];
 const INSTALL_COMMAND = `apt-get ${INSTALL.join(' ')}`;
 const THEN_RETRY = 'then run "sudo quorated node enable" again.';
 /** A new cloud host often holds the dpkg lock for unattended upgrades during its first minutes. */

@@ -1,0 +1,49 @@
+import { describe, expect, it } from 'vitest';
+import { type BootObservation, decideBootVerdict } from './boot-verdict';
+
+const decide = (changes: Partial<BootObservation>) =>
+  decideBootVerdict({
+    firmware: 'bios',
+    status: 'running',
+    consoleText: '',
+    hasStartedBootSector: true,
+    resets: 0,
+    writtenBytes: 0,
+    elapsedMs: 40_000,
+    idleMs: 0,
+    sinceOsWriteMs: null,
+    ...changes,
+  });
+
+describe('decideBootVerdict', () => {
+  it.each<[string, Partial<BootObservation>]>([
+    ['a silent VM', { idleMs: 39_000 }],
+    ['an operating system that has only just written', { sinceOsWriteMs: 1_000 }],
+    ['the first reset with UEFI', { firmware: 'uefi', resets: 1 }],
+    ['a startup script in the UEFI shell', { firmware: 'uefi', consoleText: 'Shell> ' }],
+  ])('keeps watching %s', (_, seen) => expect(decide(seen)).toBeNull());
+
+  it.each<[string, Partial<BootObservation>]>([
+    ['login prompt', { consoleText: 'web login: ' }],
+    ['wrote 4', { writtenBytes: 4 * 2 ** 20, sinceOsWriteMs: 31_000 }],
+  ])('passes with "%s"', (words, seen) =>
+    expect(decide(seen)).toEqual({ isGood: true, words: expect.stringContaining(words) }),
+  );
+
+  it.each<[string, Partial<BootObservation>]>([
+    // The protective MBR of a disk for UEFI has a boot signature, so a BIOS runs it.
+    ['inconclusive', { idleMs: 121_000 }],
+    ['inconclusive', { elapsedMs: 901_000, writtenBytes: 1_024 }],
+    ['no bootable disk', { status: 'shutdown', hasStartedBootSector: false }],
+    ['no bootable disk', { firmware: 'uefi', consoleText: 'Shell> ', idleMs: 4_000 }],
+    [
+      'Secure Boot',
+      { firmware: 'uefi', consoleText: 'Access Denied\nBdsDxe: No bootable option or device was found.' },
+    ],
+    ['reset', { firmware: 'uefi', resets: 2 }],
+    ['guest-panicked', { status: 'guest-panicked', sinceOsWriteMs: 31_000 }],
+  ])('fails with "%s", and does not claim a boot', (words, seen) => {
+    expect(decide(seen)).toEqual({ isGood: false, words: expect.stringContaining(words) });
+    expect(decide(seen)?.words).not.toContain('booted');
+  });
+});
