@@ -12,6 +12,7 @@ import { failoverBenchmark, failoverByBuildBenchmark } from './failover';
 import { gracefulShutdownBenchmark } from './graceful-shutdown';
 import { partitionBenchmark } from './heal-after-partition';
 import { leaderCheckBenchmark } from './health-checks';
+import { imagesBenchmark } from './images';
 import { inputLatencyBenchmark } from './input-latency';
 import { joinBenchmark } from './join-time';
 import { labBenchmark } from './lab-startup';
@@ -58,6 +59,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   etcdUpgradeBenchmark,
   vmStartBenchmark,
   vmOperationsBenchmark,
+  imagesBenchmark,
   largeDatabaseBenchmark,
   setupBenchmark,
   npmStartBenchmark,

@@ -117,6 +117,7 @@ export type VmOperation =
   | 'resize'
   | 'snapshot'
   | 'clone'
+  | 'saveImage'
   | 'migrate'
   | 'delete';
 
@@ -135,6 +136,7 @@ const STATE_CHECKS: Partial<Record<VmOperation, (vm: Pick<Vm, 'state'>) => strin
   pause: requireState(['running'], 'The VM is not running.'),
   resume: requireState(['paused', 'out-of-space', 'io-error'], 'The VM is not paused.'),
   clone: (vm) => (isOff(vm) ? null : 'Shut down the VM before cloning it.'),
+  saveImage: (vm) => (isOff(vm) ? null : 'Shut down the VM before saving it as an image.'),
 };
 
 /** These operations change the spec. They replace a pending change, and an offline node applies them later. */

@@ -2,7 +2,7 @@
 
 // The content of the Images page: the list of disk images and ISOs, and the dialogs that add and delete them.
 
-import type { Image, ImageTask } from '@quorate/core/api/images';
+import type { AddImageInput, Image, ImageTask } from '@quorate/core/api/images';
 import { AddImageInputSchema } from '@quorate/core/api/images';
 import { Disc, Plus, Trash2 } from 'lucide-react';
 import { useEffect, useRef, useState } from 'react';
@@ -116,6 +116,7 @@ const ImageRow = ({
       <RowHead>
         <span className="font-medium whitespace-nowrap">{name}</span>
         {image.url && <span className="block max-w-80 truncate text-xs text-soft">{image.url}</span>}
+        {image.sourceVm && <span className="block text-xs text-soft">Saved from VM {image.sourceVm}</span>}
       </RowHead>
       <Cell>
         <StatusLabel tone={tone}>{phaseLabel}</StatusLabel>
@@ -152,10 +153,16 @@ const ImageRow = ({
 const suggestImageName = (text: string): string =>
   (text.split(/[?#]/)[0]?.split('/').at(-1) ?? '')
     .toLowerCase()
-    .replace(/\.(qcow2|img|raw|iso)$/, '')
+    .replace(/(\.(qcow2|img|raw|iso|vmdk|vhdx?|vdi))?(\.(gz|xz|zst))?$/, '')
     .replaceAll(/[^a-z0-9._-]+/g, '-')
     .replace(/^[^a-z0-9]+/, '')
     .slice(0, 64);
+
+/** Chooses the algorithm by the length of the checksum. */
+const toChecksumField = (text: string) => {
+  const checksum = text.trim().toLowerCase();
+  return checksum.length === 128 ? { sha512: checksum } : { sha256: checksum };
+};
 
 const AddImageDialog = ({
   onStarted,
@@ -169,14 +176,15 @@ const AddImageDialog = ({
   const [file, setFile] = useState<File | null>(null);
   const { form, control, values } = useApiForm({
     schema: AddImageInputSchema,
-    defaultValues: { source: 'file' as 'file' | 'url', url: '', sha256: '', name: '' },
+    defaultValues: { source: 'file' as 'file' | 'url', url: '', checksum: '', name: '' },
     // An uploaded file that is named after the image is deleted together with the image.
-    toInput: ({ source, name, url, sha256 }) =>
-      source === 'file'
-        ? { name, file: `${name}.image` }
-        : { name, url: url.trim(), sha256: sha256.trim().toLowerCase() },
-    fields: { file: 'name' },
-    messages: { url: 'Enter a URL that starts with https:// or http://.' },
+    toInput: ({ source, name, url, checksum }) =>
+      source === 'file' ? { name, file: `${name}.image` } : { name, url: url.trim(), ...toChecksumField(checksum) },
+    fields: { file: 'name', sha256: 'checksum', sha512: 'checksum' },
+    messages: {
+      checksum: 'Enter a SHA-256 or SHA-512 checksum (64 or 128 hexadecimal digits).',
+      url: 'Enter a URL that starts with https:// or http://.',
+    },
   });
   const { source, name } = values;
   // The name follows the file or the URL until the user edits the name.
@@ -188,7 +196,7 @@ const AddImageDialog = ({
   }, [setValue, suggestedName]);
   const upload = useUpload(file, () => undefined);
   const add = useComputeMutation({
-    run: async (input: { name: string; file?: string; url?: string; sha256?: string }, idempotency) => {
+    run: async (input: AddImageInput, idempotency) => {
       if (input.file !== undefined) await upload.mutation.mutateAsync(input.file);
       return api.images.add.mutate(input, idempotency);
     },
@@ -204,7 +212,7 @@ const AddImageDialog = ({
     <FormDialog
       form={form}
       title="Add image"
-      description="Use a cloud image (qcow2 or raw) to create VMs that are ready to run. Use an ISO to install an operating system through the VNC console."
+      description="Use a disk image (qcow2, raw, VMDK, VHD, VHDX or VDI) to create VMs that are ready to run. Use an ISO to install an operating system through the VNC console. The file may be compressed with gzip, xz or zstd."
       verb="Add"
       icon={Disc}
       incompleteReason={submitBlockedReason}
@@ -234,15 +242,15 @@ const AddImageDialog = ({
               type="url"
               mono
               required
-              hint="The cluster downloads the image directly from this URL."
+              hint="A node downloads the image directly from this URL."
             />
             <FormText
               control={control}
-              name="sha256"
-              label="SHA-256"
+              name="checksum"
+              label="Checksum"
               mono
               required
-              hint="The checksum published with the image (64 hexadecimal digits)."
+              hint="The SHA-256 or SHA-512 checksum that is published with the file."
             />
           </>
         )}

@@ -1,10 +1,10 @@
 'use client';
 
-/** The actions on a VM, shared by the list of VMs and the page of one VM. */
 import type { Vm } from '@quorate/core/api/vms';
 import {
   ArrowRightLeft,
   Copy,
+  Disc,
   HardDrive,
   type LucideIcon,
   Pause,
@@ -23,6 +23,8 @@ import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
 import type { MenuAction } from '../../ui/action-menu';
 import { getBlockedReason, isOff } from './describe-vm';
+/** The actions on a VM, shared by the list of VMs and the page of one VM. */
+import { SaveImageDialog } from './save-image-dialog';
 import {
   CloneDialog,
   DeleteDialog,
@@ -43,6 +45,7 @@ const DIALOGS = {
   edit: EditDialog,
   resize: ResizeDiskDialog,
   clone: CloneDialog,
+  saveImage: SaveImageDialog,
   migrate: MigrateDialog,
   delete: DeleteDialog,
 } as const;
@@ -59,6 +62,7 @@ const ACTION_DISPLAY: Readonly<Record<VmAction, { readonly label: string; readon
   edit: { label: 'Edit…', icon: Pencil },
   resize: { label: 'Resize disk…', icon: HardDrive },
   clone: { label: 'Clone…', icon: Copy },
+  saveImage: { label: 'Save as image…', icon: Disc },
   pause: { label: 'Pause', icon: Pause },
   resume: { label: 'Resume', icon: Play },
   reset: { label: 'Reset…', icon: RotateCcw },
@@ -79,6 +83,7 @@ const listOfferedActions = (vm: Vm): readonly VmAction[] => {
     'edit',
     'resize',
     'clone',
+    'saveImage',
     ...(isPaused ? [] : (['pause'] as const)),
     'reset',
     'stop',

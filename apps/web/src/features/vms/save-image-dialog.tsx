@@ -1,0 +1,46 @@
+'use client';
+
+import { type AddImageInput, AddImageInputSchema } from '@quorate/core/api/images';
+import type { Vm } from '@quorate/core/api/vms';
+import { Disc } from 'lucide-react';
+import { FormSelect, FormText } from '../../components/form/fields';
+import { FormDialog } from '../../components/form/form-dialog';
+import { useApiForm } from '../../components/form/use-api-form';
+import { useApi } from '../../lib/api-context';
+import { useComputeMutation } from '../../lib/compute-queries';
+import { formatBytes } from '../../lib/format';
+import { navigate } from '../../lib/navigate';
+
+/** Saves a disk of a stopped VM as an image, and then opens the job, which shows the progress and any error. */
+export const SaveImageDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClose: () => void }) => {
+  const api = useApi();
+  const { form, control } = useApiForm({
+    schema: AddImageInputSchema,
+    defaultValues: { name: `${vm.name}-template`, disk: '0' },
+    toInput: ({ name, disk }) => ({ name, vm: vm.name, disk: Number(disk) }),
+  });
+  const save = useComputeMutation({
+    run: (input: AddImageInput, idempotency) => api.images.add.mutate(input, idempotency),
+    onSuccess: ({ jobId }) => navigate(`/jobs?id=${jobId}`),
+  });
+  const disks = vm.disks.map(({ volume, sizeBytes }, index) => ({
+    value: String(index),
+    label: `${volume} (${formatBytes(sizeBytes)})`,
+  }));
+  return (
+    <FormDialog
+      form={form}
+      title={`Save ${vm.name} as an image`}
+      description="Creates an image from which you can create new VMs. The image contains everything on the disk, including passwords and SSH host keys."
+      verb="Save"
+      icon={Disc}
+      mutation={save}
+      errorTitle="Failed to save the VM as an image"
+      onSubmit={(input) => save.mutate(input)}
+      onClose={onClose}
+    >
+      <FormText control={control} name="name" label="Name of the image" mono required autoComplete="off" />
+      {disks.length > 1 && <FormSelect control={control} name="disk" label="Disk" options={disks} />}
+    </FormDialog>
+  );
+};
