@@ -214,10 +214,12 @@ const createReservation = async (context: SpaceContext, { isImport }: { readonly
   };
   const claim = async (bytes: number): Promise<void> => {
     const { bavail, blocks, bsize } = await statfs(root);
+    const etcdBytes = isEtcdDisk ? getLowSpaceThreshold(blocks * bsize) : 0;
     const keptBytes = Math.max(
       RESERVE_BYTES,
       isImport ? Math.min(IMPORT_RESERVE.maxBytes, blocks * bsize * IMPORT_RESERVE.fraction) : 0,
-      isEtcdDisk ? getLowSpaceThreshold(blocks * bsize) : 0,
+      // A file system that is smaller than the reserve can still receive the disks of VMs.
+      isImport || etcdBytes < blocks * bsize ? etcdBytes : 0,
     );
     const othersBytes = (pendingBytes.get(dev) ?? 0) - reservedBytes;
     const requiredBytes = bytes === 0 ? RESERVE_BYTES : Math.ceil(bytes + keptBytes + othersBytes);
