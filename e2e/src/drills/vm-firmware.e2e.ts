@@ -83,7 +83,8 @@ describe.runIf(canRun)('UEFI variables and TPM state', { timeout: 300_000 }, () 
     await runCli('vm migrate web --node quorate-1 --pool shared --live-only');
     await runCli('vm migrate web --node quorate-2 --live-only');
     await expectState('web', { bootCount: 1 });
-    backupId = /\b[0-9a-z]{16,}\b/i.exec(await runCli('vm backup create web --node quorate-0 --no-verify'))?.[0] ?? '';
+    await runCli('vm backup create web --node quorate-0 --no-verify');
+    backupId = /"id": *"(.+?)"/.exec(await runCli('vm backup list --output json'))?.[1] ?? '';
   });
 
   it('follow a clone and its offline migration, also while they are turned off', async () => {

@@ -82,7 +82,7 @@ export const launch = async (
     });
   const bootIso = isIncoming ? vm.record.move?.bootIso : options.bootIso;
   const run = { name: `quorate-vm-${spec.name}-${randomBytes(3).toString('hex')}`, boot: context.boot, spec, bootIso };
-  const disks = spec.disks.map(({ volume }) => context.getPath(volume));
+  const disks = [...spec.disks.map(({ volume }) => volume), spec.firmwareVars ?? []].flat().map(context.getPath);
   const others = context.runs();
   vm.setTransientState('starting');
   let isLaunched = false;
