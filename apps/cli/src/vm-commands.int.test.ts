@@ -251,7 +251,7 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
     await expect.poll(() => bootCount('setup')).toBe(1);
     expect(await errorOutput('image delete boot --yes')).toContain('error IN_USE');
     await outputOf('vm set setup --iso none');
-    expect(await getVm('setup')).toMatchObject({ iso: null, isRestartNeeded: true });
+    expect(await getVm('setup')).toMatchObject({ iso: null, isRestartNeeded: false });
     await outputOf('vm delete setup --yes');
   });
 

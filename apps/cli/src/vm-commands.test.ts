@@ -97,6 +97,18 @@ describe('familiar commands', () => {
     expect((await getVm('web1')).disks[0]?.sizeBytes).toBe(50 * GIB);
   });
 
+  it('adds, limits, detaches and deletes a disk', async () => {
+    const { quorate, outputOf, getVm } = await connect();
+    await outputOf('vm disk create web1 2G --no-wait');
+    await outputOf('vm disk set web1 1 --bandwidth 100M --iops none --no-wait');
+    await outputOf('vm disk detach web1 1 --no-wait');
+    expect(await outputOf('vm disk ls web1')).toMatch(/1 +2.* +local +virtio +quorate-disk1 +100.* MiB\/s +unused/);
+    expect((await quorate('vm disk delete web1 1 --no-wait')).status).not.toBe(0);
+    expect((await getVm('web1')).unusedDisks).toHaveLength(1);
+    await outputOf('vm disk delete web1 1 --yes --no-wait');
+    expect((await getVm('web1')).unusedDisks).toEqual([]);
+  });
+
   it('creates, snapshots and deletes a VM', async () => {
     const { quorate, outputOf } = await connect();
     await outputOf('vm create app --image tiny --cpus 2 --memory 1G --no-wait');

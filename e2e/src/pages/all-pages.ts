@@ -101,7 +101,7 @@ export const ALL_PAGES: readonly PageSpec[] = [
     path: '/vms?name=db1&tab=hardware',
     heading: /^db1$/,
     title: /^db1 · /,
-    writeAction: { button: /^Resize disk 0/, role: 'operator' },
+    writeAction: { button: /^Change CD drive 1/, role: 'operator' },
   },
   {
     name: 'vm-backups',

@@ -212,8 +212,9 @@ export const reattach = async (vm: ManagedVm): Promise<boolean> => {
     const qmp = await vm.attach(qemuProcess, run);
     if (qmp === null) return;
     startSampling(vm);
+    const status = await vm.refreshState();
     watchStorage(vm, qmp, { isReattached: true });
-    if ((await vm.refreshState()) !== 'prelaunch' || vm.record.move !== null) return;
+    if (status !== 'prelaunch' || vm.record.move !== null) return;
     // The previous agent died during a start. It is unknown whether that agent had acquired the claim.
     await (run.spec.ha
       ? vm.terminate({ state: 'stopped', detail: 'the VM was interrupted while starting', isNews: true })

@@ -92,12 +92,7 @@ export const AddImageInputSchema = NamedImageSchema.extend({
     .optional()
     .meta({ secret: true, description: 'URL to download the image from. Use one of `url`, `file` and `vm`.' }),
   vm: ComputeNameSchema.optional().describe('Name of a stopped VM to save as an image.'),
-  disk: z
-    .number()
-    .int()
-    .min(0)
-    .optional()
-    .describe('Position of the disk of `vm`, from 0. Required if it has several.'),
+  disk: z.number().int().min(0).optional().describe('Slot of the disk of `vm`. Required if it has several.'),
   node: z.string().max(64).optional().describe('Preferred node for the import. Default: any ready node.'),
   pool: ComputeNameSchema.optional().describe('Storage pool that gets the first copy. Default: `local`.'),
   sha256: Sha256Schema.optional().describe('Expected SHA-256 checksum of the file. `url` requires a checksum.'),

@@ -88,6 +88,7 @@ export const ACTIONS: readonly PaletteLink[] = [
 export const GUIDES: readonly PaletteLink[] = [
   ['Live migration', 'guides/virtual-machines', 'migrate move vm vmotion'],
   ['Resize a VM or its disk', 'guides/virtual-machines', 'grow extend enlarge vcpu cpu memory ram'],
+  ['Add or detach a VM disk', 'guides/vm-disks', 'hotplug hot-plug iops cdrom rescue'],
   ['Configure a VM with cloud-init', 'guides/virtual-machines', 'cloudinit ssh keys user password'],
   ['VM high availability (HA) and failover', 'guides/vm-high-availability', 'fencing watchdog split brain'],
   ['VM placement and anti-affinity', 'guides/vm-placement', 'scheduler selector overcommit rebalance'],

@@ -1,5 +1,6 @@
 /** Validates the source in a request for a new image, and converts it to the fields of the image's record. */
 import { type AddImageInput, imageFileName } from '@quorate/core/api/images';
+import { findDisk } from '@quorate/core/compute/vm-disks';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { requireFeature } from '@quorate/core/versions/features';
@@ -93,11 +94,11 @@ const resolveVm = async (deps: PoolsDeps, input: AddImageInput & { vm: string },
   const { spec, node, task } = record;
   if (task !== null && !(await deps.queue.jobFactory.isOver(task.jobId, signal)))
     throw new AppError('VM_BUSY', { message: `VM ${vm} is busy with job ${task.jobId}` });
-  const volume = spec.disks[input.disk ?? 0]?.volume;
+  const volume = findDisk(spec, input.disk ?? 0)?.volume;
   if (volume === undefined || (input.disk === undefined && spec.disks.length > 1))
     throw new AppError('INVALID_INPUT', {
       message: `an image contains one disk, and VM ${vm} has ${spec.disks.length}`,
-      hint: 'Choose a disk by its position in "quorate vm show", starting at 0.',
+      hint: `Choose a disk by its slot in "quorate vm disk list ${vm}".`,
     });
   const { arch, firmware, profile } = getVmSettings(spec);
   const defaults = { arch, firmware, profile, memoryBytes: spec.memoryBytes, ...input.defaults };

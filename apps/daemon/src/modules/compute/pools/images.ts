@@ -182,7 +182,11 @@ const remove = async (
     const [found, { vms, allocationGuard }] = await Promise.all([images.get(name, signal), deps.vms.inventory(signal)]);
     if (found === null) throw imageNotFoundError(name);
     const { value: record, modRevision } = found;
-    const users = listVmsUsingImage(name, vms);
+    // An image from which a VM has booted once is not in the VM's spec.
+    const bootedFromImage = vms
+      .map(({ value }) => value.spec.name)
+      .filter((vm) => deps.vms.cache.status(vm).report?.bootIso === name);
+    const users = [...new Set([...listVmsUsingImage(name, vms), ...bootedFromImage])];
     if (users.length > 0)
       throw new AppError('IN_USE', {
         message: `image ${name} is in use by these VMs: ${formatNames(users)}`,

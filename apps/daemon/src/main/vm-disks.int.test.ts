@@ -1,0 +1,183 @@
+// Tests VMs with several disks through the API, with real QEMU on two nodes. The tests run in order and share the VM
+// "web". Its guest never releases a disk, so a removal stays pending until the VM is reset.
+// @module-tag extended
+
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
+import { existsSync, mkdirSync, readdirSync, readlinkSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { createNodeMembership, joinAsNode } from '@quorate/agent/node-membership';
+import { getAgentDir, startAgent } from '@quorate/agent/run-agent';
+import { killQemusUnder } from '@quorate/agent/testing/test-node';
+import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
+import { VmSchema } from '@quorate/core/api/vms';
+import { ConfigSchema } from '@quorate/core/config/schema';
+import { parseInvitation } from '@quorate/core/join/invitation';
+import { describeDiskState, listVmDisks } from '@quorate/core/text/vm-disks';
+import { testPath } from '@quorate/etcd/testing/etcd-binary';
+import { systemClock } from '@quorate/kit/clock';
+import { createCloser } from '@quorate/kit/closer';
+import { silentLogger } from '@quorate/kit/logger';
+import { openQmp } from '@quorate/qemu/qmp';
+import { connectSocket } from '@quorate/qemu/sockets';
+import { installedQemu } from '@quorate/qemu/testing/installed';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { createApiHelpers, POLL_OPTIONS } from './testing/api-helpers';
+import { createLocalReplica, type LocalReplica } from './testing/local-replica';
+
+const MIB = 2 ** 20;
+const NODE = { enabled: true, accel: 'tcg' };
+const WEB = { name: 'web' };
+const controller = new AbortController();
+const closer = createCloser();
+let replica: LocalReplica;
+
+const { query, mutate, runJob, expectJobSucceeds, expectChangeApplied, waitForReadyNodes } = createApiHelpers(
+  () => replica,
+);
+const getVm = (name = 'web') => query(VmSchema, 'vms.get', { name });
+const listStates = async (name = 'web') =>
+  listVmDisks(await getVm(name)).map((disk) => `${disk.slot} ${describeDiskState(disk)}`);
+const getPoolDir = (node: string, pool: string): string =>
+  pool === 'shared'
+    ? join(replica.dataDir, pool)
+    : join(node === 'r0' ? getAgentDir(replica.dataDir) : join(replica.dataDir, node), 'pools/local');
+const getDiskPath = async (slot: number, name = 'web'): Promise<string> => {
+  const vm = await getVm(name);
+  const { pool = '', volume = '' } = listVmDisks(vm).find((disk) => disk.slot === slot) ?? {};
+  return join(getPoolDir(vm.node, pool), volume);
+};
+const qmp = async (command: string, args = {}) => {
+  const monitor = openQmp(
+    await connectSocket(join(readlinkSync(`/proc/${(await getVm()).pid}/cwd`), 'qmp-spare.sock')),
+  );
+  return monitor.run(command, args).finally(monitor.close);
+};
+/** Fills the start of a disk with its slot number, through the running process. */
+const writePattern = (slot: number) =>
+  qmp('human-monitor-command', {
+    'command-line': `qemu-io -d /machine/peripheral/disk-device${slot}/virtio-backend "write -P ${slot} 0 64k"`,
+  });
+const expectPattern = async (slot: number, name = 'web') =>
+  expect(
+    String(execFileSync('qemu-io', ['-rU', '-c', `read -P ${slot} 0 64k`, await getDiskPath(slot, name)])),
+  ).toMatch(/^read 65536/);
+const expectNode = async (name: string, fields = {}) =>
+  expect(await qmp('query-block')).toContainEqual(
+    expect.objectContaining({ inserted: expect.objectContaining({ 'node-name': name, ...fields }) }),
+  );
+
+const importIso = async (name: string): Promise<void> => {
+  const iso = Buffer.alloc(MIB);
+  iso.write('\x01CD001\x01', 16 * 2_048);
+  const server = createServer((_request, response) => response.end(iso));
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  onTestFinished(() => void server.close());
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/${name}.iso`;
+  await expectJobSucceeds('images.add', { name, url, sha256: createHash('sha256').update(iso).digest('hex') });
+};
+
+describe.skipIf(installedQemu === null)('VMs with several disks', { timeout: 120_000 }, () => {
+  beforeAll(async () => {
+    replica = await createLocalReplica('127.0.97.41', 'r0');
+    await replica.serve({ node: NODE, vms: { quota_disk_bytes: 64 * MIB } });
+    const [dir, path] = [join(replica.dataDir, 'h1'), getPoolDir('r0', 'shared')];
+    for (const entry of [dir, path]) mkdirSync(entry);
+    const { signal } = controller;
+    setMaxListeners(0, signal);
+    const { invitation } = CreateJoinTokenOutputSchema.parse(await mutate('joinTokens.create', { kind: 'node' }));
+    const joined = await joinAsNode({ dir, name: 'h1', invitation: parseInvitation(invitation) }, signal);
+    const context = { dir, searchPath: testPath(), logger: silentLogger, clock: systemClock, closer, signal };
+    const config = ConfigSchema.parse({ node: NODE }).node;
+    const connect = await startAgent(context, { config, membership: createNodeMembership(context, joined) });
+    connect(joined.replicaUrls);
+    await waitForReadyNodes(2);
+    await mutate('pools.create', { name: 'shared', path, nodes: ['r0', 'h1'], shared: true });
+  }, 100_000);
+  afterAll(async () => {
+    controller.abort();
+    await closer.close();
+    killQemusUnder(replica.dataDir);
+    await replica.remove();
+  });
+
+  it('keeps a detached disk, and refuses to delete it while the guest has it', async () => {
+    const disks = [{ image: 'tiny' }, { sizeBytes: MIB }, { sizeBytes: MIB, pool: 'shared' }];
+    await expectJobSucceeds('vms.create', { ...WEB, memoryBytes: 16 * MIB, node: 'r0', nics: [], disks });
+    await expect(mutate('vms.addDisk', { ...WEB, sizeBytes: 64 * MIB })).rejects.toThrow('disk space quota');
+    await expect(mutate('vms.detachDisk', { ...WEB, disk: 0 })).rejects.toThrow('system disk');
+    await expect(mutate('vms.deleteDisk', { ...WEB, disk: 1, confirm: 'web' })).rejects.toThrow('is attached');
+    for (const slot of [1, 2]) await writePattern(slot);
+
+    await expectChangeApplied('vms.detachDisk', { ...WEB, disk: 1 });
+    expect(await listStates()).toContain('1 detach pending (waiting for the guest)');
+    await expect(mutate('vms.deleteDisk', { ...WEB, disk: 1 })).rejects.toThrow('requires confirmation');
+    expect((await runJob('vms.deleteDisk', { ...WEB, disk: 1, confirm: 'web' })).error?.code).toBe('IN_USE');
+    await expectJobSucceeds('vms.reset', WEB);
+    await expect.poll(listStates, POLL_OPTIONS).toEqual(['0 attached', '1 unused', '2 attached']);
+    await expectPattern(1);
+  });
+
+  it('live-migrates right after a hot-plug and a CD change, with a gap in the slots and two pools', async () => {
+    await importIso('drivers');
+    await expectJobSucceeds('vms.edit', { ...WEB, secondIso: 'drivers' });
+    await expectJobSucceeds('vms.addDisk', { ...WEB, sizeBytes: 2 * MIB, limits: { iops: 500 } });
+    await writePattern(3);
+    await expectJobSucceeds('vms.migrate', { ...WEB, liveOnly: true });
+    expect(await getVm()).toMatchObject({ node: 'h1', state: 'running', isRestartNeeded: false });
+    await expectNode('disk3', { iops: 500 });
+    await expectNode('iso1');
+    for (const slot of [1, 2, 3]) await expectPattern(slot);
+    expect(readdirSync(getPoolDir('r0', 'local')).filter((file) => file.startsWith('web-'))).toEqual([]);
+  });
+
+  it('reverts to the disks of a snapshot, and keeps a later disk as unused', async () => {
+    const snapshot = { ...WEB, snapshot: 'before' };
+    await expectJobSucceeds('vms.snapshot', snapshot);
+    await expectChangeApplied('vms.attachDisk', { ...WEB, disk: 1 });
+    await expectNode('disk1');
+    await expectChangeApplied('vms.detachDisk', { ...WEB, disk: 3 });
+    await expect(mutate('vms.deleteDisk', { ...WEB, disk: 3, confirm: 'web' })).rejects.toThrow('snapshots: before');
+    await expectJobSucceeds('vms.revert', snapshot);
+    expect(await listStates()).toEqual(['0 attached', '1 unused', '2 attached', '3 attached']);
+    expect(await getVm()).toMatchObject({ state: 'running', isRestartNeeded: false });
+    await expectPattern(1);
+    await expectJobSucceeds('vms.deleteSnapshot', snapshot);
+  });
+
+  it('keeps the slots of the attached disks in backups and clones', async () => {
+    await expectJobSucceeds('vms.addDisk', { ...WEB, sizeBytes: MIB, bus: 'sata' });
+    expect(await listStates()).toContain('4 attach pending (applies at the next start)');
+    const { id } = await runJob('vmBackups.create', { vm: 'web' });
+    await expectJobSucceeds('vmBackups.restore', { id, as: 'restored', start: false });
+    await expectChangeApplied('vms.stop', { ...WEB, force: true });
+    await expectJobSucceeds('vms.clone', { ...WEB, as: 'clone' });
+    for (const name of ['restored', 'clone']) {
+      expect(await listStates(name)).toEqual(['0 attached', '2 attached', '3 attached', '4 attached']);
+      for (const slot of [2, 3]) await expectPattern(slot, name);
+    }
+  });
+
+  it('keeps a rescue ISO across a live migration, but not across a stop', async () => {
+    await importIso('rescue');
+    await expectJobSucceeds('vms.start', { ...WEB, bootIso: 'rescue' });
+    await expect(mutate('images.delete', { name: 'rescue', confirm: 'rescue' })).rejects.toThrow('in use');
+    await expectJobSucceeds('vms.migrate', { ...WEB, liveOnly: true });
+    expect(await getVm()).toMatchObject({ node: 'r0', iso: null, bootIso: 'rescue', isRestartNeeded: false });
+    await expectNode('iso0');
+    await expectChangeApplied('vms.stop', { ...WEB, force: true });
+    await expectChangeApplied('vms.start', WEB);
+    expect((await getVm()).bootIso).toBeUndefined();
+  });
+
+  it('deletes the file of an unused disk, and gives its slot to the next disk', async () => {
+    const path = await getDiskPath(1);
+    await expectJobSucceeds('vms.deleteDisk', { ...WEB, disk: 1, confirm: 'web' });
+    expect(existsSync(path)).toBe(false);
+    await expectJobSucceeds('vms.addDisk', { ...WEB, image: 'tiny' });
+    await expectNode('disk1', { backing_file_depth: 1 });
+  });
+});
