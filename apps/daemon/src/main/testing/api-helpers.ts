@@ -32,7 +32,7 @@ export const createApiHelpers = (replica: () => LocalReplica) => {
     /** Like `runJob`, but asserts that the job succeeded and returns its result. */
     expectJobSucceeds: async (procedure: string, input: object): Promise<Job['result']> => {
       const { phase, error, result } = await runJob(procedure, input);
-      expect({ phase, error }).toMatchObject({ phase: 'succeeded' });
+      expect({ phase, error }, error?.message).toMatchObject({ phase: 'succeeded' });
       return result;
     },
     /** Starts, stops or edits a VM, and asserts that the VM's node applies the change. */
