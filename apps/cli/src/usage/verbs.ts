@@ -23,9 +23,10 @@ export type Impact = (typeof IMPACTS)[number];
 const VERBS: Readonly<Record<Impact, string>> = {
   'read-only': `actions active browse bundle completion database diff download events explain export failover-safe find get hosts list logs metrics
     plan reboot-safe report show simulate status verify version wait watch whoami`,
-  changes: `add approve clone console cordon create enable enqueue fetch import label login logout mute password promote
+  changes: `add approve attach clone console copy cordon create enable enqueue fetch import label login logout mute password promote
     put recovery-codes rename resize resume retry run scan set set-rules start test transfer uncordon unlock unmute upload use`,
-  interrupts: `abort cancel defrag demote deny disable drain migrate pause rebalance reboot reset-password restart rotate shutdown stop take-over unlink`,
+  interrupts: `abort cancel defrag demote deny detach disable drain migrate pause rebalance reboot
+    reset-password restart rotate shutdown stop take-over unlink`,
   forces: `poweroff reset`,
   destroys: `apply delete rebuild remove restore restore-records revert revoke undo undo-records`,
 };
