@@ -1,6 +1,6 @@
 // Tests UEFI and the TPM with real QEMU and swtpm processes. A TPM counts the boots of its guest, which shows which
 // state a VM has.
-import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { firmwareCalls, listMissingFirmwareKinds, nameFirmwareVolumes } from '@quorate/core/compute/firmware';
 import type { VmSpec } from '@quorate/core/compute/vm';
@@ -52,6 +52,7 @@ describe.skipIf(installedQemu === null || !hasSwtpm)('TPM', () => {
     const swtpm = findSwtpmProcess(vm.dir);
     const uid = launcher.users?.forVm(vm.id) ?? process.getuid?.();
     expect(readFileSync(`/proc/${swtpm}/status`, 'utf8')).toContain(`Uid:\t${uid}\t${uid}`);
+    expect(statSync(join(vm.dir, TPM_STATE_DIR, 'tpm2-00.permall')).mode & 0o777).toBe(0o666);
 
     await node.restart();
     await node.call(vmCalls.reset, vm);

@@ -92,8 +92,10 @@ export const startSwtpm = async (
   const uid = launcher.users?.forVm(id);
   const pid = await launcher.helper({
     name: `tpm-${id}`,
-    file: program,
+    file: '/bin/sh',
     args: [
+      // swtpm applies the umask to its state file, which an agent without root's capabilities could then not read.
+      ...['-c', 'umask 0 && exec "$0" "$@"', program],
       ...['socket', '--tpm2', '--terminate', '--tpmstate', `dir=${STATE_SUBDIR},mode=0666`],
       ...['--ctrl', `type=unixio,path=${STATE_SUBDIR}/${SOCKET_FILE},mode=0666`, '--pid', pidOption(dir)],
       ...(uid === undefined ? [] : ['--runas', String(uid)]),
