@@ -22,7 +22,7 @@ export type PoolsServiceDeps = {
   readonly links: NodeLinks;
   readonly nodes: NodesService['all'];
   readonly files: FilesService['internalApi'];
-  readonly queue: Pick<JobQueue, 'jobFactory'>;
+  readonly queue: Pick<JobQueue, 'jobFactory' | 'jobs'>;
 };
 
 export type PoolsDeps = PoolsContext &

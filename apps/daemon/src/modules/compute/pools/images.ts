@@ -233,7 +233,9 @@ export const ensureImage = async (deps: PoolsDeps, request: EnsureImageRequest, 
     if (found === null) await requireFreeSlot(deps, signal);
     if (found?.value.jobId === run.id) return void (await importImage(deps, { name, url, format }, run));
     if (found !== null && !(await deps.queue.jobFactory.isOver(found.value.jobId, signal))) {
-      run.progress({ percent: null, words: `waiting for the import of image ${name}` });
+      const progress = (await deps.queue.jobs.show(found.value.jobId, signal).catch(() => null))?.progress;
+      const { percent = null, message = '' } = progress ?? {};
+      run.progress({ percent, words: percent === null ? `waiting for the import of image ${name}` : message });
       await deps.clock.sleep(500, signal);
       continue;
     }
