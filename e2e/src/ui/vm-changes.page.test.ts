@@ -2,6 +2,7 @@
 import type { Page } from '@playwright/test';
 import type { Vm } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
+import { buildOvf, buildTar } from '@quorate/core/ova/testing/ovf-fixtures';
 import type { Condition } from '@quorate/core/resources/metadata';
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { expectPage } from '../harness/expect-page';
@@ -39,6 +40,7 @@ describe.runIf(hasBrowser)('changing VMs in the dashboard', () => {
           if (input.name === 'db1') throw new AppError('VM_BUSY', { message: 'VM db1 is being migrated' });
           return vms.reboot(input, context);
         }),
+        import: record('import', vms.import),
         stop: record('stop', vms.stop),
         remove: record('delete', vms.remove),
       },
@@ -68,6 +70,29 @@ describe.runIf(hasBrowser)('changing VMs in the dashboard', () => {
     const notice = page.getByRole('status').filter({ hasText: 'Shutdown timed out' });
     await expectPage(notice).toContainText('The guest ignored the request.');
     await expectPage(notice.getByRole('button', { name: 'Power off…' })).toBeEnabled();
+  });
+
+  it('previews an OVA file, and imports it with the chosen networks', async () => {
+    const choose = (bytes: Uint8Array) =>
+      page
+        .getByLabel('OVA file')
+        .setInputFiles({ name: 'erp.ova', mimeType: 'text/plain', buffer: Buffer.from(bytes) });
+    const nics = [{ network: 'VM Network' }, { network: 'DMZ' }];
+    const archive = buildTar({ 'vm.ovf': buildOvf({ name: 'ERP Server', nics }), 'disk0.vmdk': 'x'.repeat(4_000) });
+    await resetAndGoTo(page, '/vms');
+    await vmsPage.press('Import VM');
+    await choose(archive.subarray(0, -2_000));
+    await expectText(/cannot be imported: the OVA file is truncated/);
+    await choose(archive);
+    await expectText(/The NIC model \(VmxNet3\) is replaced/);
+    await page.getByLabel('Network for "DMZ"').selectOption('No NIC');
+    await page.getByRole('dialog').getByRole('button', { name: 'Import', exact: true }).click();
+    await expectPage(page).toHaveURL(/name=erp-server/);
+    const networkMap = [
+      { from: 'VM Network', to: 'default' },
+      { from: 'DMZ', to: null },
+    ];
+    expect(calls).toMatchObject([['import', { file: 'import-erp-server.ova', deleteFile: true, networkMap }]]);
   });
 
   it('watches only the VM of the page, and shows a change that another client requested', async () => {

@@ -189,12 +189,15 @@ const convert = async (task: Import, tools: ImageTools): Promise<{ format: Image
     await tools.check(task);
     await withImageFile(task, async (file) => requireLength(file, await findQcow2End(file)));
   }
-  if (format === 'qcow2' || format === 'raw' || format === 'iso') return { format, isConverted: false };
+  // A VM's own disk is always a new qcow2 file, so that it supports snapshots and has none from its source.
+  const isDisk = task.diskName !== undefined;
+  if (isDisk && format === 'iso') throw invalidImageError(task.name, 'is an ISO image, not a disk');
+  if (!isDisk && (format === 'qcow2' || format === 'raw' || format === 'iso')) return { format, isConverted: false };
   if (rawBytes !== null) {
     await truncate(task.path, rawBytes);
-    return { format: 'raw', isConverted: true };
+    if (!isDisk) return { format: 'raw', isConverted: true };
   }
-  const image = { ...task, format };
+  const image = { ...task, format: rawBytes === null ? format : ('raw' as const) };
   const output = { path: join(dirname(task.path), 'converted'), maxBytes: withMargin(await tools.measure(image)) };
   await task.workspace.claim(output.maxBytes);
   task.report(`converting the image from ${format} to qcow2`);
@@ -228,11 +231,11 @@ const finishImport = async (task: Import, tools: ImageTools, sha256: string): Pr
   const [baseSha256] = await Promise.all([
     wasCompressed || isConverted ? hashFile(path, signal) : sha256,
     file
-      .chmod(0o400)
+      .chmod(task.diskName === undefined ? 0o400 : 0o600)
       .then(() => file.sync())
       .finally(() => file.close()),
   ]);
   signal.throwIfAborted();
-  await task.workspace.publish(path, baseImageName({ name, sha256, format }));
+  await task.workspace.publish(path, task.diskName ?? baseImageName({ name, sha256, format }));
   return { sha256, baseSha256, format, ...description };
 };

@@ -40,11 +40,23 @@ const CHUNK_BYTES = 1024 * 1024;
 const MAX_ATTEMPTS = 6;
 const RETRY_DELAY_MS = 500;
 
-const hashFile = async (file: string, signal: AbortSignal): Promise<string> => {
+const hashContent = async (content: AsyncIterable<Uint8Array> | [], signal: AbortSignal): Promise<string> => {
   const hash = createHash('sha256');
-  for await (const chunk of createReadStream(file, { highWaterMark: CHUNK_BYTES, signal })) hash.update(chunk);
+  for await (const chunk of content) {
+    signal.throwIfAborted();
+    hash.update(chunk);
+  }
   return hash.digest('hex');
 };
+
+const hashFile = (file: string, signal: AbortSignal): Promise<string> =>
+  hashContent(createReadStream(file, { highWaterMark: CHUNK_BYTES }), signal);
+
+const unreadableError = (file: string): AppError =>
+  new AppError('INVALID_INPUT', {
+    message: `cannot read ${file}`,
+    hint: 'Specify a regular file, not a directory or a pipe.',
+  });
 
 const getFileInfo = (client: QuorateClient, name: string) =>
   client.request(GetFileOutputSchema, (api, callOptions) => api.files.get.query({ name }, callOptions));
@@ -59,28 +71,41 @@ export const uploadFile = async (
   client: QuorateClient,
   { file, name }: { readonly file: string; readonly name: string },
 ): Promise<StoredFile> => {
-  const { signal } = session;
   const stats = await stat(file).catch(() => null);
-  const sha256 = stats?.isFile() ? await hashFile(file, signal).catch(() => null) : null;
+  if (!stats?.isFile()) throw unreadableError(file);
+  const read = (start: number) => createReadStream(file, { start, end: stats.size - 1, highWaterMark: CHUNK_BYTES });
+  return uploadContent(session, client, { label: file, name, sizeBytes: stats.size, read });
+};
+
+type Upload = {
+  /** Names the source in error messages. */
+  readonly label: string;
+  readonly name: string;
+  readonly sizeBytes: number;
+  /** Reads the content from a position, which is less than `sizeBytes`, to its end. */
+  readonly read: (start: number) => AsyncIterable<Uint8Array>;
+};
+
+/** Uploads content that can be read more than once. It otherwise behaves like `uploadFile`. */
+export const uploadContent = async (
+  session: Session,
+  client: QuorateClient,
+  { label, name, sizeBytes, read }: Upload,
+): Promise<StoredFile> => {
+  const { signal } = session;
+  const sha256 = await hashContent(sizeBytes === 0 ? [] : read(0), signal).catch(() => null);
   signal.throwIfAborted();
-  if (stats === null || sha256 === null)
-    throw new AppError('INVALID_INPUT', {
-      message: `cannot read ${file}`,
-      hint: 'Specify a regular file, not a directory or a pipe.',
-    });
-  const sizeBytes = stats.size;
+  if (sha256 === null) throw unreadableError(label);
   const reportProgress = createProgressReporter(session, sizeBytes);
-  const readFrom = async function* (start: number): AsyncGenerator<Buffer> {
+  const readFrom = async function* (start: number): AsyncGenerator<Uint8Array> {
     let position = start;
-    for await (const chunk of start < sizeBytes
-      ? createReadStream(file, { start, end: sizeBytes - 1, highWaterMark: CHUNK_BYTES })
-      : []) {
+    for await (const chunk of start < sizeBytes ? read(start) : []) {
       yield chunk;
       position += chunk.length;
       reportProgress(position);
     }
     if (position < sizeBytes)
-      throw new AppError('INVALID_INPUT', { message: `${file} was truncated during the upload` });
+      throw new AppError('INVALID_INPUT', { message: `${label} was truncated during the upload` });
   };
   return putFile({
     startUpload: () =>

@@ -36,6 +36,7 @@ import { vmCloudInitCommand } from './vm-cloud-init';
 import { vmCreateCommand, vmSetCommand } from './vm-config';
 import { consoleCommand, logsCommand } from './vm-console';
 import { vmDiskCommand } from './vm-disk';
+import { vmImportCommand } from './vm-import';
 import { vmNicCommand } from './vm-nic';
 import { POWER_COMMANDS } from './vm-power';
 import { vmSnapshotCommand } from './vm-snapshot';
@@ -227,6 +228,7 @@ export const vmCommand = defineCommandGroup('vm', 'Manage virtual machines (VMs)
   listCommand,
   showCommand,
   vmCreateCommand,
+  vmImportCommand,
   vmSetCommand,
   vmCloudInitCommand,
   defineLabelCommand('vm', 'web1'),

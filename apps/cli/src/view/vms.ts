@@ -18,6 +18,7 @@ const ACTIVITIES: Readonly<Record<string, string>> = {
   'vm.create': 'creating',
   'vm.clone': 'cloning',
   'vm.restore': 'restoring',
+  'vm.import': 'importing',
   'vm.start': 'starting',
   'vm.stop': 'stopping',
   'vm.cloud-init': 'updating cloud-init',

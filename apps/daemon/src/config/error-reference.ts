@@ -71,6 +71,7 @@ const DETAIL_LINKS: readonly { readonly page: string; readonly codes: readonly E
   { page: 'guides/replicated-files.md#troubleshooting', codes: ['FILE_CORRUPT', 'FILE_UNAVAILABLE'] },
   { page: 'guides/virtual-machines.md#troubleshooting', codes: ['QEMU_MISSING', 'QEMU_FAILED', 'NODE_UNSCHEDULABLE'] },
   { page: 'guides/storage-and-images.md#troubleshooting', codes: ['POOL_UNUSABLE', 'POOL_FULL', 'IMAGE_INVALID'] },
+  { page: 'guides/import-vms.md#rejected-exports', codes: ['OVA_INVALID'] },
   { page: 'guides/vm-backups.md#verification', codes: ['BACKUP_VERIFICATION_FAILED'] },
   { page: 'guides/vm-backups.md#encryption-and-authentication', codes: ['BACKUP_UNAUTHENTICATED'] },
   { page: 'guides/virtual-machines.md#states', codes: ['VM_STATE', 'VM_BUSY', 'VM_SHUTDOWN_TIMEOUT'] },

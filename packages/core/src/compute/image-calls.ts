@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { Sha256Schema } from '../api/files';
 import { type ImageFormat, ImageFormatSchema, ImageNameSchema, Sha512Schema, SourceFormatSchema } from '../api/images';
 import { nodeStream } from './link';
-import { PoolLocationSchema, VolumeSchema } from './vm';
+import { PoolLocationSchema, VolumeNameSchema, VolumeSchema } from './vm';
 
 const BytesSchema = z.number().int().nonnegative();
 
@@ -36,6 +36,8 @@ export const imageImportStream = nodeStream(
   z.object({
     name: ImageNameSchema,
     pool: PoolLocationSchema,
+    /** Stores the result as a writable qcow2 volume with this name, instead of as a base image. */
+    diskName: VolumeNameSchema.optional(),
     source: ImportSourceSchema,
     sha256: Sha256Schema.nullable(),
     sha512: Sha512Schema.nullable(),

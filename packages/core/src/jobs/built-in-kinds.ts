@@ -47,6 +47,7 @@ export const BUILT_IN_KINDS = {
   'vm.create': { ...COMPUTE, command: 'quorate vm create' },
   'vm.clone': { ...COMPUTE, command: 'quorate vm clone' },
   'vm.restore': { ...COMPUTE, command: 'quorate vm backup restore' },
+  'vm.import': { ...COMPUTE, command: 'quorate vm import' },
   'vm.start': { ...COMPUTE, command: 'quorate vm start' },
   'vm.stop': { ...COMPUTE, command: 'quorate vm stop', isDestructive: true },
   'vm.reboot': { ...COMPUTE, command: 'quorate vm reboot', isDestructive: true },

@@ -79,9 +79,10 @@ const readSize = (items: readonly XmlNode[], notes: string[]) => {
   return { cpus: cpus ?? 1, memoryBytes: Math.ceil(bytes / MIB) * MIB };
 };
 
+/** NAT networks reserve the prefix 52:55 for their gateways. */
 const toMac = (text: string): string | null => {
   const digits = text.toLowerCase().replace(/[:-]/g, '');
-  return /^(?!0{12})[0-9a-f][02468ace][0-9a-f]{10}$/.test(digits) ? digits.replace(/..(?!$)/g, '$&:') : null;
+  return /^(?!0{12}|5255)[0-9a-f][02468ace][0-9a-f]{10}$/.test(digits) ? digits.replace(/..(?!$)/g, '$&:') : null;
 };
 
 const listNics = (items: readonly XmlNode[], virtualBox: XmlNode | undefined, notes: string[]): OvfNic[] => {

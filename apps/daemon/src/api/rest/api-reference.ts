@@ -210,6 +210,8 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'vms.create': '{"name":"web1","image":"tiny","memoryBytes":268435456}',
   'vmBackups.create': '{"vm":"web1"}',
   'vmBackups.restore': '{"as":"web1-again"}',
+  'vms.import': '{"name":"erp","file":"erp.ova"}',
+  'vms.planImport': '{"name":"erp","file":"erp.ova"}',
   'vms.clone': '{"as":"web2"}',
   'vms.edit': '{"cpus":2}',
   'vms.stop': '{"wait":"30s","force":true}',

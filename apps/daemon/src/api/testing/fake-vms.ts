@@ -165,6 +165,11 @@ export const fakeVms = (hasSampleData = false): ApiServices['vms'] => {
         placement: mergePlacementRules(undefined, { ...placement, spread }),
         ...(start ? running : stopped),
       }),
+    planImport: async ({ name, pool, hardware }) => {
+      const { cpus = 1, memoryBytes = 256 * MIB } = hardware ?? {};
+      return { name, node: 'n1', pool, cpus, memoryBytes, disks: [], nics: [], notes: [] };
+    },
+    import: async ({ name, start }) => add(name, start ? running : stopped),
     restore: async ({ as, start }) => add(as, start ? running : stopped),
     clone: async ({ name, as, start }) => add(as, { cpus: get(name).cpus, ...(start ? running : stopped) }),
     edit: change((vm, { cpus = vm.cpus, memoryBytes = vm.memoryBytes, ha = vm.ha, placement, spread }) => ({

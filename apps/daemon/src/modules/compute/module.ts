@@ -72,6 +72,7 @@ export const startComputeModule = (
     pools,
     catalogs,
     networks,
+    files: data.files.internalApi,
     backups: backups.forVms,
     queue,
   });

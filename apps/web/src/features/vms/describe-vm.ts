@@ -77,6 +77,7 @@ const JOB_LABELS: Readonly<Record<string, readonly [inProgress: string, infiniti
   'vm.revert': ['Reverting to a snapshot', 'revert to a snapshot'],
   'vm.delete-snapshot': ['Deleting a snapshot', 'delete a snapshot'],
   'vm.clone': ['Cloning', 'clone the VM'],
+  'vm.import': ['Importing', 'import the VM'],
   'vm.restore': ['Restoring', 'restore the VM'],
   'vm.move': ['Migrating', 'migrate the VM'],
   'vm.delete': ['Deleting', 'delete the VM'],

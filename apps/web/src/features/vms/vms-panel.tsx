@@ -2,11 +2,12 @@
 
 import type { ListVmsOutput } from '@quorate/core/api/vms';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
-import { ChevronLeft, ChevronRight, Monitor, Plus, SearchX } from 'lucide-react';
-import type { ReactNode } from 'react';
+import { ChevronLeft, ChevronRight, Import, Monitor, Plus, SearchX } from 'lucide-react';
+import { type ReactNode, useState } from 'react';
 import { BulkBar } from '../../components/bulk/bulk-bar';
 import { useSelection } from '../../components/bulk/selection';
 import { ReadFailure } from '../../components/failure-notice';
+import { createLazyDialog } from '../../components/lazy-dialog';
 import { ListState } from '../../components/list-state';
 import { NoUsableNodeNotice } from '../../components/no-usable-node-notice';
 import { usePageContext } from '../../components/page-context';
@@ -27,6 +28,8 @@ import { VmTable } from './vm-table';
 
 /** Once a node is ready, the list needs only the nodes' names, which rarely change. */
 const READY_NODES_POLL_MS = 30_000;
+
+const lazyImportDialog = createLazyDialog(async () => (await import('./import-vm-dialog')).ImportVmDialog);
 
 type CreatedHandler = (createdVm: CreatedVm) => void;
 
@@ -78,7 +81,12 @@ export const VmsPanel = ({ onCreated }: { readonly onCreated: CreatedHandler }) 
       <Panel
         title="Virtual machines"
         note={page && hasVms && `${formatCount(page.total)} ${isFiltered ? 'found' : 'total'}. ${formatUsage(page)}`}
-        actions={renderCreateButton('Create VM', 'small')}
+        actions={
+          <>
+            <ImportVmButton disabledReason={createDisabledReason} />
+            {renderCreateButton('Create VM', 'small')}
+          </>
+        }
         flush
       >
         {(hasVms || isFiltered || query.isError) && (
@@ -109,6 +117,18 @@ export const VmsPanel = ({ onCreated }: { readonly onCreated: CreatedHandler }) 
         />
       )}
       {actions.dialog}
+    </>
+  );
+};
+
+const ImportVmButton = ({ disabledReason }: { readonly disabledReason: string | null }) => {
+  const [isOpen, setIsOpen] = useState(false);
+  return (
+    <>
+      <Button size="small" icon={Import} disabledReason={disabledReason} onClick={() => setIsOpen(true)}>
+        Import VM
+      </Button>
+      {isOpen && <lazyImportDialog.Component onClose={() => setIsOpen(false)} />}
     </>
   );
 };

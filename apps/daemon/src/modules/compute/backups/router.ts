@@ -74,7 +74,7 @@ export const vmBackupsRouter = t.router({
     .input(OneVmBackupSchema.strict())
     .output(VmBackupTaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vmBackups.verify(input.id, toMutationContext(ctx, signal))),
-  restore: taskProcedure('POST', `${BACKUP_PATH}/restore`, 'Restore a VM backup as a new VM')
+  restore: taskProcedure('POST', `${BACKUP_PATH}/restore`, 'Restore a VM backup, as the original VM or as a copy')
     .input(RestoreVmBackupInputSchema.strict())
     .output(VmTaskSchema)
     .mutation(({ ctx, input, signal }) => {

@@ -8,7 +8,7 @@ import {
   imageImportStream,
 } from '@quorate/core/compute/image-calls';
 import { isInService, type NodeInfo } from '@quorate/core/compute/node';
-import type { PoolLocation } from '@quorate/core/compute/vm';
+import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { findMembersWithoutFeature } from '@quorate/core/versions/features';
@@ -104,15 +104,47 @@ const importUrl = (deps: PoolsDeps, task: SourceImport & { readonly url: string 
   });
 };
 
+type DiskImport = {
+  readonly node: string;
+  /** A qcow2 volume. If it already exists, it is kept. */
+  readonly volume: Volume;
+  /** The disk in any supported format. `name` appears in messages, and must be valid as the name of an image. */
+  readonly source: { readonly name: string; readonly sizeBytes: number; readonly content: AsyncIterable<Uint8Array> };
+};
+
+/**
+ * Converts a disk directly into a VM's volume, without creating an image.
+ *
+ * @returns The virtual size of the disk in bytes.
+ * @throws AppError `IMAGE_INVALID`, `POOL_FULL`, `NODE_UNREACHABLE`, and the errors of `content`.
+ */
+export const importDisk = async (
+  deps: PoolsDeps,
+  { node, volume, source }: DiskImport,
+  run: JobRun,
+): Promise<number> => {
+  const { name, sizeBytes, content } = source;
+  const target = { node, pool: volume.pool, diskName: volume.name, record: { name, sha256: null } };
+  const { virtualBytes } = await callNode(deps, { ...target, source: { kind: 'stream', sizeBytes }, content }, run);
+  if (!virtualBytes) throw new AppError('IMAGE_INVALID', { message: `${name} is an empty disk` });
+  return virtualBytes;
+};
+
+type NodeImport = NodePool &
+  Transfer &
+  Pick<ImportRequest, 'diskName'> & {
+    readonly record: Pick<ImageRecord, 'declaredFormat' | 'name' | 'sha256' | 'sha512'>;
+  };
+
 const callNode = async (
   { links }: PoolsDeps,
-  { node, pool, record, source, content }: SourceImport & Transfer,
+  { node, pool, record, source, content, diskName }: NodeImport,
   run: JobRun,
 ): Promise<ImportedImage> => {
   const { name, sha256, sha512 = null, declaredFormat = null } = record;
   const finished = new AbortController();
   const signal = AbortSignal.any([run.signal, finished.signal]);
-  const request = { name, pool, source, sha256, sha512, declaredFormat };
+  const request = { name, pool, source, sha256, sha512, declaredFormat, diskName };
   const stream = (await links.open({ node, stream: imageImportStream }, request, signal)).on('error', () => undefined);
   const send = async (): Promise<void> => {
     for await (const chunk of content ?? []) {

@@ -15,6 +15,7 @@ import { findPool, listPools, type PoolsContext, type PoolsServiceDeps } from '.
 import { findImagesOnlyIn } from './image-copies';
 import { deleteImage, importImage } from './image-jobs';
 import { createImagesApi, type EnsureImageRequest, ensureImage } from './images';
+import { importDisk } from './node-import';
 import { createPools } from './pools';
 import { scanPool } from './scan';
 import { createPoolsStore } from './store';
@@ -41,6 +42,8 @@ export const createPoolsService = (context: PoolsContext, services: PoolsService
       findImagesOnlyIn(deps, ({ via }) => via.every((name) => name === node), signal),
     /** Imports an image within the calling job. See `ensureImage`. */
     ensureImage: (request: EnsureImageRequest, run: JobRun) => ensureImage(deps, request, run),
+    /** Converts a disk into a VM's volume. See `importDisk`. */
+    importDisk: importDisk.bind(null, deps),
     usable,
     getFreeBytes,
     /** Lists the pools and their nodes without calling a node. */

@@ -100,5 +100,6 @@ export const createOrRollBack = async (
   }
 };
 
-const isDefinedOnNode = async ({ record, call }: TaskContext): Promise<boolean> =>
+/** Returns true if the task's VM is defined on its node. */
+export const isDefinedOnNode = async ({ record, call }: TaskContext): Promise<boolean> =>
   (await call(vmCalls.list, {})).vms.some(({ id }) => id === record.spec.id);

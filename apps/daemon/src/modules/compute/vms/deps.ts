@@ -2,6 +2,7 @@
 
 import type { NodeLinks } from '@quorate/agent/client/links';
 import type { ServiceContext } from '../../../platform/context';
+import type { FilesService } from '../../data/files/service';
 import type { Fencing } from '../../jobs/fencing/service';
 import type { JobQueue } from '../../jobs/queue/service';
 import type { VmBackupsService } from '../backups/service';
@@ -42,10 +43,14 @@ export type VmsServiceDeps = {
   readonly links: NodeLinks;
   readonly nodes: NodesService['all'];
   readonly fencing: Pick<Fencing, 'raiseAbove'>;
-  readonly pools: Pick<PoolsService, 'transferVolume' | 'image' | 'pools' | 'provideImage' | 'known' | 'getFreeBytes'>;
+  readonly pools: Pick<
+    PoolsService,
+    'transferVolume' | 'importDisk' | 'image' | 'pools' | 'provideImage' | 'known' | 'getFreeBytes'
+  >;
   readonly catalogs: Pick<CatalogsService, 'find' | 'provideBuild' | 'suggest'>;
   readonly networks: Pick<NetworksService, 'getBridges' | 'getNetworksByNode' | 'places' | 'planNics'>;
   readonly sshKeys: Pick<SshKeysService, 'getKeyLines'>;
+  readonly files: Pick<FilesService['internalApi'], 'drop' | 'find' | 'read'>;
   readonly backups: VmBackupsService['forVms'];
   readonly queue: Pick<JobQueue, 'jobs' | 'jobFactory'>;
 };

@@ -70,7 +70,7 @@ const uuidFromBytes = (bytes: Buffer): string => {
  * Returns the identity fields of a new VM and a function that names its volumes. Every retry of a request gets the same
  * ID.
  */
-const newVmIdentity = ({ clock }: VmsDeps, name: string, { actor, idempotency }: RequestContext) => {
+export const newVmIdentity = ({ clock }: VmsDeps, name: string, { actor, idempotency }: RequestContext) => {
   const id = uuidFromBytes(idempotency?.seed('machine') ?? randomBytes(16));
   const volume = (pool: PoolLocation, suffix: string, format: Volume['format']): Volume => ({
     pool,
@@ -83,7 +83,8 @@ const newVmIdentity = ({ clock }: VmsDeps, name: string, { actor, idempotency }:
   };
 };
 
-const requireNameFree = (found: StoredVm | null): void => {
+/** Throws `CONFLICT` if a record with the new VM's name was found. */
+export const requireNameFree = (found: StoredVm | null): void => {
   if (found !== null)
     throw new AppError('CONFLICT', {
       message: `VM ${found.value.spec.name} already exists`,
@@ -91,12 +92,14 @@ const requireNameFree = (found: StoredVm | null): void => {
     });
 };
 
-const newStoredVm = (spec: VmSpec, node: string, isStarted: boolean): StoredVm => ({
+/** Returns the record of a new VM. */
+export const newStoredVm = (spec: VmSpec, node: string, isStarted: boolean): StoredVm => ({
   value: { v: 1, spec, node, wanted: isStarted ? 'running' : 'stopped', task: null },
   modRevision: 0n,
 });
 
-const withMetadata = (vm: StoredVm, metadata: StoredVm['value']['metadata']): StoredVm => ({
+/** Returns the record with labels and a description. */
+export const withMetadata = (vm: StoredVm, metadata: StoredVm['value']['metadata']): StoredVm => ({
   ...vm,
   value: { ...vm.value, metadata },
 });
@@ -259,12 +262,13 @@ const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, context: 
 };
 
 /**
- * Creates the API methods that create VMs.
+ * Returns a function that starts a task that creates a VM, if the VM's name is free.
  *
  * @param watch - Called with each new task, so that the VM is deleted again if its job fails to create it.
  */
-export const createProvisioning = (deps: VmsDeps, watch: (task: VmTask) => void) => {
-  const submit = async (
+export const createNewVmSubmitter =
+  (deps: VmsDeps, watch: (task: VmTask) => void) =>
+  async (
     target: { readonly name: string; readonly kind: TaskKindName },
     plan: () => Promise<TaskPlan>,
     context: RequestContext,
@@ -278,6 +282,10 @@ export const createProvisioning = (deps: VmsDeps, watch: (task: VmTask) => void)
     watch(task);
     return task;
   };
+
+/** Creates the API methods that create VMs. `watch` is the same callback as for `createNewVmSubmitter`. */
+export const createProvisioning = (deps: VmsDeps, watch: (task: VmTask) => void) => {
+  const submit = createNewVmSubmitter(deps, watch);
   return {
     /** Creates a VM. Throws `CONFLICT`, `NOT_FOUND`, `IMAGE_INVALID`, `QUOTA_EXCEEDED`, and placement errors. */
     create: (input: CreateVmInput, context: RequestContext) =>
@@ -304,7 +312,7 @@ const updateCopiedSeed = async ({ record: { spec }, call }: TaskContext): Promis
 };
 
 /** Defines the VM on its node, and starts it if requested. From then on, the VM is kept even if the job fails. */
-const defineAndStart = async (deps: VmsDeps, task: TaskContext, planned: VmSpec) => {
+export const defineAndStart = async (deps: VmsDeps, task: TaskContext, planned: VmSpec) => {
   const { record, run, fenced, call } = task;
   const spec = await provideFirmwareForNewVm(deps, task, planned);
   if (spec.ha) await updateTaskRecord(deps, { name: spec.name, run }, (current) => ({ ...current, isMade: true }));
@@ -316,7 +324,8 @@ const defineAndStart = async (deps: VmsDeps, task: TaskContext, planned: VmSpec)
   });
 };
 
-const defineProvisioningHandler = <Shape extends z.ZodRawShape>(
+/** Builds the handler of a task that creates a VM, and deletes the VM again if the task fails. */
+export const defineProvisioningHandler = <Shape extends z.ZodRawShape>(
   deps: VmsDeps,
   { work, ...kind }: TaskDefinition<Shape, void>,
 ): TaskHandler =>

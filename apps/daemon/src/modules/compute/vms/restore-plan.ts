@@ -8,7 +8,7 @@ import { getSlot, MAX_NICS, type PoolLocation, type VmNic } from '@quorate/core/
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
-import { getNicOptions } from '../backups/devices';
+import { getGuestFields, getNicOptions } from '../backups/devices';
 import type { VmsDeps } from './deps';
 import { LOCATE_TIMEOUT_MS } from './locator';
 import type { PlacementState } from './placement-state';
@@ -63,7 +63,8 @@ const planRestoredNics = async (deps: VmsDeps, restore: Restore, keepsIdentity: 
     const original = originals[index];
     if (original === undefined) return index < originals.length ? nic : { ...nic, slot: freeSlots.shift() };
     const { mac, address: _address, forwards: _forwards, ...options } = original;
-    if (keepsIdentity && deps.allocations.addresses.hasMac(mac))
+    const keepsMac = keepsIdentity && input.nics?.[index]?.mac === undefined;
+    if (keepsMac && deps.allocations.addresses.hasMac(mac))
       throw new AppError('IN_USE', { message: `another VM has the MAC address ${mac}`, hint: NEW_IDENTITY_HINT });
     // Options such as a VLAN tag have no meaning in another network.
     const kept = nic.network.name === networks[index] ? options : { model: options.model };
@@ -76,7 +77,7 @@ const planRestoredNics = async (deps: VmsDeps, restore: Restore, keepsIdentity: 
       ...kept,
       ...Object.fromEntries(requested),
       slot: original.slot,
-      mac: keepsIdentity ? mac : nic.mac,
+      mac: keepsMac ? mac : nic.mac,
     };
   });
 };
@@ -92,7 +93,7 @@ const choosePool = ({ input, cluster }: Restore, preferred: string | undefined, 
 };
 
 /**
- * Plans the identity, NICs, pool and HA setting of a restored VM. `identity` is empty if the VM gets a new ID.
+ * Plans the identity, NICs, pool and HA setting of a restored VM. `identity` has no `id` if the VM gets a new ID.
  *
  * @throws AppError `CONFLICT` if the original still exists, `IN_USE` if another VM has taken one of its addresses,
  *   `INVALID_INPUT` or `NOT_FOUND`.
@@ -104,7 +105,7 @@ export const planRestoredVm = async (deps: VmsDeps, restore: Restore, signal: Ab
   if (original) await requireOriginalGone(deps, template, signal);
   const ha = input.ha ?? (original ? original.ha : false);
   return {
-    identity: original ? { id: template.id } : {},
+    identity: { ...getGuestFields(template.devices), ...(original && { id: template.id }) },
     nics: await planRestoredNics(deps, restore, Boolean(original)),
     pool: choosePool(restore, original ? original.pool : undefined, ha),
     ha,

@@ -40,6 +40,7 @@ import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../
 import { streamUntil } from '../../../platform/rpc/stream';
 import { openConsole } from '../consoles/router';
 import { diskRoutes } from './disks-router';
+import { importProcedures } from './import-router';
 import type { VmsService } from './service';
 
 declare module '../../../platform/rpc/services' {
@@ -146,6 +147,7 @@ export const vmsRouter = t.router({
   clone: taskProcedure('POST', `${VM_PATH}/clone`, 'Clone a stopped VM')
     .input(CloneVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.clone(input, toMutationContext(ctx, signal))),
+  ...importProcedures,
   migrate: taskProcedure(
     'POST',
     `${VM_PATH}/migrate`,

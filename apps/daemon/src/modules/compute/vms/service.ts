@@ -24,6 +24,7 @@ import type { VmsContext, VmsDeps, VmsServiceDeps } from './deps';
 import { createDiskHandlers, createDiskOperations } from './disks';
 import { createEditHandlers, createEditOperations } from './edit';
 import { startFailoverLoop } from './failover';
+import { createImportHandler, createImportOperations } from './import';
 import { createVmLocator } from './locator';
 import { renderVmMetrics } from './metrics';
 import { createMigrationHandler, createMigrations } from './migrate';
@@ -78,6 +79,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
 
   const handlers = [
     ...createProvisioningHandlers(deps, watch),
+    createImportHandler(deps, watch),
     ...createPowerHandlers(deps),
     ...createEditHandlers(deps),
     ...createDiskHandlers(deps),
@@ -105,6 +107,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
         watchVms(deps, signal, options),
       ...createPlacementQueries(deps),
       ...createProvisioning(deps, watch),
+      ...createImportOperations(deps, watch),
       ...power,
       ...createEditOperations(deps, hooks),
       setCloudInit: createCloudInitOperation(deps),

@@ -1,0 +1,144 @@
+'use client';
+
+import {
+  ExportedHardwareSchema,
+  ImportVmInputSchema,
+  importFileName,
+  suggestVmName,
+} from '@quorate/core/api/vm-import';
+import { type Ova, readOva } from '@quorate/core/ova/ova';
+import { Import } from 'lucide-react';
+import { useRef, useState } from 'react';
+import type { z } from 'zod';
+import { vmPagePath } from '../../components/compute-components';
+import { FormCheckbox, FormSelect } from '../../components/form/fields';
+import { FormDialog, NameField } from '../../components/form/form-dialog';
+import { toOptional } from '../../components/form/form-rules';
+import { useApiForm } from '../../components/form/use-api-form';
+import { UploadProgress, useUpload } from '../../components/upload';
+import { useApi } from '../../lib/api-context';
+import { useComputeMutation, useNetworks } from '../../lib/compute-queries';
+import { formatBytes, formatPlural } from '../../lib/format';
+import { navigate } from '../../lib/navigate';
+import { FileField } from '../../ui/file-field';
+import { PlacementFields } from './vm-fields';
+
+type Chosen = { readonly file: File; readonly ova: Ova };
+
+const readChosenFile = (file: File): Promise<Ova> =>
+  readOva({
+    sizeBytes: file.size,
+    read: async ({ offset, length }) => new Uint8Array(await file.slice(offset, offset + length).arrayBuffer()),
+  });
+
+const listSourceNetworks = (chosen: Chosen | null): string[] => [
+  ...new Set(chosen?.ova.vm.nics.map(({ network }) => network)),
+];
+
+/** A dialog that previews an OVA file, uploads it, starts the import, and opens the page of the new VM. */
+export const ImportVmDialog = ({ onClose }: { readonly onClose: () => void }) => {
+  const api = useApi();
+  const networks = useNetworks().data?.networks ?? [];
+  const [chosen, setChosen] = useState<Chosen | null>(null);
+  const [problem, setProblem] = useState<string | null>(null);
+  const sources = listSourceNetworks(chosen);
+  const { form, control } = useApiForm({
+    schema: ImportVmInputSchema,
+    defaultValues: { name: '', node: '', pool: '', keepMacs: false, start: false, targets: [] as string[] },
+    toInput: ({ name, node, pool, targets, ...options }) => ({
+      ...options,
+      name,
+      node: toOptional(node),
+      pool: toOptional(pool),
+      networkMap: sources.map((from, index) => ({ from, to: targets[index] || null })),
+      file: importFileName(suggestVmName(name)),
+      deleteFile: true,
+    }),
+  });
+  const latestFile = useRef<File | null>(null);
+  const chooseFile = async (file: File | null): Promise<void> => {
+    latestFile.current = file;
+    setChosen(null);
+    setProblem(null);
+    const result = file && (await readChosenFile(file).catch((error: Error) => error));
+    if (file === null || result === null || latestFile.current !== file) return;
+    if (result instanceof Error) return setProblem(`This file cannot be imported: ${result.message}.`);
+    form.setValue('name', suggestVmName(result.vm.name));
+    form.setValue('targets', Array(result.vm.nics.length).fill('default'));
+    setChosen({ file, ova: result });
+  };
+  const upload = useUpload(chosen?.file ?? null, () => undefined);
+  const start = useComputeMutation({
+    run: async (input: z.input<typeof ImportVmInputSchema>, idempotency) => {
+      const { file, deleteFile: _, ...options } = input;
+      // The cluster validates the request first, so that the import does not fail after a long upload.
+      await api.vms.planImport.query({ ...options, hardware: ExportedHardwareSchema.parse(chosen?.ova.vm) });
+      await upload.mutation.mutateAsync(file);
+      return api.vms.import.mutate(input, idempotency);
+    },
+    onSuccess: ({ name }) => navigate(vmPagePath(name)),
+  });
+  const targets = [...networks.map(({ name }) => ({ value: name, label: name })), { value: '', label: 'No NIC' }];
+  return (
+    <FormDialog
+      form={form}
+      title="Import VM"
+      description="Create a VM from an OVA file that was exported from VMware or VirtualBox."
+      verb="Import"
+      icon={Import}
+      incompleteReason={chosen === null ? 'Choose an OVA file first.' : null}
+      mutation={start}
+      errorTitle="Failed to import the VM"
+      onSubmit={(input) => start.mutate(input)}
+      onClose={onClose}
+    >
+      <fieldset disabled={start.isPending} className="flex min-w-0 flex-col gap-3">
+        <FileField
+          label="OVA file"
+          accept=".ova"
+          hint={describeFile(chosen)}
+          onFile={(file) => void chooseFile(file)}
+        />
+        {problem !== null && <p role="alert">{problem}</p>}
+        <NameField control={control} name="name" label="Name" />
+        {sources.map((source, index) => (
+          <FormSelect
+            key={source}
+            control={control}
+            name={`targets.${index}`}
+            label={`Network for "${source}"`}
+            options={targets}
+          />
+        ))}
+        <PlacementFields defaultPoolLabel="Default (the node's local pool)" />
+        <FormCheckbox control={control} name="keepMacs">
+          Keep the exported MAC addresses
+        </FormCheckbox>
+        <FormCheckbox control={control} name="start">
+          Start the VM after the import
+        </FormCheckbox>
+      </fieldset>
+      {chosen !== null && <ImportNotes notes={[...chosen.ova.vm.notes, ...chosen.ova.notes]} />}
+      {upload.mutation.isPending && <UploadProgress {...upload.progress} />}
+    </FormDialog>
+  );
+};
+
+const describeFile = (chosen: Chosen | null): string => {
+  if (chosen === null) return 'To resume an interrupted upload, choose the same file again.';
+  const { cpus, memoryBytes, disks, firmware } = chosen.ova.vm;
+  const size = `${formatPlural(cpus, 'vCPU')}, ${formatBytes(memoryBytes)} memory`;
+  return `${size}, ${formatPlural(disks.length, 'disk')}, ${firmware.toUpperCase()}`;
+};
+
+const ImportNotes = ({ notes }: { readonly notes: readonly string[] }) =>
+  notes.length > 0 && (
+    <section aria-label="Not carried over, or changed">
+      <p className="font-medium">Not carried over, or changed</p>
+      <ul className="list-disc pl-5 text-xs break-words text-soft">
+        {notes.map((note) => (
+          <li key={note}>{note}</li>
+        ))}
+      </ul>
+    </section>
+  );
