@@ -22,6 +22,8 @@ const config = { node: { enabled: true, accel: 'tcg', heartbeat: '2s', lease: '1
 const READ_CLOCK = ['FED40008 1 -w 4', 'FED40080 0A0000000180 -w 8', 'FED40088 8101 -w 4', 'FED4004C 1 -w 4'];
 /** The address of the lowest byte of `resetCount` in the response. */
 const BOOT_COUNT_ADDRESS = 'FED4009D';
+/** The firmware accepts only the standard variables under its default GUID. */
+const SETVAR = 'setvar Marker -guid 7c1f5a52-3d0e-4b7a-9c41-52b6e0a8d913';
 
 const canRun = hasQemu() && ['/usr/share/OVMF', '/usr/bin/swtpm'].every(existsSync);
 if (!canRun) process.stderr.write('skipped: vm-firmware needs QEMU, ovmf and swtpm\n');
@@ -58,7 +60,7 @@ describe.runIf(canRun)('UEFI variables and TPM state', { timeout: 300_000 }, () 
     return findNodeProcesses(getCluster().dir).find((entry) => entry.pid === pid)?.dir ?? '';
   };
   const expectState = async (name: string, { bootCount }: { readonly bootCount: number }): Promise<void> => {
-    const commands = [...READ_CLOCK.map((write) => `mm ${write} -n`), 'setvar Marker', `mm ${BOOT_COUNT_ADDRESS} -n`];
+    const commands = [...READ_CLOCK.map((write) => `mm ${write} -n`), SETVAR, `mm ${BOOT_COUNT_ADDRESS} -n`];
     const output = await runInShell(await getVmDir(name), commands);
     expect(output).toContain('C0 FF EE');
     expect(output).toContain(`${BOOT_COUNT_ADDRESS} : 0x0${bootCount}`);
@@ -73,7 +75,7 @@ describe.runIf(canRun)('UEFI variables and TPM state', { timeout: 300_000 }, () 
     await runCli('vm set web --firmware uefi --tpm');
     await runCli('vm stop web --force');
     await runCli('vm start web');
-    await runInShell(await getVmDir('web'), ['setvar Marker -nv -bs =C0FFEE']);
+    await runInShell(await getVmDir('web'), [`${SETVAR} -nv -bs =C0FFEE`]);
     await expectState('web', { bootCount: 1 });
   });
 

@@ -16,6 +16,8 @@ import { openTestNode } from '../testing/test-node';
 const EXTENDED = { tags: ['extended'], timeout: 240_000 };
 const POLL = { timeout: 30_000 };
 const UEFI = { firmware: 'uefi', memoryBytes: 128 * 2 ** 20 } as const;
+/** The firmware accepts only the standard variables under its default GUID. */
+const SETVAR = 'setvar Marker -guid 7c1f5a52-3d0e-4b7a-9c41-52b6e0a8d913';
 const launcher = await createTestLauncher();
 
 const setUp = async (settings: Partial<VmSpec>) => {
@@ -161,7 +163,7 @@ describe.skipIf(installedQemu === null || !hasOvmf || !hasSwtpm)('UEFI', () => {
     const pid = await boot('to skip');
     const terminal = await node.serial(vm);
     const setMarker = async (value: string) => {
-      await terminal.type(`setvar Marker -nv -bs =${value}\r`, '\r\n');
+      await terminal.type(`${SETVAR} -nv -bs =${value}\r`, '\r\n');
       await expect.poll(readMarker, POLL).toBe(value);
     };
     await terminal.type(' ', 'Shell>');
