@@ -66,6 +66,7 @@ const DIALOGS: readonly DialogSpec[] = [
   { name: 'machine-figures', path: '/vms?name=db1&tab=metrics', expectedText: "Total for all of the VM's NICs." },
   { name: 'vm-shutdown', path: '/vms?name=db1', button: 'Shut down…', expectedText: 'ACPI shutdown request' },
   { name: 'vm-backup-create', path: '/vms?name=web1&tab=backups', button: 'Back up now…', expectedText: 'Destination' },
+  { name: 'ssh-key-add', path: '/account', button: 'Add SSH key…', expectedText: 'Public key' },
   { name: 'image-add', path: '/images?new=1', expectedText: 'Use a cloud image' },
   { name: 'catalog-add', path: '/images', button: 'Add catalog', expectedText: 'Base URL of the images.' },
   { name: 'pool-add', path: '/storage?new=1', expectedText: 'such as NFS' },

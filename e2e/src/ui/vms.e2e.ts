@@ -77,7 +77,7 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX_IMAGE))(
       await saveScreenshot(page, 'first-machine-images');
       await clickLink('VMs');
       await vmsPage.press('Create your first VM');
-      const user = await page.getByLabel('User').inputValue();
+      const user = await page.getByLabel('User', { exact: true }).inputValue();
       const password = await page.getByLabel('Password').inputValue();
       // Place the VM on the replica that serves the dashboard, so that a later test can interrupt both at once.
       await page.getByText('Advanced options').click();

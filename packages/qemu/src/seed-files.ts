@@ -13,10 +13,12 @@ const BOUNDARY = 'quorate-vendor-data';
 export const renderSeedFiles = (state: SeedState) => {
   const { instanceId, hostname, userDataBase64, network } = state;
   const config = `#cloud-config\n${toYaml({ hostname, manage_etc_hosts: 'localhost', ...buildUserConfig(state) })}`;
+  // NoCloud requires user data. A copy of the settings serves guests that ignore vendor data, such as `tiny-linux`.
+  // cloud-init accepts a `user` without a name, but reports a degraded status if the user data has one.
+  const defaultUserData = state.user === null && hasCredentials(state) ? '#cloud-config\n{}\n' : config;
   return {
     'meta-data': toYaml({ 'instance-id': instanceId, 'local-hostname': hostname }),
-    // NoCloud requires this file. The copy of the settings serves guests that ignore vendor data, such as `tiny-linux`.
-    'user-data': userDataBase64 === null ? config : Buffer.from(userDataBase64, 'base64'),
+    'user-data': userDataBase64 === null ? defaultUserData : Buffer.from(userDataBase64, 'base64'),
     'vendor-data': buildVendorData(config, buildBootHook(state)),
     ...(network !== null && { 'network-config': network }),
     [STATE_FILE]: JSON.stringify(state),
@@ -35,8 +37,11 @@ const buildVendorData = (config: string, bootHook: string | null): string => {
   ].join('');
 };
 
-const buildUserConfig = ({ user: name, passwordHash, sshKeys, userDataBase64 }: SeedState) => {
-  if (name === null && passwordHash === null && sshKeys.length === 0)
+const hasCredentials = ({ passwordHash, sshKeys }: SeedState): boolean => passwordHash !== null || sshKeys.length > 0;
+
+const buildUserConfig = (state: SeedState) => {
+  const { user: name, passwordHash, sshKeys, userDataBase64 } = state;
+  if (name === null && !hasCredentials(state))
     // Without the empty list, cloud-init creates the image's default user with sudo rights, or locks its password.
     // cloud-init 22.4 obeys the empty list but logs a schema warning about it. User data may rely on the default user.
     return userDataBase64 === null ? { users: [] } : {};

@@ -72,7 +72,8 @@ export const parseJson = (text: string | null | undefined): unknown => {
 
 /**
  * Formats a value as JSON, which is valid YAML and keeps strings such as MACs from being parsed as numbers or booleans.
- * Characters outside ASCII become YAML escapes, because cloud-init corrupts them in a MIME part.
+ * Characters outside ASCII become YAML escapes, because cloud-init corrupts them in a MIME part
+ * (findings/cloud-init-mime-utf8.sh).
  */
 export const toYaml = (value: object): string => {
   const toEscape = (char: string) => `\\U${(char.codePointAt(0) ?? 0).toString(16).padStart(8, '0')}`;

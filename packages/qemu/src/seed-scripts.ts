@@ -46,7 +46,8 @@ fi
  *
  * An existing account is edited directly, because cloud-init cannot remove a key, and because its user module would
  * also reset the accounts of the user data. That module runs again only to create a missing account. No process of the
- * user runs this early in the boot, so the checks for symbolic links have no race.
+ * user runs this early in the boot, so the checks for symbolic links have no race. The default user is read from the
+ * image's files, because `cloud-init query` omits `system_info`.
  */
 const applyResets = ({ user, passwordHash, sshKeys, replacedKeys, passwordResetId, keyResetId }: SeedState): string => {
   const resets = [
@@ -55,7 +56,10 @@ const applyResets = ({ user, passwordHash, sshKeys, replacedKeys, passwordResetI
   ];
   return `
 decode() { echo "$1" | base64 -d; }
-default_user() { cloud-init query "$1.system_info.default_user.name" 2>/dev/null; }
+default_user() {
+  cat /etc/cloud/cloud.cfg /etc/cloud/cloud.cfg.d/*.cfg | tr -d "\\"'" |
+    awk '$1 == "default_user:" { inside = 1 } inside && $1 == "name:" { name = $2; inside = 0 } END { print name }'
+}
 reset_password() { echo "$user:$(decode ${encode([passwordHash ?? '!'])})" | chpasswd -e; }
 reset_keys() {
   dir=$(awk -F: -v user="$user" '$1 == user { print $6 }' /etc/passwd)/.ssh
@@ -71,7 +75,7 @@ reset_keys() {
 apply() {
   marker=/var/lib/cloud/data/quorate-$(decode "$2")
   [ ! -e "$marker" ] || return 0
-  user=${user === null ? '$(default_user merged_system_cfg || default_user merged_cfg)' : `$(decode ${encode([user])})`}
+  user=${user === null ? '$(default_user)' : `$(decode ${encode([user])})`}
   if id "$user" >/dev/null 2>&1; then "$1" || exit 1; else rm -f "$sem/config_users_groups"; fi
   touch "$marker"
 }

@@ -5,6 +5,7 @@ import { roleAllows } from '@quorate/core/access/role-allows';
 import type { ReactNode } from 'react';
 import { useNow } from '../components/clock';
 import { type CurrentUser, type PageContext, PageContextProvider } from '../components/page-context';
+import { RequestWarningsBanner } from '../components/request-warnings-banner';
 import { SuspendedBanner } from '../components/suspended-banner';
 import { UnconfirmedChangesBanner } from '../components/unconfirmed-changes-banner';
 import { capitalize } from '../lib/format';
@@ -58,6 +59,7 @@ export const AppFrame = ({ title, description, actions, ownHeading = false, chil
       {fault === null && <SlowBanner status={status} />}
       {fault === null && <SuspendedBanner healthChecks={status.healthChecks} />}
       <UnconfirmedChangesBanner />
+      <RequestWarningsBanner />
       {!ownHeading && (
         <div className="flex flex-wrap items-end gap-x-4 gap-y-2">
           <div className="flex min-w-0 grow flex-col gap-0.5">

@@ -6,6 +6,7 @@ import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { type Trpc, useTRPC } from './api-context';
 import { useLive } from './live/live-context';
 import { derivedQueryKey } from './query-options';
+import { reportResponseWarnings } from './request-warnings';
 import { useApiMutation } from './use-api-mutation';
 
 export const POLL_MS = 3_000;
@@ -60,6 +61,9 @@ export const useNetworks = () => {
   return useQuery(trpc.networks.list.queryOptions(undefined, { refetchInterval: POLL_MS }));
 };
 
+/** Returns the SSH keys that the current user has saved. */
+export const useSavedSshKeys = () => useQuery(useTRPC().sshKeys.list.queryOptions());
+
 /** Polls the backups of the named VM, or of all VMs if no name is given. */
 export const useVmBackups = (vm?: string) => {
   const trpc = useTRPC();
@@ -96,6 +100,7 @@ export const useRefreshCompute = (): (() => void) => {
       trpc.images.pathFilter(),
       trpc.imageCatalogs.pathFilter(),
       trpc.networks.pathFilter(),
+      trpc.sshKeys.pathFilter(),
       trpc.schedules.pathFilter(),
       trpc.backups.status.pathFilter(),
       trpc.events.list.infiniteQueryFilter({ type: 'vm' }),
@@ -104,6 +109,15 @@ export const useRefreshCompute = (): (() => void) => {
   };
 };
 
-/** Like `useApiMutation`, but refetches all compute queries after the change has succeeded or failed. */
-export const useComputeMutation: typeof useApiMutation = (options) =>
-  useApiMutation({ ...options, onSettled: useRefreshCompute() });
+/** Like `useApiMutation`, but shows the response's warnings, and refetches all compute queries after the change. */
+export const useComputeMutation: typeof useApiMutation = (options) => {
+  const queryClient = useQueryClient();
+  const refresh = useRefreshCompute();
+  return useApiMutation({
+    ...options,
+    onSettled: (response) => {
+      reportResponseWarnings(queryClient, response);
+      refresh();
+    },
+  });
+};

@@ -5,6 +5,7 @@
 
 const toSet = (names: string): ReadonlySet<string> => new Set(names.split(/\s+/));
 
+// terminology-ignore: These are the names of accounts.
 const SYSTEM_ACCOUNTS = toSet(`_apt adm backup bin chrony cron daemon dbus ftp games guest halt irc landscape list lp
   lxd mail man messagebus news nobody ntp operator polkitd pollinate proxy shutdown sshd sync sys syslog tcpdump tss
   uucp uuidd www-data`);

@@ -12,6 +12,7 @@ import { OidcIdentityPanel } from './oidc-identity-panel';
 import { OwnSessionsPanel } from './own-sessions-panel';
 import { PasskeysPanel } from './passkeys-panel';
 import { PasswordPanel } from './password-panel';
+import { SshKeysPanel } from './ssh-keys-panel';
 import { type TwoFactorAction, TwoFactorDialog } from './two-factor-dialog';
 
 /** The Account page, where users manage their own password, 2FA, passkeys, single sign-on link and sessions. */
@@ -55,6 +56,9 @@ const AccountPanels = ({
         <p>Your identity provider manages your password and two-factor authentication.</p>
       </Notice>
     )}
+    <div className="min-w-0 xl:col-span-2">
+      <SshKeysPanel />
+    </div>
     <div className="min-w-0 xl:col-span-2">
       <OwnSessionsPanel disabledReason={disabledReason} />
     </div>

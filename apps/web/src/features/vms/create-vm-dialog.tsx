@@ -4,7 +4,6 @@ import type { CloudInit } from '@quorate/core/api/cloud-init';
 import type { Catalog } from '@quorate/core/api/image-catalogs';
 import type { Image } from '@quorate/core/api/images';
 import { CreateVmInputSchema } from '@quorate/core/api/vms';
-import { useQuery } from '@tanstack/react-query';
 import { Plus } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';
 import { LINK_CLASSES } from '../../components/compute-components';
@@ -12,8 +11,9 @@ import { FormCheckbox, FormSelect, FormText, FormTextArea } from '../../componen
 import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import { PageLink } from '../../components/page-link';
-import { useApi, useTRPC } from '../../lib/api-context';
-import { useComputeMutation, useNodes, usePools } from '../../lib/compute-queries';
+import { useApi } from '../../lib/api-context';
+import { useComputeMutation, useNodes, usePools, useSavedSshKeys } from '../../lib/compute-queries';
+import { CloudInitFileFields } from './cloud-init-dialog';
 import { listImageChoices } from './image-choices';
 import {
   createInitialDraft,
@@ -66,6 +66,8 @@ export const CreateVmDialog = ({ images, catalogs, existingNames, onCreated, onC
       'cloudInit.user': 'user',
       'cloudInit.password': 'password',
       'cloudInit.sshKeys': 'sshKeys',
+      'cloudInit.userData': 'userData',
+      'cloudInit.networkConfig': 'networkConfig',
     },
     messages: { memoryMib: MEMORY_MESSAGE, diskGib: DISK_MESSAGE },
   });
@@ -138,6 +140,7 @@ export const CreateVmDialog = ({ images, catalogs, existingNames, onCreated, onC
         <summary className="w-fit rounded-sm font-medium text-accent select-none">Advanced options</summary>
         <div className="mt-3 flex flex-col gap-3">
           {supportsCloudInit(image) && <UserFields />}
+          {supportsSsh(image) && <CloudInitFileFields />}
           <PlacementFields
             defaultPoolLabel={
               draft.ha ? 'Automatic (shared pool with the most free space)' : "Default (the node's local pool)"
@@ -157,7 +160,7 @@ export const CreateVmDialog = ({ images, catalogs, existingNames, onCreated, onC
 
 const SshKeysField = () => {
   const { control } = useFormContext<VmDraft>();
-  const savedNames = (useQuery(useTRPC().sshKeys.list.queryOptions()).data?.keys ?? []).map(({ name }) => name);
+  const savedNames = (useSavedSshKeys().data?.keys ?? []).map(({ name }) => name);
   const hint =
     savedNames.length === 0
       ? 'Paste one public key per line, such as the content of ~/.ssh/id_ed25519.pub.'

@@ -116,6 +116,7 @@ export type VmOperation =
   | 'resume'
   | 'edit'
   | 'resize'
+  | 'cloudInit'
   | 'snapshot'
   | 'clone'
   | 'saveImage'

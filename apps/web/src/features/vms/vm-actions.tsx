@@ -1,11 +1,13 @@
 'use client';
 
+/** The actions on a VM, shared by the list of VMs and the page of one VM. */
 import type { Vm } from '@quorate/core/api/vms';
 import {
   ArrowRightLeft,
   Copy,
   Disc,
   HardDrive,
+  KeyRound,
   type LucideIcon,
   Pause,
   Pencil,
@@ -22,8 +24,8 @@ import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
 import type { MenuAction } from '../../ui/action-menu';
+import { CloudInitDialog } from './cloud-init-dialog';
 import { getBlockedReason, isOff } from './describe-vm';
-/** The actions on a VM, shared by the list of VMs and the page of one VM. */
 import { SaveImageDialog } from './save-image-dialog';
 import {
   CloneDialog,
@@ -46,6 +48,7 @@ const DIALOGS = {
   resize: ResizeDiskDialog,
   clone: CloneDialog,
   saveImage: SaveImageDialog,
+  cloudInit: CloudInitDialog,
   migrate: MigrateDialog,
   delete: DeleteDialog,
 } as const;
@@ -63,6 +66,7 @@ const ACTION_DISPLAY: Readonly<Record<VmAction, { readonly label: string; readon
   resize: { label: 'Resize disk…', icon: HardDrive },
   clone: { label: 'Clone…', icon: Copy },
   saveImage: { label: 'Save as image…', icon: Disc },
+  cloudInit: { label: 'Reset keys or password…', icon: KeyRound },
   pause: { label: 'Pause', icon: Pause },
   resume: { label: 'Resume', icon: Play },
   reset: { label: 'Reset…', icon: RotateCcw },
@@ -84,6 +88,7 @@ const listOfferedActions = (vm: Vm): readonly VmAction[] => {
     'resize',
     'clone',
     'saveImage',
+    'cloudInit',
     ...(isPaused ? [] : (['pause'] as const)),
     'reset',
     'stop',

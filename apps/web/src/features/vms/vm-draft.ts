@@ -17,6 +17,7 @@ import {
 import { formatForward } from '../../components/compute-components';
 import { toNumber } from '../../components/form/form-rules';
 import { formatBytes, formatPlural } from '../../lib/format';
+import { type CloudInitFilesDraft, EMPTY_CLOUD_INIT_FILES, toCloudInitFiles, toSshKeys } from './cloud-init-draft';
 import type { ImageChoice } from './image-choices';
 
 export const MIB = 2 ** 20;
@@ -40,24 +41,25 @@ export const NEW_NIC: NicDraft = { network: 'default', forwards: '', model: '', 
 /** The form values of the table of VM settings. An empty string leaves the setting at its default. */
 export type SettingDrafts = { readonly [Name in VmSettingName]: string };
 /** The values of the Create VM form. Numbers are held as the text that the user typed. */
-export type VmDraft = SettingDrafts & {
-  readonly name: string;
-  /** The image name, or an empty string for an empty disk. */
-  readonly image: string;
-  readonly cpus: string;
-  readonly memoryMib: string;
-  /** The disk size, or an empty string to use the size of the image. */
-  readonly diskGib: string;
-  readonly user: string;
-  readonly password: string;
-  readonly sshKeys: string;
-  /** The node name, or an empty string to let the cluster choose. */
-  readonly node: string;
-  readonly pool: string;
-  readonly nics: NicDraft[];
-  readonly ha: boolean;
-  readonly start: boolean;
-};
+export type VmDraft = SettingDrafts &
+  CloudInitFilesDraft & {
+    readonly name: string;
+    /** The image name, or an empty string for an empty disk. */
+    readonly image: string;
+    readonly cpus: string;
+    readonly memoryMib: string;
+    /** The disk size, or an empty string to use the size of the image. */
+    readonly diskGib: string;
+    readonly user: string;
+    readonly password: string;
+    readonly sshKeys: string;
+    /** The node name, or an empty string to let the cluster choose. */
+    readonly node: string;
+    readonly pool: string;
+    readonly nics: NicDraft[];
+    readonly ha: boolean;
+    readonly start: boolean;
+  };
 
 /** Returns the form values that depend on the image. An undefined image means an empty disk. */
 export const getImageDefaults = (
@@ -95,6 +97,7 @@ export const createInitialDraft = (images: readonly ImageChoice[], existingNames
   name: findUnusedName('vm', existingNames),
   password: generatePassword(),
   sshKeys: '',
+  ...EMPTY_CLOUD_INIT_FILES,
   node: '',
   pool: '',
   nics: [NEW_NIC],
@@ -184,7 +187,8 @@ export const gibToBytes = (text: string): number => Math.ceil((Number(text) * GI
  */
 export const toCreateVmInput = (draft: VmDraft, image: ImageChoice | undefined): Omit<CreateVmInput, 'spread'> => {
   const { name, user, password, node, pool, ha, start } = draft;
-  const sshKeys = supportsSsh(image) ? draft.sshKeys.split('\n').flatMap((line) => line.trim() || []) : [];
+  const sshKeys = supportsSsh(image) ? toSshKeys(draft.sshKeys) : [];
+  const files = supportsSsh(image) ? toCloudInitFiles(draft) : {};
   return {
     name,
     cpus: toNumber(draft.cpus),
@@ -196,7 +200,14 @@ export const toCreateVmInput = (draft: VmDraft, image: ImageChoice | undefined):
     ...(image === undefined ? {} : image.format === 'iso' ? { iso: image.name } : { image: image.name }),
     ...(draft.diskGib === '' ? {} : { diskBytes: gibToBytes(draft.diskGib) }),
     ...(supportsCloudInit(image)
-      ? { cloudInit: { user: user || getImageDefaults(image).user, sshKeys, ...(password === '' ? {} : { password }) } }
+      ? {
+          cloudInit: {
+            user: user || getImageDefaults(image).user,
+            sshKeys,
+            ...files,
+            ...(password === '' ? {} : { password }),
+          },
+        }
       : {}),
     ...(node === '' ? {} : { node }),
     ...(pool === '' ? {} : { pool }),

@@ -66,6 +66,15 @@ const inspectPart = (part: Part, content: UserDataContent): readonly Part[] => {
     );
   if (part.type?.startsWith('multipart/') || (part.depth === 0 && /mime-version:/i.test(text.slice(0, 4_096)))) {
     const parts = splitMime(text, part.depth + 1);
+    if (parts !== null && /\P{ASCII}/u.test(text))
+      // See findings/cloud-init-mime-utf8.sh.
+      content.problems.push({
+        ...invalid(
+          part,
+          'has characters outside ASCII in a MIME part, which cloud-init corrupts. Use Base64 for that part',
+        ),
+        isFatal: false,
+      });
     if (parts !== null) return parts.length > 0 ? parts : fail('is a MIME message without parts. Check its boundary');
   }
   const type = part.type === null || GENERIC_TYPE.test(part.type) ? detectType(text) : part.type;

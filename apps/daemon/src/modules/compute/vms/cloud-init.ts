@@ -156,6 +156,7 @@ const planChange = async (
       hint: 'Save a key with "quorate ssh-key create NAME FILE".',
     });
   const settings = await toSeedSettings(input, savedKeys);
+  if (hasCredentials(settings)) settings.user ??= await findFirstUser(deps, spec, signal);
   const change = {
     ...(settings.user !== null && { user: settings.user }),
     ...(settings.passwordHash !== null && { passwordHash: settings.passwordHash }),
@@ -182,6 +183,15 @@ const planChange = async (
       message: 'If the guest has already booted, cloud-init does not repeat the steps that run once, such as "runcmd".',
     });
   return { payload: { change: { ...change, id: randomBytes(8).toString('hex') } }, secrets: ['change'], warnings };
+};
+
+/** Returns the image's user for a VM that was created without a user. Null keeps the user that the seed has. */
+const findFirstUser = async ({ pools }: VmsDeps, spec: VmSpec, signal: AbortSignal): Promise<string | null> => {
+  const image = spec.disks[0]?.image;
+  // A VM of 0.3.2 may have a user that its record does not name. Such a VM has no summary until its first change.
+  const isUserKnown = spec.cloudInit !== undefined && spec.cloudInit.changeId === undefined;
+  if (!isUserKnown || spec.loginUser !== undefined || !image) return null;
+  return (await pools.image(image, signal)).defaults.user ?? null;
 };
 
 /** Creates the job handler that writes changed cloud-init settings to a VM's seed. */

@@ -1,0 +1,134 @@
+'use client';
+
+/** The dialog that changes a VM's cloud-init settings, and the fields that it shares with the Create VM dialog. */
+import { SetCloudInitInputSchema } from '@quorate/core/api/cloud-init';
+import type { Vm } from '@quorate/core/api/vms';
+import { KeyRound } from 'lucide-react';
+import { useFormContext } from 'react-hook-form';
+import { FormCheckbox, FormText, FormTextArea } from '../../components/form/fields';
+import { FormDialog } from '../../components/form/form-dialog';
+import { useApiForm } from '../../components/form/use-api-form';
+import { useApi } from '../../lib/api-context';
+import { useComputeMutation, useSavedSshKeys } from '../../lib/compute-queries';
+import { type CloudInitFilesDraft, EMPTY_CLOUD_INIT_FILES, toCloudInitFiles, toSshKeys } from './cloud-init-draft';
+
+const INITIAL_DRAFT = {
+  ...EMPTY_CLOUD_INIT_FILES,
+  user: '',
+  password: '',
+  sshKeys: '',
+  useSavedKeys: false,
+  removesUserData: false,
+  removesNetworkConfig: false,
+};
+
+const toChanges = (draft: typeof INITIAL_DRAFT) => ({
+  ...(draft.user !== '' && { user: draft.user }),
+  ...(draft.password !== '' && { password: draft.password }),
+  ...(draft.sshKeys.trim() !== '' && { sshKeys: toSshKeys(draft.sshKeys) }),
+  ...(draft.useSavedKeys && { useSavedKeys: true }),
+  ...(draft.removesUserData && { userData: null }),
+  ...(draft.removesNetworkConfig && { networkConfig: null }),
+  ...toCloudInitFiles(draft),
+});
+
+/** Resets the SSH keys or the password of a VM, or replaces its user data or network configuration. */
+export const CloudInitDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClose: () => void }) => {
+  const api = useApi();
+  const savedKeyNames = useSavedSshKeys().data?.keys.map(({ name }) => name) ?? [];
+  const toInput = (draft: typeof INITIAL_DRAFT) => ({ name: vm.name, ...toChanges(draft) });
+  const { form, control, values } = useApiForm({
+    schema: SetCloudInitInputSchema,
+    defaultValues: INITIAL_DRAFT,
+    toInput,
+  });
+  const save = useComputeMutation({
+    run: (input: ReturnType<typeof toInput>, idempotency) => api.vms.setCloudInit.mutate(input, idempotency),
+    onSuccess: onClose,
+    gcTime: 0,
+  });
+  return (
+    <FormDialog
+      form={form}
+      title={`Reset the SSH keys or password of ${vm.name}`}
+      description="Empty fields keep their values. The guest applies the change when you next start or reboot the VM in Quorate. Its SSH host keys are kept, and one-time scripts do not run again."
+      verb="Save"
+      icon={KeyRound}
+      incompleteReason={Object.keys(toChanges(values)).length === 0 ? 'Enter a change.' : null}
+      mutation={save}
+      errorTitle="Failed to update the cloud-init settings"
+      onSubmit={(input) => save.mutate(input)}
+      onClose={onClose}
+    >
+      <FormTextArea
+        control={control}
+        name="sshKeys"
+        label="SSH keys"
+        rows={2}
+        hint="These keys replace the keys that Quorate installed. Keys that were added in the guest are kept."
+      />
+      {savedKeyNames.length > 0 && (
+        <FormCheckbox control={control} name="useSavedKeys">
+          Use my saved keys ({savedKeyNames.join(', ')})
+        </FormCheckbox>
+      )}
+      <FormText control={control} name="password" label="New password" type="password" autoComplete="new-password" />
+      <details>
+        <summary className="w-fit rounded-sm font-medium text-accent select-none">Advanced options</summary>
+        <div className="mt-3 flex flex-col gap-3">
+          <FormText
+            control={control}
+            name="user"
+            label="Guest user"
+            mono
+            placeholder="Current user"
+            autoComplete="off"
+          />
+          <CloudInitFileFields />
+          {vm.cloudInit?.hasUserData !== false && (
+            <FormCheckbox control={control} name="removesUserData">
+              Remove the current cloud-init user data
+            </FormCheckbox>
+          )}
+          {vm.cloudInit?.hasNetworkConfig !== false && (
+            <FormCheckbox control={control} name="removesNetworkConfig">
+              Let Quorate configure the guest's NICs
+            </FormCheckbox>
+          )}
+        </div>
+      </details>
+    </FormDialog>
+  );
+};
+
+/** The fields for user data and network configuration. The surrounding form must have `CloudInitFilesDraft`. */
+export const CloudInitFileFields = () => {
+  const { control, watch } = useFormContext<CloudInitFilesDraft>();
+  const hasFiles = watch(['userData', 'networkConfig']).some((text) => text !== '');
+  return (
+    <>
+      <FormTextArea
+        control={control}
+        name="userData"
+        label="Cloud-init user data"
+        rows={3}
+        spellCheck={false}
+        placeholder="#cloud-config"
+        hint="The guest receives this text unchanged. Quorate keeps the text secret and cannot show it again."
+      />
+      <FormTextArea
+        control={control}
+        name="networkConfig"
+        label="Cloud-init network configuration"
+        rows={2}
+        spellCheck={false}
+        hint="Use version 1 or 2. If this field is empty, Quorate configures the NICs of a new VM."
+      />
+      {hasFiles && (
+        <FormCheckbox control={control} name="allowInvalid">
+          Accept these files even if they fail validation
+        </FormCheckbox>
+      )}
+    </>
+  );
+};

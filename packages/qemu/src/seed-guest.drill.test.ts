@@ -1,0 +1,136 @@
+/** Runs the cloud-init of the Debian test guest on seeds. A chroot needs seconds for each boot, and a VM needs minutes. */
+import { execFile } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { appendFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { gzipSync } from 'node:zlib';
+import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
+import type { SeedSettings } from '@quorate/core/compute/seed-calls';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { parse } from 'yaml';
+import { renderSeedFiles } from './seed-files';
+import { adaptSeedState, changeSeedState, newSeedState, type SeedState } from './seed-state';
+
+const IMAGE = join(import.meta.dirname, '../../../.quorate/tools/debian-guest.qcow2');
+const canRun = process.getuid?.() === 0 && existsSync(IMAGE);
+if (!canRun)
+  process.stderr.write('skipped: seed-guest needs root and the Debian guest that "npm run test:all" builds\n');
+
+const run = promisify(execFile);
+const createKey = (letter: string, comment = letter) =>
+  `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${letter.repeat(43)} ${comment}`;
+const FIRST_KEY = `from="10.0.0.0/8",command="echo \\"a b\\"" ${createKey('A', "Zoë's 🔑")}`;
+const NIC = { network: DEFAULT_NETWORK, mac: '52:54:00:00:00:01', address: '10.92.0.3', forwards: [] };
+const USER_DATA = `#cloud-config
+users: [{name: bob, lock_passwd: false, hashed_passwd: $6$bob}]
+ssh_authorized_keys: ["${createKey('B')}"]
+bootcmd: ["echo boot >>/log", "cloud-init-per instance once sh -c 'echo per >>/log'"]
+runcmd: ["echo run >>/log"]
+`;
+
+describe.runIf(canRun)('real cloud-init', { timeout: 600_000 }, () => {
+  let dir: string;
+  beforeAll(async () => {
+    dir = mkdtempSync(join(tmpdir(), 'quorate-cloud-init-'));
+    // The offset of the root file system is set in scripts/debian-guest/build.sh.
+    const extract = `qemu-img convert -O raw "$0" raw && mkdir image &&
+      debugfs -R 'rdump /usr /etc /var /root /home image' 'raw?offset=33554432' && rm raw &&
+      for link in bin sbin lib lib64; do ln -s usr/$link image/$link; done`;
+    await run('sh', ['-c', extract, IMAGE], { cwd: dir });
+  }, 300_000);
+  afterAll(() => rmSync(dir, { recursive: true, force: true }));
+
+  const createGuest = (name: string) => {
+    const vm = { id: randomUUID(), name, nics: [NIC] };
+    const guestDir = join(dir, name);
+    const path = (file: string) => join(guestDir, 'disk', file);
+    const read = (file: string) => readFileSync(path(file), 'utf8');
+    const boot = async (state: SeedState): Promise<void> => {
+      mkdirSync(join(guestDir, 'seed'), { recursive: true });
+      for (const [file, content] of Object.entries(renderSeedFiles(state)))
+        writeFileSync(join(guestDir, 'seed', file), content);
+      const script = join(import.meta.dirname, 'testing/run-cloud-init.sh');
+      const namespaces = ['--mount', '--pid', '--uts', '--net', '--fork', '--kill-child'];
+      await run('unshare', [...namespaces, 'sh', script, join(dir, 'image'), guestDir, NIC.mac]);
+      const { v1: status } = JSON.parse(readFileSync(join(guestDir, 'status.json'), 'utf8'));
+      expect(
+        ['init-local', 'init', 'modules-config', 'modules-final'].flatMap((stage) => status[stage].errors),
+      ).toEqual([]);
+    };
+    return {
+      vm,
+      path,
+      read,
+      boot,
+      newSeed: (settings: Partial<SeedSettings>) => newSeedState(vm, settings),
+      getHash: (user: string) => new RegExp(`^${user}:([^:]*)`, 'm').exec(read('etc/shadow'))?.[1],
+      getKeys: (user: string) => read(`home/${user}/.ssh/authorized_keys`).trim().split('\n'),
+      getHostKey: () => read('etc/ssh/ssh_host_ed25519_key.pub'),
+    };
+  };
+
+  it('merges user data with the vendor data, and repeats nothing after resets and a network change', async () => {
+    const guest = createGuest('web');
+    const userDataBase64 = gzipSync(USER_DATA).toString('base64');
+    const first = guest.newSeed({ user: 'ada', passwordHash: '$6$first', sshKeys: [FIRST_KEY], userDataBase64 });
+    await guest.boot(first);
+    expect(guest.getKeys('ada')).toEqual([FIRST_KEY, createKey('B')]);
+    expect(['ada', 'bob'].map(guest.getHash)).toEqual(['$6$first', '$6$bob']);
+    const hostKey = guest.getHostKey();
+    appendFileSync(guest.path('home/ada/.ssh/authorized_keys'), createKey('C'));
+
+    const change = { id: 'a', passwordHash: '$6$second', sshKeys: [createKey('D', '$(touch /x) ë')] };
+    const reset = changeSeedState(first, change, guest.vm);
+    await guest.boot(reset);
+    expect(guest.getKeys('ada')).toEqual([createKey('B'), createKey('C'), ...change.sshKeys]);
+    expect(guest.getHash('ada')).toBe('$6$second');
+
+    writeFileSync(
+      guest.path('etc/shadow'),
+      guest.read('etc/shadow').replace(/\$6\$(second|bob)/g, () => '$6$own'),
+    );
+    const network = { ...DEFAULT_NETWORK, mtu: 1_400, dns: ['192.0.2.1'], searchDomains: ['example.com'] };
+    const edited = { ...guest.vm, nics: [{ ...NIC, network }] };
+    await guest.boot(changeSeedState(reset, { id: 'b', sshKeys: [createKey('E')] }, edited));
+    expect(parse(guest.read('etc/netplan/50-cloud-init.yaml')).network.ethernets.eth0).toMatchObject({
+      mtu: 1_400,
+      nameservers: { addresses: ['192.0.2.1'], search: ['example.com'] },
+    });
+    expect(guest.getKeys('ada')).toEqual(['B', 'C', 'E'].map((letter) => createKey(letter)));
+    expect(['ada', 'bob'].map(guest.getHash)).toEqual(['$6$own', '$6$own']);
+    expect(guest.getHostKey()).toBe(hostKey);
+    expect(guest.read('log')).toBe('boot\nper\nrun\nboot\nboot\n');
+  });
+
+  it("creates the image's default user in a reset of a VM without users, and later resets that user", async () => {
+    const guest = createGuest('locked');
+    await guest.boot(guest.newSeed({}));
+    const reset = changeSeedState(guest.newSeed({}), { id: 'a', sshKeys: [createKey('A')] }, guest.vm);
+    await guest.boot(reset);
+    expect(guest.getKeys('debian')).toEqual([createKey('A')]);
+    await guest.boot(changeSeedState(reset, { id: 'b', sshKeys: [createKey('B')] }, guest.vm));
+    expect(guest.getKeys('debian')).toEqual([createKey('B')]);
+  });
+
+  it('creates a user with the name of a system group, and gives a clone only a new identity', async () => {
+    const guest = createGuest('original');
+    const userDataBase64 = Buffer.from(USER_DATA).toString('base64');
+    const networkConfig = `network: {version: 1, config: [{type: physical, name: eth0, mac_address: "${NIC.mac}", mtu: 1300}]}`;
+    const seed = guest.newSeed({ user: 'staff', passwordHash: '$6$first', userDataBase64, networkConfig });
+    await guest.boot(seed);
+    expect(guest.read('etc/netplan/50-cloud-init.yaml')).toContain('mtu: 1300');
+    const hostKey = guest.getHostKey();
+    writeFileSync(
+      guest.path('etc/shadow'),
+      guest.read('etc/shadow').replace('$6$first', () => '$6$own'),
+    );
+
+    const id = randomUUID();
+    await guest.boot(adaptSeedState(seed, { ...guest.vm, id, name: 'clone' }));
+    expect(guest.getHash('staff')).toBe('$6$own');
+    expect(guest.getHostKey()).not.toBe(hostKey);
+    expect(['etc/hostname', 'etc/machine-id'].map(guest.read)).toEqual(['clone\n', `${id.replaceAll('-', '')}\n`]);
+  });
+});
