@@ -101,6 +101,17 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
     execFileSync('qemu-img', ['compare', '-F', 'qcow2', join(dir, 'boot.raw'), volume]);
   });
 
+  it('gives a UEFI guest its variable store and a TPM', { tags: ['extended'] }, async ({ skip }) => {
+    const disks = [{ image: join(dir, 'boot.raw') }];
+    await buildOva(join(dir, 'uefi.ova'), { name: 'uefi', firmware: 'uefi', secureBoot: true, tpm: true, disks });
+    const preview = await importVm('uefi.ova', '--dry-run');
+    skip(/ovmf|swtpm/i.test(preview.err), 'OVMF or swtpm is not installed');
+    expect(await importVm('uefi.ova', '--start')).toMatchObject({ status: 0 });
+    const vm = await query(VmSchema, 'vms.get', { name: 'uefi' });
+    expect(vm).toMatchObject({ state: 'running', firmware: 'uefi', secureBoot: true, tpm: true });
+    expect((await readState()).volumes.filter((name) => name.startsWith('uefi-'))).toHaveLength(3);
+  });
+
   it.each(['pax', 'gnu', 'ustar'])('reads long paths in the %s format of tar', async (format) => {
     const folder = `${format}-${'x'.repeat(100)}`;
     mkdirSync(join(dir, folder));

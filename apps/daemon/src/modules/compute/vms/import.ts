@@ -67,7 +67,7 @@ async function* verify(content: AsyncIterable<Uint8Array>, { name, length, check
     if (remaining === 0 && hash?.digest('hex') !== checksum?.hex)
       throw new AppError('OVA_INVALID', {
         message: `checksum mismatch: ${name} does not match the manifest of the export`,
-        hint: 'Download or export the VM again. If you edited the file on purpose, update or remove the manifest (.mf).',
+        hint: 'Download or export the VM again. If you edited the file, update or remove the manifest (.mf).',
       });
     yield chunk;
   }
@@ -183,7 +183,7 @@ export const createImportOperations = (deps: VmsDeps, watch: (task: VmTask) => v
       return (await planVm(deps, { hardware, contentBytes: 0, options }, context)).plan;
     throw new AppError('INVALID_INPUT', { message: 'an import plan requires either "file" or "hardware"' });
   },
-  /** Starts an import. Throws `OVA_INVALID`, `NOT_FOUND`, `CONFLICT`, `IN_USE`, `QUOTA_EXCEEDED` and placement errors. */
+  /** Starts an import. Throws `OVA_INVALID`, `IN_USE`, and the same errors as the creation of a VM. */
   import: (input: ImportVmInput, context: RequestContext): Promise<VmTask> =>
     createNewVmSubmitter(deps, watch)(
       { name: input.name, kind: 'vm.import' },
