@@ -8,7 +8,7 @@ import type { NodeFacts } from '@quorate/core/compute/node';
 import type { Config } from '@quorate/core/config/schema';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
 import { listUefiFirmware } from '@quorate/qemu/firmware/descriptors';
-import { watchQemuCapabilities } from '@quorate/qemu/machine/emulators';
+import { watchQemuCapabilities } from '@quorate/qemu/hardware/emulators';
 import { probeQemu } from '@quorate/qemu/probe';
 import { chooseLauncher } from '@quorate/qemu/unit-launcher';
 import { startBackupService } from './backups';

@@ -1,4 +1,4 @@
-/** The names that a VM's QEMU command line uses for its files and disks. `machine/` builds the command line. */
+/** The names that a VM's QEMU command line uses for its files and disks. `hardware/` builds the command line. */
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { getDiskLayout } from '@quorate/core/compute/vm-disks';
 import { getHardware, isSameHardware } from '@quorate/core/compute/vm-hardware';

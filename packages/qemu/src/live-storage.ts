@@ -7,8 +7,8 @@ import type { SlottedDisk } from '@quorate/core/compute/vm-disks';
 import type { SomeVmSettings } from '@quorate/core/compute/vm-settings';
 import { z } from 'zod';
 import { diskNode } from './arguments';
-import { buildDiskDevice, cdDeviceId, cdNode, diskDeviceId } from './machine/devices';
-import type { Properties } from './machine/options';
+import { buildDiskDevice, cdDeviceId, cdNode, diskDeviceId } from './hardware/devices';
+import type { Properties } from './hardware/options';
 import { withPassedFiles } from './pass-file';
 import type { Qmp } from './qmp';
 

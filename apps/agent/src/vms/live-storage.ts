@@ -9,6 +9,7 @@ import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { isTimeout, withTimeout } from '@quorate/kit/abort';
 import { diskNode } from '@quorate/qemu/arguments';
 import { resolveBacking } from '@quorate/qemu/disk-chain';
+import { diskDeviceId } from '@quorate/qemu/hardware/devices';
 import {
   closeNode,
   ejectCd,
@@ -19,7 +20,6 @@ import {
   requestDiskRemoval,
   setDiskLimits,
 } from '@quorate/qemu/live-storage';
-import { diskDeviceId } from '@quorate/qemu/machine/devices';
 import type { Qmp } from '@quorate/qemu/qmp';
 import type { ActiveRun } from './active-run';
 import type { ManagedVm } from './managed-vm';

@@ -1,7 +1,4 @@
-/**
- * Starts, stops, pauses and resets a VM's QEMU process, and reattaches to it after an agent restart. The functions that
- * change a VM expect the caller to hold the VM's lock.
- */
+/** Starts, stops, pauses and resets a VM's QEMU process. The caller must hold the VM's lock. */
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,11 +11,11 @@ import { FILES } from '@quorate/qemu/arguments';
 import { resolveBackingVolumes } from '@quorate/qemu/disk-chain';
 import { findFailedDisk } from '@quorate/qemu/disks';
 import { describeExit, lastOutput } from '@quorate/qemu/exit-report';
-import { buildQemuArguments } from '@quorate/qemu/machine/command-line';
-import { selectEmulator } from '@quorate/qemu/machine/emulators';
+import { buildQemuArguments } from '@quorate/qemu/hardware/command-line';
+import { selectEmulator } from '@quorate/qemu/hardware/emulators';
 import { resumeGuest } from '@quorate/qemu/migration';
 import type { Qemu } from '@quorate/qemu/probe';
-import { findQemu, launchQemu, waitForProcessExit } from '@quorate/qemu/process';
+import { launchQemu, waitForProcessExit } from '@quorate/qemu/process';
 import type { Qmp } from '@quorate/qemu/qmp';
 import { releaseRunResources } from './active-run';
 import type { VmContext } from './deps';
@@ -28,14 +25,8 @@ import type { ManagedVm } from './managed-vm';
 import { startSampling } from './periodic-tasks';
 
 const LAUNCH_TIMEOUT_MS = 60_000;
-/**
- * How long a starting agent waits for an existing process to respond. A process that does not respond is still tracked.
- */
-const REATTACH_TIMEOUT_MS = 1_000;
 /** The power button is pressed repeatedly, because a guest that is still booting ignores it. */
 const PRESS_EVERY_MS = 2_000;
-const MAX_RESTART_DELAY_MS = 15_000;
-const RESTART_WINDOW_MS = 600_000;
 
 /**
  * Returns this node's QEMU installation.
@@ -182,85 +173,6 @@ const claimAndResume = async (vm: ManagedVm, signal: AbortSignal): Promise<void>
 export const acquireClaim = async ({ activeRun, context, dir }: ManagedVm, signal: AbortSignal): Promise<void> => {
   if (activeRun?.run.spec.ha === true)
     await context.claims?.hold(activeRun.run.spec, { ...activeRun.process, name: activeRun.run.name, dir }, signal);
-};
-
-/**
- * Reattaches to the process that the VM's record names, or records that the process is gone.
- *
- * @returns True if the VM must be restarted because the host went down while the VM was running.
- */
-export const reattach = async (vm: ManagedVm): Promise<boolean> => {
-  const { context, record, dir } = vm;
-  const { run } = record;
-  if (run === null) return false;
-  const isSameBoot = run.boot === context.boot;
-  const qemuProcess = isSameBoot ? await findQemu(dir) : null;
-  if (qemuProcess === null) {
-    await releaseRunResources(vm, run.spec);
-    const needsRestart = !isSameBoot && !run.spec.ha && record.move === null;
-    // The record stays unchanged, in case the power fails again before the restart.
-    if (needsRestart) vm.setTransientState('starting');
-    else if (isSameBoot) await vm.recordExit(await vm.describeCrash(run.name, null));
-    else await vm.setState({ state: 'stopped', detail: 'the VM stopped because its node went down' }, { run: null });
-    return needsRestart;
-  }
-  vm.setTransientState('unresponsive');
-  // A VM that is being migrated to this node has no claim yet.
-  if (run.spec.ha && record.move?.role !== 'target')
-    context.claims?.resume(run.spec, { ...qemuProcess, name: run.name, dir });
-  const inspect = async (): Promise<void> => {
-    const qmp = await vm.attach(qemuProcess, run);
-    if (qmp === null) return;
-    startSampling(vm);
-    const status = await vm.refreshState();
-    watchStorage(vm, qmp, { isReattached: true });
-    if (status !== 'prelaunch' || vm.record.move !== null) return;
-    // The previous agent died during a start. It is unknown whether that agent had acquired the claim.
-    await (run.spec.ha
-      ? vm.terminate({ state: 'stopped', detail: 'the VM was interrupted while starting', isNews: true })
-      : qmp.run('cont'));
-  };
-  await raceAbort(inspect(), withTimeout(undefined, REATTACH_TIMEOUT_MS)).catch(() => undefined);
-  return false;
-};
-
-/**
- * Starts the VMs that were running when the host went down, in the given order. Failed starts are retried for ten
- * minutes, because a file server or a bridge may come up later than the host.
- */
-export const restartAfterReboot = async ({ clock, signal }: VmContext, vms: readonly ManagedVm[]): Promise<void> => {
-  const untilMs = clock.monotonic() + RESTART_WINDOW_MS;
-  let pending = vms;
-  for (let delayMs = 500; pending.length > 0; delayMs = Math.min(2 * delayMs, MAX_RESTART_DELAY_MS)) {
-    const isLast = clock.monotonic() > untilMs;
-    const failed: ManagedVm[] = [];
-    for (const vm of pending)
-      if (!(await vm.withLock(null, signal, (lockSignal) => tryRestart(vm, isLast, lockSignal)).catch(() => true)))
-        failed.push(vm);
-    pending = failed;
-    if (pending.length > 0) await clock.sleep(delayMs, signal);
-  }
-};
-
-/**
- * Makes one restart attempt, and returns false if it should be retried. Another operation may have started or stopped
- * the VM in the meantime.
- */
-const tryRestart = async (vm: ManagedVm, isLast: boolean, signal: AbortSignal): Promise<boolean> => {
-  const { run, spec } = vm.record;
-  if (run === null || vm.activeRun !== null) return true;
-  try {
-    await launch(vm, spec, { signal });
-    await vm.trySave({ detail: 'the VM was restarted after its node rebooted', isNews: true });
-    vm.reportState();
-    return true;
-  } catch (error) {
-    vm.setTransientState(null);
-    const detail = `the VM failed to start after its node rebooted${isLast ? '' : ' (retrying)'}: ${errorChain(error)[0]}`;
-    if (isLast && !signal.aborted) await vm.setState({ state: 'crashed', detail, isNews: true }, { run: null });
-    else await vm.trySave({ ...vm.stateFields({ state: 'stopped', detail }), run });
-    return isLast;
-  }
 };
 
 /**

@@ -6,9 +6,10 @@
 const toSet = (names: string): ReadonlySet<string> => new Set(names.split(/\s+/));
 
 // terminology-ignore: These are the names of accounts.
-const SYSTEM_ACCOUNTS = toSet(`_apt adm backup bin chrony cron daemon dbus ftp games guest halt irc landscape list lp
-  lxd mail man messagebus news nobody ntp operator polkitd pollinate proxy shutdown sshd sync sys syslog tcpdump tss
-  uucp uuidd www-data`);
+// terminology-ignore: these are account names.
+const SYSTEM_ACCOUNTS = toSet(`nobody _apt adm backup bin chrony cron daemon dbus ftp games guest halt irc landscape
+  list lp lxd mail man messagebus news ntp operator polkitd pollinate proxy shutdown sshd sync sys syslog
+  tcpdump tss uucp uuidd www-data`);
 const SYSTEM_GROUPS =
   toSet(`admin audio cdrom crontab dialout dip disk fax floppy input kmem kvm lock mem netdev nogroup
   operator plugdev render sasl sgx shadow src ssh staff sudo tape tty users utmp video voice wheel`);

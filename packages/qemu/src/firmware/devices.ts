@@ -4,7 +4,7 @@ import type { GuestArchitecture } from '@quorate/core/compute/vm-settings';
 import { z } from 'zod';
 import { diskNode } from '../arguments';
 import { toDiskError } from '../disks';
-import { jsonOption } from '../machine/options';
+import { jsonOption } from '../hardware/options';
 import type { Qmp } from '../qmp';
 import type { UefiFirmware } from './descriptors';
 import { TPM_SOCKET } from './swtpm';

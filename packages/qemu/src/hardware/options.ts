@@ -9,7 +9,7 @@ import { diskNode } from '../arguments';
 export type Properties = Readonly<Record<string, unknown>>;
 
 /** What the devices of a VM are built from. */
-export type MachineInput = {
+export type HardwareInput = {
   readonly spec: VmSpec;
   readonly accel: 'kvm' | 'tcg';
   readonly getPath: (volume: Volume) => string;
@@ -25,19 +25,19 @@ export type MachineInput = {
 /** Formats an option whose value is JSON. Undefined properties are left out. */
 export const jsonOption = (option: string, value: Properties): string[] => [option, JSON.stringify(value)];
 
-const describeVolume = (getPath: MachineInput['getPath'], volume: Volume, base?: Volume | null): Properties => ({
+const describeVolume = (getPath: HardwareInput['getPath'], volume: Volume, base?: Volume | null): Properties => ({
   driver: volume.format,
   file: { driver: 'file', filename: getPath(volume) },
   ...(volume.format === 'raw' || base === undefined ? {} : { backing: base && describeVolume(getPath, base, null) }),
 });
 
 /** Returns the `-blockdev` option of a read-only volume. */
-export const readOnlyNodeOption = ({ getPath }: MachineInput, node: string, volume: Volume): string[] =>
+export const readOnlyNodeOption = ({ getPath }: HardwareInput, node: string, volume: Volume): string[] =>
   jsonOption('-blockdev', { 'node-name': node, ...describeVolume(getPath, volume, null), 'read-only': true });
 
 /** Returns the `-blockdev` option of a disk. `index` is the disk's position in the spec. */
 export const diskNodeOption = (
-  { getPath, bases }: MachineInput,
+  { getPath, bases }: HardwareInput,
   volume: Volume,
   { index, slot }: { readonly index: number; readonly slot: number },
 ): string[] =>

@@ -3,11 +3,11 @@ import type { VmNic } from '@quorate/core/compute/vm';
 import { getVmSettings, type SomeVmSettings } from '@quorate/core/compute/vm-settings';
 import { FILES } from '../arguments';
 import { buildNicDevice } from './devices';
-import { jsonOption, type MachineInput } from './options';
+import { type HardwareInput, jsonOption } from './options';
 import { buildVersion1 } from './version-1';
 import { buildVersion2 } from './version-2';
 
-type QemuArgumentOptions = MachineInput & {
+type QemuArgumentOptions = HardwareInput & {
   /** The QEMU arguments for the NICs. */
   readonly network: readonly string[];
   /** The QEMU arguments for the UEFI firmware and the TPM. */

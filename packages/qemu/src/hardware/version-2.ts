@@ -9,13 +9,13 @@ import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { FILES } from '../arguments';
 import { buildCpuOption } from './cpu';
 import { buildCdDevice, buildDiskDevice, buildRootPorts, buildSataControllers, cdNode } from './devices';
-import { diskNodeOption, jsonOption, type MachineInput, type Properties, readOnlyNodeOption } from './options';
+import { diskNodeOption, type HardwareInput, jsonOption, type Properties, readOnlyNodeOption } from './options';
 
 const device = (properties: Properties): string[] => jsonOption('-device', properties);
 const onRootBus = (addr: string, properties: Properties): string[] => device({ ...properties, bus: 'pcie.0', addr });
 
 /** Returns the QEMU arguments for the board, the CPUs and all devices except the NICs, the UEFI firmware and the TPM. */
-export const buildVersion2 = (input: MachineInput): string[] => {
+export const buildVersion2 = (input: HardwareInput): string[] => {
   const { spec, accel } = input;
   return [
     ...(getVmSettings(spec).arch === 'x86_64' ? buildPcBoard(input) : buildArmBoard(input)),
@@ -44,7 +44,7 @@ export const buildVersion2 = (input: MachineInput): string[] => {
   ];
 };
 
-const buildPcBoard = ({ spec, board }: MachineInput): string[] => [
+const buildPcBoard = ({ spec, board }: HardwareInput): string[] => [
   ...['-machine', `${board ?? 'q35'},dump-guest-core=off`],
   // A guest that suspends itself would keep its memory allocated and look like an outage.
   ...['-global', 'ICH9-LPC.disable_s3=1', '-global', 'ICH9-LPC.disable_s4=1'],
@@ -54,14 +54,14 @@ const buildPcBoard = ({ spec, board }: MachineInput): string[] => [
   ...device({ driver: 'vmgenid', guid: getGenerationId(spec) }),
 ];
 
-const buildArmBoard = ({ accel, board }: MachineInput): string[] => [
+const buildArmBoard = ({ accel, board }: HardwareInput): string[] => [
   ...['-machine', `${board ?? 'virt'},gic-version=${accel === 'kvm' ? 'host' : '3'},dump-guest-core=off`],
   ...onRootBus('1', { driver: 'virtio-gpu-pci' }),
   ...onRootBus('7', { driver: 'pvpanic-pci' }),
   ...onRootBus('8', { driver: 'virtio-scsi-pci', id: 'scsi' }),
 ];
 
-const buildStorage = (input: MachineInput): string[] => {
+const buildStorage = (input: HardwareInput): string[] => {
   const { spec } = input;
   const sataSlots = spec.disks.flatMap((disk, index) =>
     getDiskBus(spec, disk) === 'sata' ? [getSlot(disk, index)] : [],
@@ -87,7 +87,7 @@ const buildStorage = (input: MachineInput): string[] => {
 
 /**
  * Returns the VM generation ID. It changes when the VM is cloned, restored or reverted, and stays the same across
- * restarts and migrations. Source: Microsoft, "Virtual Machine Generation ID".
+ * restarts and migrations. Source: QEMU's docs/specs/vmgenid.
  */
 export const getGenerationId = ({
   id,

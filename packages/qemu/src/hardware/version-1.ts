@@ -3,10 +3,10 @@
  * VMs and memory snapshots depend on them.
  */
 import { diskNode } from '../arguments';
-import { diskNodeOption, jsonOption, type MachineInput, PAUSE_ON_DISK_ERROR, readOnlyNodeOption } from './options';
+import { diskNodeOption, type HardwareInput, jsonOption, PAUSE_ON_DISK_ERROR, readOnlyNodeOption } from './options';
 
 /** Returns the QEMU arguments for the board, the CPUs and all devices except the NICs. */
-export const buildVersion1 = (input: MachineInput): string[] => {
+export const buildVersion1 = (input: HardwareInput): string[] => {
   const { spec, accel, board } = input;
   const disks = spec.disks.flatMap(({ volume }, index) => [
     ...diskNodeOption(input, volume, { index, slot: index }),
