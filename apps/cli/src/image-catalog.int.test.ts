@@ -10,7 +10,12 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import type { Vm } from '@quorate/core/api/vms';
-import { createHost, createQuoratedHarness, type Host, type QuoratedHarness } from '@quorate/daemon/cli/testing/quorated';
+import {
+  createHost,
+  createQuoratedHarness,
+  type Host,
+  type QuoratedHarness,
+} from '@quorate/daemon/cli/testing/quorated';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { tinyGuestImage } from '@quorate/qemu/tiny-guest';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -98,7 +103,9 @@ describe.skipIf(installedQemu === null || process.arch !== 'x64')('the image cat
     socket.destroy();
   });
 
-  it('uses the downloaded build without the mirror, and says so if no port is free', { tags: ['extended'] }, async () => {
+  it('uses the downloaded build without the mirror, and says so if no port is free', {
+    tags: ['extended'],
+  }, async () => {
     files.clear();
     expect(await outputOf(`vm create third --image debian/13 --ssh-key ${keyFile} --no-start`)).toContain(
       'No port is forwarded to SSH',
@@ -135,9 +142,11 @@ describe.skipIf(installedQemu === null || process.arch !== 'x64')('the image cat
     await outputOf(`image catalog set corp --url ${MIRROR}/corp/ --file ${file}`);
     await outputOf('vm create custom --image corp/base --no-start');
     expect(await getVm('custom')).toMatchObject({ cpus: 2, disks: [{ sizeBytes: expect.any(Number) }] });
-    expect(await outputOf('image catalog list')).toMatch(/debian\/13 .* mirror .*\(x86_64\)[^]*corp\/base .* custom/);
+    expect(await outputOf('image catalog list')).toMatch(
+      /debian\/13 .* mirror .*\(x86_64\)[\s\S]*corp\/base .* custom/,
+    );
     await outputOf('image catalog delete corp --yes');
     expect(await outputOf('image catalog list')).not.toContain('corp');
-    expect(await outputOf('audit list --json')).toMatch(/imageCatalogs\.delete[^]*imageCatalogs\.set/);
+    expect(await outputOf('audit list --json')).toMatch(/imageCatalogs\.delete[\s\S]*imageCatalogs\.set/);
   });
 });

@@ -122,16 +122,19 @@ export const checkVmsUnderSystemd = async (
     }
     return `the same processes, ${before}`;
   });
-  await step('snapshot, resize, hot-plug and back up a VM, force-stop its frozen QEMU, and revert the snapshot', async () => {
-    await quorate('vm snapshot create db warm && quorate vm resize db 2M');
-    // The unit can write only to the disks that it was started with, so the new disk must be passed as an open file.
-    await quorate('vm disk create db 1M && quorate vm resize db 2M --disk 1 && quorate vm backup create db');
-    await replica.runOrThrow(
-      `systemctl kill --signal STOP 'quorate-vm-db-*' && quorate vm stop db --force && quorate vm snapshot revert db warm --yes`,
-      WAIT,
-    );
-    return `running as ${await pids()}`;
-  });
+  await step(
+    'snapshot, resize, hot-plug and back up a VM, force-stop its frozen QEMU, and revert the snapshot',
+    async () => {
+      await quorate('vm snapshot create db warm && quorate vm resize db 2M');
+      // The unit can write only to the disks that it was started with, so the new disk must be passed as an open file.
+      await quorate('vm disk create db 1M && quorate vm resize db 2M --disk 1 && quorate vm backup create db');
+      await replica.runOrThrow(
+        `systemctl kill --signal STOP 'quorate-vm-db-*' && quorate vm stop db --force && quorate vm snapshot revert db warm --yes`,
+        WAIT,
+      );
+      return `running as ${await pids()}`;
+    },
+  );
   await step('live-migrate a VM to the other host, restart that agent, and migrate the VM back', async () => {
     await quorate(`vm migrate web --node ${agent.name}`);
     const before = await pids();

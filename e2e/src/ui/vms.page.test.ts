@@ -195,7 +195,9 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
     await expectAccessibleAndResponsive(page, 'machine-broken');
   });
 
-  it('creates a VM from a catalog image with its default size, and shows the ssh command', { tags: ['extended'] }, async () => {
+  it('creates a VM from a catalog image with its default size, and shows the ssh command', {
+    tags: ['extended'],
+  }, async () => {
     await showPage('/vms?new=1');
     await page.getByLabel('Name', { exact: true }).fill('from-catalog');
     await page.getByLabel('Disk (GiB)').fill('30');

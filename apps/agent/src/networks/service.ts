@@ -37,6 +37,21 @@ const COUNTERS_CACHE_MS = 1_000;
 /** How often the agent checks whether a starting QEMU has created its sockets. */
 const SOCKET_POLL_MS = 25;
 
+/** Returns what a VM's NICs need on the host, and their QEMU arguments. */
+const planNics = (spec: VmSpec, options: Parameters<typeof planNic>[2], launcher: NetworkOptions['launcher']) => {
+  const planned = listSlottedNics(spec).map((nic) => ({ ...planNic(spec, nic, options), nic }));
+  const nics: VmNics = {
+    plugs: planned.flatMap(({ plug }) => plug ?? []),
+    taps: planned.flatMap(({ tap }) => tap ?? []),
+    networkTypes: launcher.getNetworkTypes?.(spec),
+  };
+  const args = planned.flatMap(({ listeners, netdevs, nic }) => [
+    ...[...listeners, ...netdevs].flatMap(toNetdevOption),
+    ...nicDeviceOption(spec, nic, nic.slot),
+  ]);
+  return { nics, args };
+};
+
 /** Starts the network service, and reconnects the NICs of the VMs that are already running. */
 export const startNetworkService = async (
   context: NetworkContext,
@@ -117,15 +132,10 @@ export const startNetworkService = async (
       requireNatSupport(spec, qemuVersion);
       for (const forward of spec.nics.flatMap(({ forwards }) => forwards)) await requireFreePort(forward, forwarding);
       const options = { dir: runDir, forwardAddress: forwarding.forward_address, tapName: taps.tapName };
-      const planned = listSlottedNics(spec).map((nic) => ({ ...planNic(spec, nic, options), nic }));
-      const nics = {
-        plugs: planned.flatMap(({ plug }) => plug ?? []),
-        taps: planned.flatMap(({ tap }) => tap ?? []),
-        networkTypes: launcher.getNetworkTypes?.(spec),
-      };
+      const { nics, args } = planNics(spec, options, launcher);
       // A QEMU that was killed leaves its sockets behind.
       for (const socket of nics.plugs.flatMap(({ sockets }) => Object.values(sockets))) rmSync(socket, { force: true });
-      if (planned.length > 0) nicFiles.put(spec.id, nics);
+      if (spec.nics.length > 0) nicFiles.put(spec.id, nics);
       try {
         if (nics.taps.length > 0) await withLock(() => taps.create(nics.taps, startSignal), startSignal);
       } catch (error) {
@@ -135,10 +145,6 @@ export const startNetworkService = async (
       // The start does not wait for this, because a guest takes longer to send its first frame, and retransmits lost
       // frames.
       if (nics.plugs.length > 0) setImmediate(() => void syncSwitchWhenListening(spec.id, nics).catch(warn));
-      const args = planned.flatMap(({ listeners, netdevs, nic }) => [
-        ...[...listeners, ...netdevs].flatMap(toNetdevOption),
-        ...nicDeviceOption(spec, nic, nic.slot),
-      ]);
       return { args };
     },
     release,

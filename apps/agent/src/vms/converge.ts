@@ -38,7 +38,7 @@ export const applyDesiredState = async (
 ): Promise<void> => {
   // Only a stored VM has a status in which a failure can be reported.
   if (power === null || !vm.isStored) await vm.save({ spec });
-  if (power?.state === 'running') await start(vm, spec, signal);
+  if (power?.state === 'running') await start(vm, { spec }, signal);
   if (power?.state !== 'stopped') await applyNics(vm, signal);
   if (power?.state === 'stopped') {
     await vm.trySave({ spec });

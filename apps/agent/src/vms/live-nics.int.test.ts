@@ -11,14 +11,14 @@ import { FILES } from '@quorate/qemu/arguments';
 import type { Launcher } from '@quorate/qemu/launcher';
 import { openQmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
-import { createTestLauncher, installedQemu } from '@quorate/qemu/testing/installed';
+import { createTestLauncher, installedQemu, TEST_SEARCH_PATH } from '@quorate/qemu/testing/installed';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { startNetworkService } from '../networks/service';
 import { linkInMemory } from '../testing/link-in-memory';
 import { openTestNode } from '../testing/test-node';
 
 const LINUX_IMAGE = join(import.meta.dirname, '../../../../.quorate/tools/tiny-linux.qcow2');
-const PATH = `${process.env.PATH}:/usr/sbin:/sbin`;
+const PATH = `${TEST_SEARCH_PATH}:/usr/sbin:/sbin`;
 const FORWARD_ADDRESS = '127.0.172.2';
 const VERSION_2 = { hardwareVersion: 2 } as const;
 const POLL = { timeout: 45_000, interval: 20 };

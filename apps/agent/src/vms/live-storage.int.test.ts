@@ -7,11 +7,9 @@ import type { VmIso, VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { getAllDisks, type SlottedDisk, withChangedDisk, withDisks } from '@quorate/core/compute/vm-disks';
 import { FILES } from '@quorate/qemu/arguments';
-import { canChangeUser, readGuestUsers } from '@quorate/qemu/guest-users';
-import { detachedLauncher } from '@quorate/qemu/launcher';
 import { openQmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
-import { installedQemu } from '@quorate/qemu/testing/installed';
+import { createTestLauncher, installedQemu } from '@quorate/qemu/testing/installed';
 import { describe, expect, it } from 'vitest';
 import { openTestNode } from '../testing/test-node';
 
@@ -25,11 +23,7 @@ type Block = { qdev: string; inserted?: { 'node-name': string; iops: number; ima
 
 /** Boots a VM. If the tests run as root, QEMU changes its user and can then open no file in the pool. */
 const boot = async () => {
-  const users = (await canChangeUser()) ? await readGuestUsers() : null;
-  // biome-ignore lint/style/noProcessEnv: the launcher needs the search path of the test process.
-  const node = await openTestNode({
-    launcher: detachedLauncher(process.env.PATH ?? '', users, installedQemu?.version),
-  });
+  const node = await openTestNode({ launcher: await createTestLauncher() });
   const vm = await node.boot(VERSION_2);
   const getPath = (name: string) => join(node.dir, POOL.name, name);
   const qmp = async (command: string, args = {}) => {
@@ -120,7 +114,8 @@ describe.skipIf(installedQemu === null)('disks and CDs of a running VM', () => {
 
   it('reverts to the disks of a memory snapshot, whichever CD is inserted', EXTENDED, async () => {
     const { node, vm, apply, findNode, listSnapshots, createDisk, createIso } = await boot();
-    const [old, added] = [createDisk(3), createDisk(7)] as const;
+    const old = createDisk(3);
+    const added = createDisk(7);
     await apply({ ...withSlots(vm.spec, [old], [0, 3]), iso: createIso('a', 4096) });
     await vm.terminal.type('CC');
     const snapshots = [await node.call(vmCalls.snapshot, { ...vm, name: 'before' })];

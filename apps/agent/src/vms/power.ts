@@ -180,7 +180,11 @@ export const acquireClaim = async ({ activeRun, context, dir }: ManagedVm, signa
  *
  * @throws AppError `VM_STATE` if the VM has a process that is neither running nor panicked, or any error of `launch`.
  */
-export const start = async (vm: ManagedVm, spec: VmSpec, signal: AbortSignal, bootIso?: VmIso): Promise<void> => {
+export const start = async (
+  vm: ManagedVm,
+  { spec, bootIso }: { readonly spec: VmSpec; readonly bootIso?: VmIso | undefined },
+  signal: AbortSignal,
+): Promise<void> => {
   const { state } = vm.status();
   if (state === 'running') return vm.save({ spec });
   // QEMU would resume a panicked guest where it stopped, so the process is replaced.

@@ -150,9 +150,7 @@ const registerChangeCalls = ({ handle }: ServiceContext, { find, get, change }: 
   handle(vmCalls.apply, (input, call) =>
     changeAndGetStatus(input, call, (vm, signal) => applyDesiredState(vm, { spec: input.spec, power: null }, signal)),
   );
-  handle(vmCalls.start, (input, call) =>
-    changeAndGetStatus(input, call, (vm, signal) => start(vm, input.spec, signal, input.bootIso)),
-  );
+  handle(vmCalls.start, (input, call) => changeAndGetStatus(input, call, (vm, signal) => start(vm, input, signal)));
   handle(vmCalls.stop, async (input, call) => {
     if (input.isForced) await interruptForForcedStop(get(input.id), input);
     return changeAndGetStatus(input, call, (vm, signal) => stop(vm, input, signal));

@@ -84,6 +84,7 @@ const readImages = async (file: string): Promise<SetCatalogInput['images']> => {
     throw new AppError('INVALID_INPUT', {
       message: `cannot read the list of images in ${file}: ${(cause as Error).message.split('\n')[0]}`,
       hint: 'The file must contain a YAML or JSON list. See "Image catalog" in the documentation.',
+      cause,
     });
   }
 };

@@ -9,8 +9,8 @@ import { isErrorCode } from '@quorate/core/errors/codes';
 import type { Command } from 'commander';
 import type { Api, QuorateClient } from '../client';
 import type { Session } from '../session';
-import { sanitizeLine } from '../view/table';
 import { createProgressDisplay, type Progress } from '../view/progress';
+import { sanitizeLine } from '../view/table';
 import { defineCommand, printResult } from './command';
 import { followJob } from './job-wait';
 

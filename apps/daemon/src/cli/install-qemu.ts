@@ -6,7 +6,15 @@ import { probeQemu } from '@quorate/qemu/probe';
 /** Image imports need the decompressors, and systemd needs D-Bus to run them in a sandbox. */
 const IMPORT_PACKAGES = ['dbus', 'xz-utils', 'zstd'];
 /** QEMU's recommended packages include desktop libraries: several hundred packages that a server does not need. */
-const INSTALL = ['install', '--no-install-recommends', 'qemu-system-x86', 'qemu-utils', 'ovmf', 'swtpm', ...IMPORT_PACKAGES];
+const INSTALL = [
+  'install',
+  '--no-install-recommends',
+  'qemu-system-x86',
+  'qemu-utils',
+  'ovmf',
+  'swtpm',
+  ...IMPORT_PACKAGES,
+];
 const INSTALL_COMMAND = `apt-get ${INSTALL.join(' ')}`;
 const THEN_RETRY = 'then run "sudo quorated node enable" again.';
 /** A new cloud host often holds the dpkg lock for unattended upgrades during its first minutes. */

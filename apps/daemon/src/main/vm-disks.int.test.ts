@@ -84,7 +84,8 @@ describe.skipIf(installedQemu === null)('VMs with several disks', { timeout: 120
   beforeAll(async () => {
     replica = await createLocalReplica('127.0.97.41', 'r0');
     await replica.serve({ node: NODE, workers: { http_allow_local: true }, vms: { quota_disk_bytes: 64 * MIB } });
-    const [dir, path] = [join(replica.dataDir, 'h1'), getPoolDir('r0', 'shared')];
+    const dir = join(replica.dataDir, 'h1');
+    const path = getPoolDir('r0', 'shared');
     for (const entry of [dir, path]) mkdirSync(entry);
     const { signal } = controller;
     setMaxListeners(0, signal);

@@ -59,6 +59,36 @@ const notAnArchiveError = (head: Uint8Array) =>
 const truncatedError = (detail: string) =>
   invalidOvaError(`the OVA file is truncated: ${detail}`, 'Download or export the OVA file again.');
 
+/** Validates the header at `position` in an archive of `sizeBytes`, and returns the entry that it describes. */
+const parseHeader = (
+  header: Uint8Array,
+  { position, sizeBytes }: { readonly position: number; readonly sizeBytes: number },
+  overrides: Overrides,
+) => {
+  if (header.length < BLOCK_BYTES) throw truncatedError('it ends within a tar header');
+  const length = overrides.size === undefined ? toNumber(getField(header, 'size')) : Number(overrides.size);
+  if (toNumber(getField(header, 'checksum')) !== computeChecksum(header) || !Number.isSafeInteger(length))
+    throw position === 0 ? notAnArchiveError(header) : invalidOvaError(`the tar header at byte ${position} is corrupt`);
+  const prefix = decode(getField(header, 'magic')) === USTAR_MAGIC ? toText(getField(header, 'prefix')) : '';
+  const path = overrides.name ?? `${prefix}${prefix === '' ? '' : '/'}${toText(getField(header, 'name'))}`;
+  const name = path.replace(/^\.\//, '');
+  const range = { offset: position + BLOCK_BYTES, length };
+  const missingBytes = range.offset + length - sizeBytes;
+  if (missingBytes > 0) throw truncatedError(`${missingBytes} bytes of ${toSafeText(name)} are missing`);
+  return { name, range, type: toText(getField(header, 'type')) };
+};
+
+/** Reads a pax header (type "x") or a GNU long name (type "L"). Either applies to the next entry. */
+const readOverrides = async (
+  read: RandomAccessFile['read'],
+  { type, range }: { readonly type: 'x' | 'L'; readonly range: ByteRange },
+): Promise<Overrides> => {
+  if (range.length > MAX_EXTENDED_HEADER_BYTES)
+    throw invalidOvaError(`the tar header at byte ${range.offset - BLOCK_BYTES} is too large`);
+  const text = range.length === 0 ? '' : toText(await read(range));
+  return type === 'L' ? { name: text } : parseExtendedHeader(text);
+};
+
 /**
  * Lists the regular files of an archive by name. Links and directories are ignored.
  *
@@ -73,30 +103,16 @@ export const listTarFiles = async ({ sizeBytes, read }: RandomAccessFile): Promi
   for (let position = 0, count = 0; position < sizeBytes; count += 1) {
     const header = await read({ offset: position, length: Math.min(BLOCK_BYTES, sizeBytes - position) });
     if (position > 0 && header.every((byte) => byte === 0)) break;
-    if (header.length < BLOCK_BYTES) throw truncatedError('it ends within a tar header');
     if (count === MAX_HEADERS) throw invalidOvaError(`the OVA file has more than ${MAX_HEADERS} entries`);
-    const length = overrides.size === undefined ? toNumber(getField(header, 'size')) : Number(overrides.size);
-    if (toNumber(getField(header, 'checksum')) !== computeChecksum(header) || !Number.isSafeInteger(length))
-      throw position === 0
-        ? notAnArchiveError(header)
-        : invalidOvaError(`the tar header at byte ${position} is corrupt`);
-    const prefix = decode(getField(header, 'magic')) === USTAR_MAGIC ? toText(getField(header, 'prefix')) : '';
-    const path = overrides.name ?? `${prefix}${prefix === '' ? '' : '/'}${toText(getField(header, 'name'))}`;
-    const name = path.replace(/^\.\//, '');
-    const range = { offset: position + BLOCK_BYTES, length };
-    const missingBytes = range.offset + length - sizeBytes;
-    if (missingBytes > 0) throw truncatedError(`${missingBytes} bytes of ${toSafeText(name)} are missing`);
-    const type = toText(getField(header, 'type'));
+    const { name, type, range } = parseHeader(header, { position, sizeBytes }, overrides);
     overrides = {};
     if (type === 'x' || type === 'L') {
-      if (length > MAX_EXTENDED_HEADER_BYTES) throw invalidOvaError(`the tar header at byte ${position} is too large`);
-      const text = length === 0 ? '' : toText(await read(range));
-      overrides = type === 'L' ? { name: text } : parseExtendedHeader(text);
+      overrides = await readOverrides(read, { type, range });
     } else if (type === '' || type === '0') {
       if (files.has(name)) throw invalidOvaError(`the OVA file contains ${toSafeText(name)} twice`);
       files.set(name, range);
     }
-    position = range.offset + length + getPaddingBytes(length);
+    position = range.offset + range.length + getPaddingBytes(range.length);
   }
   return files;
 };

@@ -3,6 +3,7 @@ import { closeSync, mkdtempSync, openSync, readlinkSync, rmSync, statSync, write
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it, type TestContext } from 'vitest';
+import { TEST_SEARCH_PATH } from '../testing/installed';
 import { type ConfinedCommand, listSandboxes } from './sandbox';
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-sandbox-'));
@@ -14,7 +15,7 @@ afterAll(() => {
 });
 
 const openShell = async (description: RegExp, { skip, signal }: TestContext) => {
-  const sandbox = (await listSandboxes(process.env['PATH'] ?? '')).find((entry) => description.test(entry.description));
+  const sandbox = (await listSandboxes(TEST_SEARCH_PATH)).find((entry) => description.test(entry.description));
   const run = async (script: string, overrides: Partial<ConfinedCommand> = {}) => {
     let text = '';
     const output = async (content: AsyncIterable<Buffer>): Promise<void> => {

@@ -166,6 +166,7 @@ const runConfined = async (
     throw new AppError('IMAGE_INVALID', {
       message: `${confined.command[0]} did not finish processing the image within ${formatDuration(timeoutMs)}`,
       hint: 'Convert the file with "qemu-img convert -O qcow2" on another host, and import the result.',
+      cause: error,
     });
   }
 };

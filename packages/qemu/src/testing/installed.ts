@@ -5,9 +5,12 @@ import { canChangeUser, readGuestUsers } from '../guest-users';
 import { detachedLauncher, type Launcher } from '../launcher';
 import { probeQemu } from '../probe';
 
+/** The directories in which tests look for programs. */
+export const TEST_SEARCH_PATH = process.env.PATH ?? '';
+
 /** The installed QEMU with TCG emulation, or null. Use it as `describe.skipIf(installedQemu === null)`. */
 export const installedQemu = await probeQemu(
-  { searchPath: process.env.PATH ?? '', accel: 'tcg', dir: tmpdir() },
+  { searchPath: TEST_SEARCH_PATH, accel: 'tcg', dir: tmpdir() },
   new AbortController().signal,
 );
 
@@ -17,5 +20,5 @@ if (installedQemu === null)
   );
 
 /** Creates the launcher that a daemon without systemd would use. It changes users if the tests run as root. */
-export const createTestLauncher = async (searchPath = process.env.PATH ?? ''): Promise<Launcher> =>
+export const createTestLauncher = async (searchPath = TEST_SEARCH_PATH): Promise<Launcher> =>
   detachedLauncher(searchPath, (await canChangeUser()) ? await readGuestUsers() : null, installedQemu?.version);

@@ -212,7 +212,9 @@ const CatalogDialog = ({ catalog, names = [], onClose }: CatalogDialogProps) => 
         type="url"
         mono
         required
-        hint={catalog?.builtInUrl ? `A mirror must have the layout of ${catalog.builtInUrl}` : 'Base URL of the images.'}
+        hint={
+          catalog?.builtInUrl ? `A mirror must have the layout of ${catalog.builtInUrl}` : 'Base URL of the images.'
+        }
       />
       <FormTextArea control={control} name="images" label="Custom images" rows={6} hint="An optional JSON list." />
       <DocumentLink to="guides/image-catalog">Read about the format of the list</DocumentLink>

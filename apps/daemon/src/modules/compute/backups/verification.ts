@@ -4,7 +4,7 @@ import { LOCAL_POOL } from '@quorate/core/api/pools';
 import { backupCalls } from '@quorate/core/compute/backup-calls';
 import { findMissingCapabilities, getRequiredCapabilities } from '@quorate/core/compute/capabilities';
 import { isInService } from '@quorate/core/compute/node';
-import { type Volume } from '@quorate/core/compute/vm';
+import type { Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { JobRun } from '../../jobs/job-kind';
 import type { BackupsDeps } from './deps';

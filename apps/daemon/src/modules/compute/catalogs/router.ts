@@ -9,7 +9,12 @@ import {
 } from '@quorate/core/api/image-catalogs';
 import { ImageTaskSchema } from '@quorate/core/api/images';
 import { t } from '../../../platform/rpc/init';
-import { adminProcedure, operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
+import {
+  adminProcedure,
+  operatorProcedure,
+  toMutationContext,
+  viewerProcedure,
+} from '../../../platform/rpc/procedures';
 import type { CatalogsService } from './service';
 
 declare module '../../../platform/rpc/services' {
@@ -34,7 +39,9 @@ export const imageCatalogsRouter = t.router({
     .mutation(({ ctx, input, signal }) => ctx.services.imageCatalogs.set(input, toMutationContext(ctx, signal))),
 
   delete: adminProcedure
-    .meta({ rest: { ...itemRest, method: 'DELETE', summary: 'Delete a custom image catalog, or reset a built-in one' } })
+    .meta({
+      rest: { ...itemRest, method: 'DELETE', summary: 'Delete a custom image catalog, or reset a built-in one' },
+    })
     .input(NamedCatalogSchema.strict())
     .output(NamedCatalogSchema)
     .mutation(({ ctx, input, signal }) =>

@@ -53,12 +53,15 @@ const decompress = (part: Part, content: UserDataContent): Buffer | null => {
   }
 };
 
+/** Adds a fatal problem to `content`, and returns no further parts. */
+const addProblem = (part: Part, content: UserDataContent, problem: string): readonly Part[] => {
+  content.problems.push(invalid(part, problem));
+  return [];
+};
+
 /** Adds the configuration and the problems of one part to `content`, and returns the parts that it contains. */
 const inspectPart = (part: Part, content: UserDataContent): readonly Part[] => {
-  const fail = (problem: string): readonly Part[] => {
-    content.problems.push(invalid(part, problem));
-    return [];
-  };
+  const fail = (problem: string) => addProblem(part, content, problem);
   const text = part.bytes.toString();
   if (/^(efbbbf|fffe|feff)/.test(part.bytes.toString('hex', 0, 3)) && part.type !== 'text/cloud-config')
     return fail(
@@ -93,8 +96,14 @@ const inspectPart = (part: Part, content: UserDataContent): readonly Part[] => {
     content.isOpaque = true;
     return [];
   }
+  return inspectYamlPart(part, content, type);
+};
+
+/** Continues `inspectPart` for a cloud-config document or an archive of parts. */
+const inspectYamlPart = (part: Part, content: UserDataContent, type: string): readonly Part[] => {
+  const fail = (problem: string) => addProblem(part, content, problem);
   if (!isUtf8(part.bytes)) return fail('is not encoded in UTF-8');
-  const { value, error } = parseYaml(text);
+  const { value, error } = parseYaml(part.bytes.toString());
   if (error !== null) return fail(error);
   if (type === 'text/cloud-config-archive')
     return Array.isArray(value)

@@ -9,7 +9,7 @@ import type { NicRequest } from '@quorate/core/api/vms';
 import { DEFAULT_NETWORK, getNatAddresses, type NetworkPlan, planNics } from '@quorate/core/compute/network';
 import { networkCalls } from '@quorate/core/compute/network-calls';
 import { type NetworkRules, NO_RULES } from '@quorate/core/compute/network-rules';
-import { type NodeBridges } from '@quorate/core/compute/nic-options';
+import type { NodeBridges } from '@quorate/core/compute/nic-options';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import { NetworkConfigSchema } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';

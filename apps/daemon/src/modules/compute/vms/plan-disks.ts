@@ -1,7 +1,7 @@
 /** Validates requests for new disks, both for a new VM and for a disk that is added later. */
 
 import type { DiskRequest } from '@quorate/core/api/vm-disks';
-import { type CreateVmInput } from '@quorate/core/api/vms';
+import type { CreateVmInput } from '@quorate/core/api/vms';
 import { requireHardwareVersion2 } from '@quorate/core/compute/hardware-rules';
 import type { DiskLimits, PoolLocation, VmDisk } from '@quorate/core/compute/vm';
 import { getVmSettings, type SomeVmSettings } from '@quorate/core/compute/vm-settings';

@@ -39,4 +39,7 @@ export const withSshForward = async (
 
 /** Returns how to log in to a VM, or null. The name of a 0.3.2 node stands in for its address. */
 export const describeSshAccess = ({ nodeRecords }: VmsDeps, { spec, node }: VmRecord): SshAccess | null =>
-  getSshAccess({ nics: spec.nics, user: spec.loginUser ?? null }, nodeRecords.cache.get(node)?.value.facts.forwardHost ?? node);
+  getSshAccess(
+    { nics: spec.nics, user: spec.loginUser ?? null },
+    nodeRecords.cache.get(node)?.value.facts.forwardHost ?? node,
+  );
