@@ -2,10 +2,11 @@
 import { type FileHandle, open, readFile } from 'node:fs/promises';
 import type { SourceFormat } from '@quorate/core/api/images';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { ExecFilesResult } from '@quorate/kit/exec-files';
 import { z } from 'zod';
 import { HEAD_BYTES } from './boot-layout';
 import { type Compression, invalidImageError } from './formats';
-import { type ConfinedResult, findProgram, listSandboxes, SANDBOX_FILES, type Sandbox } from './sandbox';
+import { findProgram, listSandboxes, SANDBOX_FILES, type Sandbox } from './sandbox';
 
 /** A file that all users may read, in a directory that only the agent can enter. `name` is used in messages. */
 type InputFile = { readonly name: string; readonly path: string };
@@ -33,7 +34,7 @@ const describeInput = (format: SourceFormat): string => {
   return `json:${JSON.stringify({ driver: format === 'vhd' ? 'vpc' : format, backing: null, file })}`;
 };
 
-const describeFailure = ({ stderr, code }: ConfinedResult): string =>
+const describeFailure = ({ stderr, code }: ExecFilesResult): string =>
   (stderr.trim().split('\n')[0] || (code === null ? 'the program exceeded its limits' : `exit status ${code}`))
     .replace(/^\S+: /, '')
     .replaceAll(/'json:.*\}'|'?\/proc\/self\/fd\/\d'?/g, 'the file')

@@ -3,8 +3,6 @@
  * files as standard input and output, so it needs no access to any directory. The guide "Storage pools and images"
  * lists what each sandbox guarantees.
  */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
@@ -12,24 +10,20 @@ import { formatDuration } from '@quorate/core/config/duration';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
 import { exec } from '@quorate/kit/exec';
+import { type ExecFiles, type ExecFilesResult, execWithFiles } from '@quorate/kit/exec-files';
 import { randomHex } from '@quorate/kit/ids';
 import { canChangeUser, readGuestUsers } from '../guest-users';
 
 /** The paths under which a confined program opens its input file and its output file. */
 export const SANDBOX_FILES = { input: '/proc/self/fd/0', output: '/proc/self/fd/1' };
 
-export type ConfinedCommand = {
+/** All users must be allowed to read the input file, and to write to the output file. */
+export type ConfinedCommand = ExecFiles & {
   /** The absolute path of the program, followed by its arguments. */
   readonly command: readonly string[];
-  /** The descriptor of the input file, which all users must be allowed to read. */
-  readonly input: number;
-  /** The descriptor of an output file that all users may write to, or a function that consumes standard output. */
-  readonly output: number | ((content: AsyncIterable<Buffer>) => Promise<void>);
   readonly maxFileBytes: number;
   readonly timeoutMs: number;
 };
-/** `code` is null if a signal terminated the program. `stderr` is the start of its error output. */
-export type ConfinedResult = { readonly code: number | null; readonly stderr: string };
 
 export type Sandbox = {
   /** Describes the confinement for the job's log. */
@@ -37,7 +31,7 @@ export type Sandbox = {
   /** True if programs run as root, because this host offers no way to drop privileges. */
   readonly isPrivileged: boolean;
   /** Runs a command. Throws `IMAGE_INVALID` after its timeout, the errors of `output`, or the reason of the signal. */
-  readonly run: (command: ConfinedCommand, signal: AbortSignal) => Promise<ConfinedResult>;
+  readonly run: (command: ConfinedCommand, signal: AbortSignal) => Promise<ExecFilesResult>;
 };
 /** `wrap` returns the command that confines the arguments after it. `id` is unique to one run. */
 type Method = Omit<Sandbox, 'run'> & {
@@ -46,7 +40,6 @@ type Method = Omit<Sandbox, 'run'> & {
 };
 
 const MAX_MEMORY_BYTES = 2 * 2 ** 30;
-const MAX_STDERR_CHARS = 4_096;
 const SYSTEM_PATHS = ['/usr', '/bin', '/lib', '/lib64', '/opt', '/nix/store', '/etc/ld.so.cache', '/etc/alternatives'];
 const UNIT_PROPERTIES = [
   ...['DynamicUser', 'PrivateNetwork', 'PrivateDevices', 'PrivateIPC', 'ProtectHome', 'RestrictNamespaces'].map(
@@ -137,29 +130,14 @@ const runConfined = async (
   { wrap, stop, searchPath }: Method & { readonly searchPath: string },
   confined: ConfinedCommand,
   signal: AbortSignal,
-): Promise<ConfinedResult> => {
+): Promise<ExecFilesResult> => {
   const { input, output, timeoutMs } = confined;
   const id = randomHex(6);
-  const [file = '', ...args] = [...wrap(confined, id), ...confined.command];
   const env = { PATH: searchPath };
   const deadline = withTimeout(signal, timeoutMs);
-  deadline.throwIfAborted();
-  const child = spawn(file, args, {
-    stdio: [input, typeof output === 'number' ? output : 'pipe', 'pipe'],
-    cwd: '/',
-    env: env as unknown as NodeJS.ProcessEnv,
-  });
-  let stderr = '';
-  child.stderr?.on('data', (chunk: Buffer) => {
-    stderr = `${stderr}${chunk}`.slice(0, MAX_STDERR_CHARS);
-  });
   try {
-    const consumed = typeof output === 'number' || child.stdout === null ? undefined : output(child.stdout);
-    await Promise.all([once(child, 'close', { signal: deadline }), consumed]);
-    return { code: child.exitCode, stderr };
+    return await execWithFiles([...wrap(confined, id), ...confined.command], { input, output, env }, deadline);
   } catch (error) {
-    child.kill('SIGKILL');
-    child.stdout?.destroy();
     if (stop !== undefined) await exec('systemctl', stop(id), { env }).catch(() => undefined);
     signal.throwIfAborted();
     if (!deadline.aborted) throw error;
