@@ -87,7 +87,7 @@ export const launch = async (
     const { args } = await context.networks.connect(spec, { dir, uid: null }, signal);
     signal.throwIfAborted();
     const startsImmediately = onStarted === undefined && !spec.ha;
-    const sized = { ...spec, memoryBytes: memoryBytes ?? bootMemoryBytes({ accel, version }, spec.memoryBytes) };
+    const sized = { ...spec, memoryBytes: memoryBytes ?? bootMemoryBytes({ accel, version }, spec) };
     const command = [
       system,
       ...buildQemuArguments({

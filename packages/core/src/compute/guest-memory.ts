@@ -7,6 +7,7 @@
  * Source: `cpu_physical_memory_sync_dirty_bitmap` in QEMU's include/exec/ram_addr.h, fixed in March 2024.
  */
 import { compareNatural } from '../cluster/natural-order';
+import type { VmSpec } from './vm';
 
 /** A node's QEMU. `version` is QEMU's version, for example "7.2.22". */
 type Emulator = { readonly accel: 'kvm' | 'tcg'; readonly version: string };
@@ -21,9 +22,16 @@ const PADDING_BYTES = 8 * 1_024;
 export const mustPauseToMigrate = ({ accel, version }: Emulator, memoryBytes: number): boolean =>
   accel === 'tcg' && compareNatural(version, FIRST_FIXED_VERSION) < 0 && memoryBytes % FAST_PATH_ALIGNMENT_BYTES === 0;
 
-/** The memory size in bytes for a VM that boots: the configured size, padded if that makes live migration safe. */
-export const bootMemoryBytes = (emulator: Emulator, configuredBytes: number): number =>
-  mustPauseToMigrate(emulator, configuredBytes) ? configuredBytes + PADDING_BYTES : configuredBytes;
+/**
+ * The memory size in bytes for a VM that boots: the configured size, padded if that makes live migration safe.
+ *
+ * A VM with Secure Boot gets no padding, and is paused for migrations instead. Its firmware keeps protected code at the
+ * end of the memory, and fails to start if that end is not aligned.
+ */
+export const bootMemoryBytes = (
+  emulator: Emulator,
+  { memoryBytes, secureBoot = false }: Pick<VmSpec, 'memoryBytes' | 'secureBoot'>,
+): number => (!secureBoot && mustPauseToMigrate(emulator, memoryBytes) ? memoryBytes + PADDING_BYTES : memoryBytes);
 
 /** A memory size in bytes without padding. Configured sizes are whole MiB. */
 export const withoutPadding = (memoryBytes: number): number => memoryBytes - (memoryBytes % MIB);
