@@ -97,6 +97,17 @@ describe.skipIf(!hasQemu())('VM migration', () => {
     await expectVmIntact('quorate-0');
   });
 
+  it('migrates a running VM right after a NIC was added', async () => {
+    await runCli('network create backstage --mtu 1400 --dns 192.0.2.53 --search-domains corp.example');
+    expect(await runCli('vm nic add web backstage --model e1000e')).toMatch(/^1 +backstage +10\.93\.0\.3 .* e1000e/m);
+    await runCli('vm migrate web --node quorate-1 --live-only');
+    await expectVmIntact('quorate-1');
+    expect(await runCli('vm nic set web 1 --forward 18183:80')).not.toContain('pending changes');
+    expect(await runCli('vm nic set web 1 --forward none')).not.toContain('18183');
+    await runCli('vm migrate web --node quorate-0 --live-only');
+    await expectVmIntact('quorate-0');
+  });
+
   it('is started by a rebalance, but not by its preview', async () => {
     await runCli('node label quorate-1 disk=ssd');
     await runCli('vm set web --require-node disk=ssd');

@@ -39,7 +39,6 @@ export const applyDesiredState = async (
   // Only a stored VM has a status in which a failure can be reported.
   if (power === null || !vm.isStored) await vm.save({ spec });
   if (power?.state === 'running') await start(vm, { spec }, signal);
-  if (power?.state !== 'stopped') await applyNics(vm, signal);
   if (power?.state === 'stopped') {
     await vm.trySave({ spec });
     await stop(vm, { waitMs: power.waitMs, isForced: power.isForced }, signal);
@@ -97,6 +96,7 @@ const runAttempt = async (
     if (power?.state === 'running' && clock.monotonic() - receivedAtMs > MAX_START_DELAY_MS) return;
     try {
       await applyDesiredState(vm, desired, lockSignal);
+      await applyNics(vm, lockSignal);
       await vm.trySave({ change: { id: desired.changeId, state: 'applied', error: null } });
     } catch (error) {
       if (lockSignal.aborted || !vm.isStored) throw error;

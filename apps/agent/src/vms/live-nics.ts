@@ -50,6 +50,12 @@ export const applyNics = async (vm: ManagedVm, signal: AbortSignal, releaseWaitM
     await saveRunNics(vm, activeRun, vm.record.spec.nics);
 };
 
+/** Like `applyNics`, but only logs a failure, which must not fail a job that changes something else. */
+export const tryApplyNics = (vm: ManagedVm, signal: AbortSignal, releaseWaitMs = RELEASE_WAIT_MS): Promise<void> =>
+  applyNics(vm, signal, releaseWaitMs).catch((err: unknown) =>
+    vm.context.logger.debug({ vm: vm.record.spec.name, err }, 'failed to change the NICs of a VM'),
+  );
+
 /**
  * Continues in the background what `applyNics` had to leave open, for example because the guest was paused or had not
  * released a NIC. Does nothing while the VM is busy.
@@ -58,9 +64,7 @@ export const retryNicsInBackground = (vm: ManagedVm): void => {
   const { activeRun, context, record } = vm;
   if (activeRun === null || !vm.isIdle || record.move !== null) return;
   if (isDeepStrictEqual(activeRun.run.spec.nics, record.spec.nics)) return;
-  void vm
-    .withLock(null, context.signal, (signal) => applyNics(vm, signal, 0))
-    .catch((err: unknown) => context.logger.debug({ vm: record.spec.name, err }, 'failed to change the NICs of a VM'));
+  void vm.withLock(null, context.signal, (signal) => tryApplyNics(vm, signal, 0)).catch(() => undefined);
 };
 
 const saveRunNics = async (vm: ManagedVm, activeRun: ActiveRun, nics: VmNic[]): Promise<void> => {

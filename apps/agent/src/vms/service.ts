@@ -23,6 +23,7 @@ import type { VmContext, VmDeps } from './deps';
 import { createSnapshot, deleteSnapshot, resizeDisk, revertToSnapshot } from './disk-operations';
 import { toFirmwareVm } from './firmware-sync';
 import type { GuestAgent } from './guest-agent';
+import { tryApplyNics } from './live-nics';
 import { ManagedVm } from './managed-vm';
 import { pollMigrationVerdict, registerMigrationCalls, settleMigration } from './migration';
 import { restartAfterPanic } from './panic';
@@ -148,7 +149,10 @@ const registerChangeCalls = ({ handle }: ServiceContext, { find, get, change }: 
 
   handle(vmCalls.define, (input, call) => changeAndGetStatus(input, call, (vm) => vm.save({ spec: input.spec })));
   handle(vmCalls.apply, (input, call) =>
-    changeAndGetStatus(input, call, (vm, signal) => applyDesiredState(vm, { spec: input.spec, power: null }, signal)),
+    changeAndGetStatus(input, call, async (vm, signal) => {
+      await applyDesiredState(vm, { spec: input.spec, power: null }, signal);
+      await tryApplyNics(vm, signal);
+    }),
   );
   handle(vmCalls.start, (input, call) => changeAndGetStatus(input, call, (vm, signal) => start(vm, input, signal)));
   handle(vmCalls.stop, async (input, call) => {

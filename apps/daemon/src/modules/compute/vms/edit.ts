@@ -96,7 +96,7 @@ const planEdit = async (
     payload: { iso: input.iso ?? null, ...(input.secondIso && { secondIso: input.secondIso }) },
     needsJob:
       typeof input.iso === 'string' || typeof input.secondIso === 'string' || listMissingFirmwareKinds(spec).length > 0,
-    warnings: input.nics === undefined ? [] : getCustomNetworkWarnings(spec),
+    warnings: nics === current.nics ? [] : getCustomNetworkWarnings(spec),
     allocationGuard: inventory.allocationGuard,
   };
 };
