@@ -64,14 +64,14 @@ export const createNicHotPlug = (deps: HotPlugDeps) => {
 
   /**
    * QEMU numbers its NAT stacks in the order of their creation, and the target of a migration creates them in the order
-   * of their slots. The stacks after a changed slot are therefore created again.
+   * of their slots. The stacks after a changed slot are therefore deleted, and created again after `added`.
    */
-  const recreateLaterStacks = async (vm: RunningVm, changed: SlottedNic): Promise<void> => {
+  const recreateLaterStacks = async (vm: RunningVm, changed: SlottedNic, added: readonly Netdev[]): Promise<void> => {
     const stacks = listLaterNatNics(vm.spec, changed).flatMap((nic) =>
       plan(vm, nic).netdevs.filter(({ id }) => getNatStackIds(nic.slot).includes(id)),
     );
     await deleteNetdevs(vm.qmp, stacks);
-    for (const netdev of stacks) await vm.qmp.run('netdev_add', netdev);
+    for (const netdev of [...added, ...stacks]) await vm.qmp.run('netdev_add', netdev);
   };
 
   return {
@@ -98,10 +98,8 @@ export const createNicHotPlug = (deps: HotPlugDeps) => {
         for (const listener of listeners)
           await listenInSocketDir(vm, listener, (socket) => adoptSocket(deps.switchDir, plug, socket));
       }
-      for (const netdev of netdevs) await vm.qmp.run('netdev_add', netdev);
-      if (plug === null) return;
-      await recreateLaterStacks(vm, nic);
-      await deps.syncSwitch();
+      await recreateLaterStacks(vm, nic, netdevs);
+      if (plug !== null) await deps.syncSwitch();
     },
 
     /** Removes whatever exists of a NIC's backend. The guest then sees a NIC without a link. */
@@ -114,7 +112,7 @@ export const createNicHotPlug = (deps: HotPlugDeps) => {
       };
       if (remaining.plugs.length === connected.plugs.length && remaining.taps.length === connected.taps.length) return;
       await deleteNetdevs(vm.qmp, [...listeners, ...netdevs]);
-      if (plug !== null) await recreateLaterStacks(vm, nic);
+      await recreateLaterStacks(vm, nic, []);
       for (const socket of Object.values(plug?.sockets ?? {})) rmSync(socket, { force: true });
       nicFiles.put(vm.spec.id, { ...connected, ...remaining });
       await (plug === null ? deps.reconcileTaps() : deps.syncSwitch());

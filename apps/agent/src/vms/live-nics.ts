@@ -129,7 +129,8 @@ const detachNics = async (session: Session, waitMs: number): Promise<void> => {
     (nic) => nic.isDetaching || (findDesired(session, nic) === undefined && isReplaceable(nic)),
   );
   for (const nic of removed) await record(nic.slot, { ...nic, isDetaching: true });
-  for (const nic of removed) await hotPlug.disconnect(running(), nic);
+  // The highest slot comes first, so that the remaining NAT backends end up numbered without gaps.
+  for (const nic of removed.toReversed()) await hotPlug.disconnect(running(), nic);
   const { qmp, signal } = running();
   const areGone = await Promise.all(
     // A guest that has already ignored the request is not waited for again.
