@@ -96,7 +96,7 @@ describe.skipIf(installedQemu === null || !existsSync(IMAGE))('TAP devices on a 
 
     await shell('ip link set br0 type bridge vlan_filtering 0');
     await taps.reconcile([changed, ...others], signal);
-    expect(await probe()).toBe('no no no');
+    expect(await shell('ip link show master br0')).not.toContain(sender.name);
     await shell('ip link set br0 type bridge vlan_filtering 1');
     await taps.reconcile([changed, ...others], signal);
     expect(await probe()).toBe('no yes no');
