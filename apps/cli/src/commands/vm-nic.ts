@@ -177,16 +177,15 @@ const setCommand: CommandFactory = (run) =>
       ),
     );
 
-const removeCommand: CommandFactory = (run) =>
-  defineVmChangeCommand('remove', 'Remove a NIC from a running or stopped VM, and release its addresses.', [
-    'quorate vm nic remove web1 1',
+const deleteCommand: CommandFactory = (run) =>
+  defineVmChangeCommand('delete', 'Remove a NIC from a running or stopped VM, and release its addresses.', [
+    'quorate vm nic delete web1 1',
   ])
-    .alias('detach')
     .argument(...SLOT_ARGUMENT)
     .action(
       run(async (session, options: TaskOptions, [name = '', slot = '']) => {
         const change = { removeNic: parseWholeNumber('the slot', slot) };
-        await editNics(session, { ...options, name, verb: 'remove', change });
+        await editNics(session, { ...options, name, verb: 'delete', change });
       }),
     );
 
@@ -195,5 +194,5 @@ export const vmNicCommand = defineCommandGroup('nic', 'Manage the network interf
   listCommand,
   addCommand,
   setCommand,
-  removeCommand,
+  deleteCommand,
 ]);

@@ -42,7 +42,9 @@ describe('install routes', () => {
   });
 
   it('limit downloads per address and in total, and do not count slow clients toward the total', async () => {
-    const now = vi.spyOn(performance, 'now');
+    // The clock stands still, so that a slow test host does not turn the first downloads into slow clients.
+    const startedAtMs = performance.now();
+    const now = vi.spyOn(performance, 'now').mockReturnValue(startedAtMs);
     writeFileSync(path.join(directory, 'quorate/install.sh'), '');
     // The file must be larger than the socket buffers, so that the downloads stay open.
     truncateSync(path.join(directory, 'quorate/install.sh'), 200_000_000);
@@ -66,7 +68,7 @@ describe('install routes', () => {
       for (const host of ['127.0.0.3', '127.0.0.4', '127.0.0.5'])
         expect([await startDownload(host), await startDownload(host)]).toEqual([true, true]);
       expect(await startDownload('127.0.0.6')).toBe(false);
-      now.mockReturnValue(performance.now() + 2_000);
+      now.mockReturnValue(startedAtMs + 2_000);
       expect(await startDownload('127.0.0.6')).toBe(true);
     } finally {
       now.mockRestore();

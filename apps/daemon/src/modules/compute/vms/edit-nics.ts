@@ -67,7 +67,7 @@ const toNicRequests = (
   if (addNic !== undefined && kept.length === MAX_NICS)
     throw new AppError('INVALID_INPUT', {
       message: `VM ${name} already has the maximum of ${MAX_NICS} NICs`,
-      hint: `Remove a NIC with "quorate vm nic remove ${name} SLOT".`,
+      hint: `Remove a NIC with "quorate vm nic delete ${name} SLOT".`,
     });
   return addNic === undefined ? kept : [...kept, addNic];
 };
