@@ -204,9 +204,11 @@ export const revertToSnapshot = async (
   const hasOtherNics = saved?.nics !== undefined && !isDeepStrictEqual(saved.nics, getNicAddresses(spec.nics));
   const loadsMemory = hasMemory && !hasOtherNics;
   const memory = loadsMemory ? saved?.fits : undefined;
+  // The memory needs the hardware version and the settings that it was saved with. The VM then shows a pending change.
+  const savedSpec = { ...spec, ...getVmSettings(saved?.settings ?? {}), startOrder: spec.startOrder };
   // Check the hardware now, because QEMU detects a mismatch only after it has reverted the disks.
   const memoryBytes =
-    memory === undefined ? spec.memoryBytes : snapshotMemoryBytes(spec, { name, hardware: memory.hardware });
+    memory === undefined ? spec.memoryBytes : snapshotMemoryBytes(savedSpec, { name, hardware: memory.hardware });
   signal.throwIfAborted();
   await vm.terminate({ state: 'stopped' });
   await vm.trySave({ spec });
@@ -235,8 +237,6 @@ export const revertToSnapshot = async (
     await revertDisks(onlineDisks(qmp, getAttachedSlots(spec).map(diskNode)));
     await resumeGuest(qmp, signal);
   };
-  // The memory needs the hardware version and the settings that it was saved with. The VM then shows a pending change.
-  const savedSpec = { ...spec, ...getVmSettings(saved?.settings ?? {}), startOrder: spec.startOrder };
   try {
     await launch(vm, savedSpec, { signal, board: memory?.board ?? null, memoryBytes, onStarted });
   } finally {
