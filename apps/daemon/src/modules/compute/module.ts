@@ -89,7 +89,7 @@ export const startComputeModule = (
     getPoolsByNode: pools.getPoolsByNode,
     getNetworksByNode: networks.getNetworksByNode,
   });
-  watchDepartures(context, { store, backupsOn });
+  watchDepartures(context, { store, backupsOn, imagesOnlyOn: pools.imagesOnlyOn });
   startReadinessChecks(context, { links, nodes: () => nodes.last() ?? [] });
   startComputeHealth(context, {
     links,

@@ -57,7 +57,8 @@ const staysAfter = async (
   await etcd.txn({ compares: [], then: [store.put(record)] });
   const events = { toPut: async () => ({ kind: 'put' as const, key: `event/${name}`, value: Buffer.from(name) }) };
   const backupsOn = async (node: string) => (node === 'with-backup' ? [{ vm: 'web' }] : []);
-  await removeDepartedNode({ etcd, events, resources, store, backupsOn }, { name, ...member }, signal);
+  const imagesOnlyOn = async (node: string) => (node === 'with-image' ? ['golden'] : []);
+  await removeDepartedNode({ etcd, events, resources, store, backupsOn, imagesOnlyOn }, { name, ...member }, signal);
   return (await store.get(name, signal)) !== null;
 };
 
@@ -93,6 +94,10 @@ describe('the node of a replica that has left', () => {
     });
     await server.client.txn({ compares: [], then: [put] });
     expect(await staysAfter('with-vm', VOTER)).toBe(true);
+  });
+
+  it('stays when it may have the last copy of an image', async () => {
+    expect(await staysAfter('with-image', VOTER)).toBe(true);
   });
 
   it('stays when it has VM backups, is drained, has its own key, or its name is a member again', async () => {

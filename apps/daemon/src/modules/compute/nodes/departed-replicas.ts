@@ -10,6 +10,7 @@ import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import { commit } from '../../../platform/store/txn';
 import type { VmBackupsService } from '../backups/service';
+import type { PoolsService } from '../pools/service';
 import { createVmsStore } from '../vms/store';
 import type { NodeRecord, NodesStore } from './store';
 
@@ -17,7 +18,8 @@ type DeparturesContext = Pick<
   ServiceContext,
   'etcd' | 'resources' | 'events' | 'logger' | 'observer' | 'signal' | 'untilServing'
 >;
-type DeparturesDeps = Pick<VmBackupsService, 'backupsOn'> & { readonly store: NodesStore };
+type DeparturesDeps = Pick<VmBackupsService, 'backupsOn'> &
+  Pick<PoolsService, 'imagesOnlyOn'> & { readonly store: NodesStore };
 type Departed = Pick<Member, 'name' | 'role' | 'join'>;
 
 /** The interval when there is nothing to do. Each departure wakes the loop. */
@@ -73,9 +75,12 @@ const isNodeOfDeparted = (
 type RemovalDeps = DeparturesDeps &
   Pick<ServiceContext, 'etcd' | 'resources'> & { readonly events: Pick<ServiceContext['events'], 'toPut'> };
 
-/** Removes the departed member's node, unless the node has VMs or VM backups or a member has its name again. */
+/**
+ * Removes the departed member's node, unless a member has its name again, or the node has VMs, VM backups or the last
+ * copy of an image.
+ */
 export const removeDepartedNode = async (
-  { backupsOn, etcd, events, resources, store }: RemovalDeps,
+  { backupsOn, etcd, events, imagesOnlyOn, resources, store }: RemovalDeps,
   member: Departed,
   signal: AbortSignal,
 ): Promise<void> => {
@@ -84,14 +89,15 @@ export const removeDepartedNode = async (
   for (;;) {
     const found = await store.get(name, signal);
     if (found === null || !isNodeOfDeparted(found.value, member)) return;
-    const [members, inventory, backups] = await Promise.all([
+    const [members, inventory, backups, images] = await Promise.all([
       etcd.memberList({ signal }),
       createVmsStore(resources).inventory(signal),
       backupsOn(name, signal),
+      imagesOnlyOn(name, signal),
     ]);
     const isInUse =
       inventory.unreadable.length > 0 || inventory.vms.some(({ value }) => value.node === name) || backups.length > 0;
-    if (isInUse || members.some((other) => other.name === name)) return;
+    if (isInUse || images.length > 0 || members.some((other) => other.name === name)) return;
     const event = await events.toPut(
       { type: 'node.removed', subject: name, detail: 'The node was removed because its replica left the cluster' },
       signal,
