@@ -69,7 +69,8 @@ export const createPoolService = (context: PoolContext, proxySettings: ProxySett
   context.handle(volumeCalls.inspect, async ({ volume }) => {
     const driver = getDriver(volume.pool);
     const [sizeBytes, { freeBytes }] = await Promise.all([driver.fileSize(volume.name), driver.space()]);
-    return { sizeBytes, freeBytes, virtualBytes: (await driver.describe(volume.name))?.virtualBytes ?? undefined };
+    const info = await driver.describe(volume.name);
+    return { sizeBytes, freeBytes, virtualBytes: info?.virtualBytes ?? undefined, base: info?.base ?? undefined };
   });
   context.handle(volumeCalls.remove, async ({ volume }, { signal }) => {
     const driver = getDriver(volume.pool);

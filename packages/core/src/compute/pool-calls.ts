@@ -102,6 +102,8 @@ export const volumeCalls = {
       freeBytes: z.number(),
       /** The size of the volume's content. Absent on 0.3.2 nodes, and if the volume cannot be read. */
       virtualBytes: z.number().optional(),
+      /** The name of the backing file. Absent on 0.3.2 nodes, and if the volume has none or cannot be read. */
+      base: z.string().optional(),
     }),
   ),
   /** Deletes the volume. Throws `IN_USE` while a process has it open. */

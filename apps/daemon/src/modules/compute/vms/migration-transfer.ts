@@ -36,6 +36,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { joinStreams } from '@quorate/kit/wire-stream';
 import type { VmsDeps } from './deps';
 import { provideIso, withInsertedIsos } from './isos';
+import { requireSameBases } from './migration-bases';
 import { readPlacementState } from './placement-state';
 import { type TaskContext, updateTaskRecord } from './tasks';
 
@@ -99,6 +100,7 @@ export const transferVm = async (
     isShared: (name) => pool(name).isShared,
   });
   const { spec, bases } = await provideImages(deps, { spec: plan.spec, node: to }, run);
+  await requireSameBases(source, { spec: record.spec, copies: plan.copies, bases });
   const provideBootIso = (image: string) => provideIso(deps, { record: { spec, node: to }, run }, image);
   const recordPause = () =>
     updateTaskRecord(deps, { name: spec.name, run }, (current) => ({ ...current, pausedByJobId: run.id }));
