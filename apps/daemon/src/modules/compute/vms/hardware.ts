@@ -7,6 +7,7 @@ import {
   hasCapability,
 } from '@quorate/core/compute/capabilities';
 import { chooseVmSettings, validateVmSettings } from '@quorate/core/compute/hardware-rules';
+import type { NodeInfo } from '@quorate/core/compute/node';
 import { getVmSettings, pickVmSettings, type SomeVmSettings, type VmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { findMembersWithoutFeature, requireFeature } from '@quorate/core/versions/features';
@@ -14,7 +15,7 @@ import type { VmsDeps } from './deps';
 import type { VmRecord } from './store';
 
 type Deps = Pick<VmsDeps, 'observer'>;
-type Nodes = readonly (CapableNode & { readonly name: string })[];
+type Nodes = readonly (CapableNode & Pick<NodeInfo, 'name' | 'quorateVersion'>)[];
 type NewVm = {
   readonly input: SomeVmSettings & {
     readonly name: string;
@@ -30,12 +31,27 @@ type NewVm = {
 const TEST_IMAGES = [TINY_IMAGE, 'tiny-linux'];
 
 /**
+ * Returns the replicas with their versions. For a replica that does not respond, the version that its node last
+ * reported counts: a 0.3.2 replica that returns would drop the hardware, the unused disks and the firmware volumes from
+ * the VM's spec.
+ */
+const listReplicas = ({ observer }: Deps, nodes: Nodes) =>
+  observer.feed.get().members.map(({ name, quorateVersion }) => ({
+    name,
+    quorateVersion: quorateVersion ?? nodes.find((node) => node.name === name)?.quorateVersion ?? null,
+  }));
+
+/** Throws `CONFLICT` if a replica runs 0.3.2, or ran 0.3.2 when it last responded. */
+export const requireVersion2Replicas = (deps: Deps, nodes: Nodes): void =>
+  requireFeature('vm-hardware-2', listReplicas(deps, nodes));
+
+/**
  * Returns the settings of a new VM. During an upgrade from 0.3.2, the VM gets hardware version 1 if that is enough.
  *
  * @throws AppError `INVALID_INPUT`, or `CONFLICT` if the VM needs version 2 and a replica runs 0.3.2.
  */
-export const planNewSettings = ({ observer }: Deps, { input, image = {}, nodes }: NewVm): VmSettings => {
-  const { members } = observer.feed.get();
+export const planNewSettings = (deps: Deps, { input, image = {}, nodes }: NewVm): VmSettings => {
+  const members = listReplicas(deps, nodes);
   const versions = members.flatMap(({ quorateVersion: version }) => (version === null ? [] : [{ version }]));
   const supportsVersion2 =
     findMembersWithoutFeature('vm-hardware-2', versions).length === 0 &&
@@ -44,7 +60,7 @@ export const planNewSettings = ({ observer }: Deps, { input, image = {}, nodes }
   const testImage = { arch: 'x86_64', emulate: supportsVersion2 && !isNativeX86 } as const;
   const imageSettings = TEST_IMAGES.includes(input.image ?? '') ? { ...image, ...testImage } : image;
   const settings = chooseVmSettings({ requested: input, image: imageSettings, nodes, supportsVersion2 });
-  if (settings.hardwareVersion > 1) requireFeature('vm-hardware-2', members);
+  if (settings.hardwareVersion > 1) requireVersion2Replicas(deps, nodes);
   validateVmSettings({ ...settings, name: input.name });
   return settings;
 };
@@ -56,7 +72,7 @@ export const planNewSettings = ({ observer }: Deps, { input, image = {}, nodes }
  *   capability that the change requires.
  */
 export const planEditedSettings = (
-  { observer }: Deps,
+  deps: Deps,
   {
     record: { spec, node },
     input,
@@ -73,7 +89,7 @@ export const planEditedSettings = (
     });
   validateVmSettings(edited);
   if (edited.hardwareVersion > current.hardwareVersion || edited.onPanic !== current.onPanic)
-    requireFeature('vm-hardware-2', observer.feed.get().members);
+    requireVersion2Replicas(deps, nodes);
   const before = getRequiredCapabilities(current);
   const added = getRequiredCapabilities(edited).filter((capability) => !before.includes(capability));
   const missing = findMissingCapabilities(nodes.find(({ name }) => name === node) ?? { name: node }, added);

@@ -30,7 +30,7 @@ import { confirmRecord, isConfirmed } from './confirm-restored-records';
 import { createOrRollBack } from './delete';
 import type { VmsDeps } from './deps';
 import { cloneFirmware, provideFirmwareForNewVm } from './firmware';
-import { planNewSettings } from './hardware';
+import { planNewSettings, requireVersion2Replicas } from './hardware';
 import { validateIsos, withInsertedIsos } from './isos';
 import { applyImageDefaults, withDownloadedImage } from './new-vm-image';
 import { getRequirements, type PlacementState, planPlacementRules, readPlacementState } from './placement-state';
@@ -240,6 +240,7 @@ const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, context: 
   // The rules must not prevent a restore, for example in a rebuilt cluster whose nodes have no labels yet.
   const requirements = { name, cpus, pools, nics, placement, labels, node: input.node, ignoresRules: !start };
   const settings = getVmSettings(template.settings ?? {});
+  if (settings.hardwareVersion > 1) requireVersion2Replicas(deps, cluster.nodes);
   validateNicOptions({ ...settings, name, nics });
   const capabilities = getRequiredCapabilities(settings);
   const node = await cluster.place({ ...requirements, capabilities, memoryBytes: start ? memoryBytes : 0 });
