@@ -50,7 +50,7 @@ const LONGEST = [
   /\/model\.int\.test\.ts$/,
   /\/(?:dialogs|pages)\.page\.test\.ts$/,
   /\/story\//,
-  /\/drills\/(?:cloud-init|join-concurrent|lab|quorum-lost|restore|restore-crash|upgrade)\.e2e\.ts$/,
+  /\/drills\/(?:join-concurrent|lab|quorum-lost|real-guests|restore|restore-crash|upgrade)\.e2e\.ts$/,
 ];
 
 /**

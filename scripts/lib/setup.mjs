@@ -101,8 +101,8 @@ async function provideTestTools({ chromium, qemu, debianGuest, require, log }) {
   const guestOptions = { isRequired: require === 'all', skips: 'Tests with a Linux guest' };
   const guest =
     qemu && emulator.skipReason === undefined ? await provideTool(() => ensureTinyLinux({ log }), guestOptions) : {};
-  // Like the other drills that need root, the cloud-init drill is skipped for other users.
-  const debianOptions = { isRequired: require === 'all' && canInstallPackages(), skips: 'Tests with real cloud-init' };
+  // Like the other drills that need root, the drill real-guests is skipped for other users.
+  const debianOptions = { isRequired: require === 'all' && canInstallPackages(), skips: 'Tests with a Debian guest' };
   const debian =
     debianGuest && emulator.skipReason === undefined
       ? await provideTool(() => ensureDebianGuest({ log }), debianOptions)

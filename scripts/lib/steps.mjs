@@ -32,6 +32,13 @@ export const projects = [
     isLong: true,
   },
   {
+    name: 'qemu-10-guests',
+    project: 'drills',
+    files: ['drills/real-guests'],
+    needs: { etcd: true, build: true, qemu: true, qemu10: true, debianGuest: true },
+    isLong: true,
+  },
+  {
     name: 'drills',
     needs: { etcd: true, etcdVersions: true, build: true, chromium: true, qemu: true, debianGuest: true },
     isLong: true,

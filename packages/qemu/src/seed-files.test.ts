@@ -1,4 +1,4 @@
-/** `seed-guest.drill.test.ts` and the drill `cloud-init` test what real cloud-init does with these files. */
+/** `seed-guest.drill.test.ts` and the drill `real-guests` test what real cloud-init does with these files. */
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import type { VmNic } from '@quorate/core/compute/vm';
 import { describe, expect, it } from 'vitest';
