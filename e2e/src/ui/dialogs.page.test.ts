@@ -14,6 +14,7 @@ import {
   measureHorizontalOverflow,
   NARROW_VIEWPORT,
 } from '../pages/page-assertions';
+import { withSampleHardware } from './testing/sample-hardware';
 import { hasBrowser, useFakeReplica } from './testing/use-fake-replica';
 
 /** A dialog or drawer, and how to open it. */
@@ -35,6 +36,8 @@ const SNAPSHOT = 'SNAPSHOT';
  * stream only if it disconnects.
  */
 const MAX_STREAMS = 5;
+
+const HARDWARE_TAB = '/vms?name=old&tab=hardware';
 
 const DIALOGS: readonly DialogSpec[] = [
   { name: 'token-new', path: '/', button: /^Add replica/, expectedText: 'Create token' },
@@ -61,14 +64,32 @@ const DIALOGS: readonly DialogSpec[] = [
   { name: 'alert-channel', path: '/alerts', button: 'Edit pager…', expectedText: 'Quiet hours' },
   { name: 'key', path: '/keys', button: 'Edit app/settings…', expectedText: 'Do not store secrets here' },
   { name: 'file-upload', path: '/files', button: 'Upload file', expectedText: 'Do not upload secrets' },
+  { name: 'network-add', path: '/networks', button: 'Create network', expectedText: 'Search domains' },
   { name: 'network-rules', path: '/networks', button: /^Edit rules/, expectedText: 'The most specific rule applies.' },
   { name: 'machine-edit', path: '/vms?name=db1&tab=snapshots', button: 'Edit…', expectedText: 'Port forwarding' },
   { name: 'machine-figures', path: '/vms?name=db1&tab=metrics', expectedText: "Total for all of the VM's NICs." },
   { name: 'vm-shutdown', path: '/vms?name=db1', button: 'Shut down…', expectedText: 'ACPI shutdown request' },
   { name: 'vm-backup-create', path: '/vms?name=web1&tab=backups', button: 'Back up now…', expectedText: 'Destination' },
+  { name: 'vm-import', path: '/vms', button: 'Import VM', expectedText: 'exported from VMware' },
+  { name: 'vm-save-image', path: '/vms', menu: ['old', 'Save as image…'], expectedText: 'Name of the image' },
+  { name: 'vm-reset-keys', path: '/vms', menu: ['web1', 'Reset keys or password…'], expectedText: 'New password' },
+  { name: 'vm-disk-add', path: HARDWARE_TAB, button: 'Add disk', expectedText: 'Size (GiB)' },
+  { name: 'vm-disk-edit', path: HARDWARE_TAB, menu: ['disk 2', 'Edit…'], expectedText: 'IOPS limit' },
+  { name: 'vm-disk-detach', path: HARDWARE_TAB, menu: ['disk 2', 'Detach…'], expectedText: 'unmount the disk' },
+  { name: 'vm-disk-attach', path: HARDWARE_TAB, menu: ['disk 1', 'Attach…'], expectedText: 'the same slot' },
+  { name: 'vm-disk-delete', path: HARDWARE_TAB, menu: ['disk 1', 'Delete…'], expectedText: 'deletes all data' },
+  { name: 'vm-cd-change', path: HARDWARE_TAB, button: 'Change CD drive 2…', expectedText: 'applies immediately' },
+  { name: 'vm-boot-iso', path: HARDWARE_TAB, button: 'Start from ISO', expectedText: 'the normal boot order' },
   { name: 'ssh-key-add', path: '/account', button: 'Add SSH key…', expectedText: 'Public key' },
-  { name: 'image-add', path: '/images?new=1', expectedText: 'Use a cloud image' },
+  { name: 'image-add', path: '/images?new=1', expectedText: 'Use a disk image' },
   { name: 'catalog-add', path: '/images', button: 'Add catalog', expectedText: 'Base URL of the images.' },
+  { name: 'catalog-edit', path: '/images', button: 'Edit rocky…', expectedText: 'A mirror must have the layout' },
+  {
+    name: 'catalog-reset',
+    path: '/images',
+    button: 'Reset rocky…',
+    expectedText: 'Downloaded images and VMs are kept.',
+  },
   { name: 'pool-add', path: '/storage?new=1', expectedText: 'such as NFS' },
   { name: 'pool-volumes', path: '/storage?pool=shared', expectedText: 'by-hand.qcow2' },
   { name: 'job-new', path: '/jobs', button: 'Create job', expectedText: 'runs on any available worker' },
@@ -125,13 +146,14 @@ const DIALOGS: readonly DialogSpec[] = [
 ];
 
 describe.runIf(hasBrowser)('dialogs and drawers', () => {
-  const fake = useFakeReplica();
+  const fake = useFakeReplica({ services: ({ vms }) => ({ vms: withSampleHardware(vms) }) });
   let page: Page;
   let problems: readonly string[];
 
   const streams: string[] = [];
 
   beforeAll(async () => {
+    await fake.call({ method: 'PUT', path: '/v1/image-catalogs/rocky', body: { url: 'https://mirror.example/rocky' } });
     ({ page, problems } = await fake.signIn());
     page.on('request', (request) => {
       if (request.headers()['accept'] === 'text/event-stream') streams.push(new URL(request.url()).pathname);

@@ -5,6 +5,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { buildOvf, buildTar } from '@quorate/core/ova/testing/ovf-fixtures';
 import type { Condition } from '@quorate/core/resources/metadata';
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { saveScreenshot } from '../harness/browser';
 import { expectPage } from '../harness/expect-page';
 import { resetAndGoTo } from '../pages/all-pages';
 import { DEFAULT_VIEWPORT, NARROW_VIEWPORT } from '../pages/page-assertions';
@@ -86,6 +87,7 @@ describe.runIf(hasBrowser)('changing VMs in the dashboard', () => {
     await choose(archive);
     await expectText(/The NIC model \(VmxNet3\) is replaced/);
     await page.getByLabel('Network for "DMZ"').selectOption('No NIC');
+    await saveScreenshot(page, 'vm-import-preview');
     await page.getByRole('dialog').getByRole('button', { name: 'Import', exact: true }).click();
     await expectPage(page).toHaveURL(/name=erp-server/);
     const networkMap = [

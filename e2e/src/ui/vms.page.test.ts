@@ -273,7 +273,13 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
       .poll(() => recordedInputs.at(-1))
       .toEqual({
         name: 'web1',
-        nics: [{ network: 'default', forwards: [{ protocol: 'tcp', hostPort: 2222, guestPort: 22 }] }],
+        nics: [
+          {
+            network: 'default',
+            mac: '52:54:00:00:00:13',
+            forwards: [{ protocol: 'tcp', hostPort: 2222, guestPort: 22 }],
+          },
+        ],
       });
   });
 

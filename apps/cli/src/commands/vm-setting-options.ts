@@ -1,5 +1,6 @@
 /** Derives the options of `quorate vm create` and `quorate vm set` from the table of VM settings. */
 import {
+  describeVmSetting,
   listVmSettingChoices,
   parseVmSetting,
   VM_SETTING_ENTRIES,
@@ -14,7 +15,8 @@ export type SettingOptions = { readonly [Name in VmSettingName]?: string | boole
 export const withSettingOptions = (command: Command): Command => {
   for (const [name, setting] of VM_SETTING_ENTRIES) {
     const flag = name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
-    const { description, fallback } = setting;
+    const { fallback } = setting;
+    const description = describeVmSetting(setting);
     if (typeof fallback === 'boolean')
       command.option(`--${flag}`, description).option(`--no-${flag}`, `the opposite of --${flag}`);
     else {

@@ -1,6 +1,6 @@
 'use client';
 
-import { useId } from 'react';
+import { type ReactNode, useId } from 'react';
 
 /** One option. Options with a `group` are listed under that heading, after the other options. */
 export type SelectOption<Value extends string> = {
@@ -13,6 +13,7 @@ type SelectFieldProps<Value extends string> = {
   readonly label: string;
   readonly options: readonly SelectOption<Value>[];
   readonly value: Value;
+  readonly hint?: ReactNode;
   /** Use `normal` in forms and `small` for list filters. */
   readonly size?: 'small' | 'normal';
   readonly onValue: (value: Value) => void;
@@ -23,6 +24,7 @@ export const SelectField = <Value extends string>({
   label,
   options,
   value,
+  hint,
   size = 'small',
   onValue,
 }: SelectFieldProps<Value>) => {
@@ -43,6 +45,7 @@ export const SelectField = <Value extends string>({
       <select
         id={id}
         value={value}
+        aria-describedby={hint ? `${id}-hint` : undefined}
         onChange={(event) => {
           const chosen = options.find((option) => option.value === event.target.value);
           if (chosen) onValue(chosen.value);
@@ -56,6 +59,11 @@ export const SelectField = <Value extends string>({
           </optgroup>
         ))}
       </select>
+      {hint && (
+        <p id={`${id}-hint`} className="text-xs text-faint">
+          {hint}
+        </p>
+      )}
     </div>
   );
 };

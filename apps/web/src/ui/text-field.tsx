@@ -4,7 +4,7 @@ import { type ComponentProps, type ReactNode, useId } from 'react';
 
 type TextFieldProps = Omit<ComponentProps<'input'>, 'className' | 'id' | 'onChange'> & {
   readonly label: ReactNode;
-  readonly hint?: string;
+  readonly hint?: ReactNode;
   /** The validation error, or null if the value is valid. */
   readonly error?: string | null;
   readonly mono?: boolean;
@@ -23,7 +23,7 @@ export const TextField = ({ label, hint, error = null, mono = false, onValue, ..
       </label>
       <input
         // The browser's validation popup covers the hint, but it includes the title.
-        title={rest.pattern === undefined ? undefined : hint}
+        title={rest.pattern !== undefined && typeof hint === 'string' ? hint : undefined}
         {...rest}
         id={id}
         onChange={(event) => onValue(event.target.value)}

@@ -12,8 +12,10 @@ export type VmSetting<Schema extends z.ZodType = z.ZodType> = {
   readonly fallback: z.output<Schema>;
   /** The name that users see. */
   readonly label: string;
-  /** Full sentences for the API reference, the CLI help and the dashboard. They include the default for new VMs. */
+  /** Full sentences for the API reference, the CLI help and the dashboard. Backticks mark literal values. */
   readonly description: string;
+  /** The default for new VMs, as a phrase that follows "Default:". */
+  readonly defaultText: string;
   /** True if a running VM must be restarted for a change to take effect. */
   readonly needsRestart: boolean;
 };
@@ -34,28 +36,32 @@ export const VM_SETTINGS = {
     fallback: 'linux',
     label: 'Profile',
     description:
-      'The set of virtual devices. `linux` uses virtio. `emulated` uses SATA and e1000e, which need no extra drivers. `windows` adds Hyper-V enlightenments and a local-time clock to those. Default: from the image, or `linux`.',
+      'The set of virtual devices. `linux` uses virtio. `emulated` uses SATA and e1000e, which need no extra drivers. `windows` adds Hyper-V enlightenments and a local-time clock to those.',
+    defaultText: 'from the image, or `linux`',
     needsRestart: true,
   }),
   firmware: defineSetting({
     schema: z.enum(['bios', 'uefi']),
     fallback: 'bios',
     label: 'Firmware',
-    description: 'The boot firmware. Default: from the image, or `uefi` if another setting requires it.',
+    description: 'The boot firmware.',
+    defaultText: 'from the image, or `uefi` if another setting requires it',
     needsRestart: true,
   }),
   secureBoot: defineSetting({
     schema: z.boolean(),
     fallback: false,
     label: 'Secure Boot',
-    description: 'Boot only signed boot loaders. Requires UEFI. Default: off.',
+    description: 'Boot only signed boot loaders. Requires UEFI.',
+    defaultText: 'off',
     needsRestart: true,
   }),
   tpm: defineSetting({
     schema: z.boolean(),
     fallback: false,
     label: 'TPM',
-    description: 'Add a TPM 2.0 device. Default: off.',
+    description: 'Add a TPM 2.0 device.',
+    defaultText: 'off',
     needsRestart: true,
   }),
   bootOrder: defineSetting({
@@ -65,22 +71,24 @@ export const VM_SETTINGS = {
       .max(3),
     fallback: ['disk', 'cdrom'],
     label: 'Boot order',
-    description: 'The devices to boot from, in order: `disk`, `cdrom` and `network`. Default: `disk,cdrom`.',
+    description: 'The devices to boot from, in order: `disk`, `cdrom` and `network`.',
+    defaultText: '`disk,cdrom`',
     needsRestart: true,
   }),
   arch: defineSetting({
     schema: z.enum(GUEST_ARCHITECTURES),
     fallback: 'x86_64',
     label: 'Architecture',
-    description: 'The CPU architecture of the guest. Default: from the image, or that of the nodes.',
+    description: 'The CPU architecture of the guest.',
+    defaultText: 'from the image, or that of the nodes',
     needsRestart: true,
   }),
   emulate: defineSetting({
     schema: z.boolean(),
     fallback: false,
     label: 'CPU emulation',
-    description:
-      'Emulate the CPU in software. This is slow, but lets the VM run on nodes of another architecture. Default: off.',
+    description: 'Emulate the CPU in software. This is slow, but lets the VM run on nodes of another architecture.',
+    defaultText: 'off',
     needsRestart: true,
   }),
   cpuModel: defineSetting({
@@ -88,7 +96,8 @@ export const VM_SETTINGS = {
     fallback: 'host',
     label: 'CPU model',
     description:
-      'The CPU features that the guest sees. `host` passes on all features of the node, and allows live migration only between identical CPUs. Default: the highest level up to `x86-64-v3` that all nodes support.',
+      'The CPU features that the guest sees. `host` passes on all features of the node, and allows live migration only between identical CPUs.',
+    defaultText: 'the highest level up to `x86-64-v3` that all nodes support',
     needsRestart: true,
   }),
   onPanic: defineSetting({
@@ -96,7 +105,8 @@ export const VM_SETTINGS = {
     fallback: 'pause',
     label: 'After a panic',
     description:
-      'What happens after a kernel panic in the guest, or when its watchdog expires. `pause` keeps the VM for debugging. Default: `restart`.',
+      'What happens after a kernel panic in the guest, or when its watchdog expires. `pause` keeps the VM for debugging.',
+    defaultText: '`restart`',
     needsRestart: false,
   }),
   hardwareVersion: defineSetting({
@@ -104,14 +114,16 @@ export const VM_SETTINGS = {
     fallback: 1,
     label: 'Hardware version',
     description:
-      'Version 1 is the fixed PC of Quorate 0.3. Version 2 is required for hot-plug, UEFI, the guest agent and most other settings. Default: 2.',
+      'Version 1 is the fixed PC of Quorate 0.3. Version 2 is required for hot-plug, UEFI, the guest agent and most other settings.',
+    defaultText: '2',
     needsRestart: true,
   }),
   startOrder: defineSetting({
     schema: z.number().int().min(0).max(1_000),
     fallback: 100,
     label: 'Start order',
-    description: 'VMs with lower numbers start first and stop last. Default: 100.',
+    description: 'VMs with lower numbers start first and stop last.',
+    defaultText: '100',
     needsRestart: false,
   }),
 };
@@ -125,11 +137,17 @@ export type SomeVmSettings = { readonly [Name in VmSettingName]?: VmSettings[Nam
 /** The entries of `VM_SETTINGS`, in the order in which users see them. */
 export const VM_SETTING_ENTRIES = Object.entries(VM_SETTINGS) as [VmSettingName, VmSetting][];
 
+/** Returns the description of a setting, followed by its default for new VMs. */
+export const describeVmSetting = ({ description, defaultText }: VmSetting): string =>
+  `${description} Default: ${defaultText}.`;
+
 const mapSettings = <T>(map: (setting: VmSetting, name: VmSettingName) => T) =>
   Object.fromEntries(VM_SETTING_ENTRIES.map(([name, setting]) => [name, map(setting, name)]));
 
 /** The zod shape of the settings in which each is optional. It is part of the spec, of requests and of responses. */
-export const VM_SETTING_FIELDS = mapSettings(({ schema, description }) => schema.optional().describe(description)) as {
+export const VM_SETTING_FIELDS = mapSettings((setting) =>
+  setting.schema.optional().describe(describeVmSetting(setting)),
+) as {
   readonly [Name in VmSettingName]: z.ZodOptional<Table[Name]['schema']>;
 };
 

@@ -57,6 +57,7 @@ export const FormTextArea = <Values extends FieldValues, Input>(
 type SelectProps = {
   readonly label: string;
   readonly options: readonly SelectOption<string>[];
+  readonly hint?: ReactNode;
   /** Called after the user has changed the value. */
   readonly onValue?: (value: string, previous: string) => void;
 };

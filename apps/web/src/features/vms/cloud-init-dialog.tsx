@@ -5,6 +5,7 @@ import { SetCloudInitInputSchema } from '@quorate/core/api/cloud-init';
 import type { Vm } from '@quorate/core/api/vms';
 import { KeyRound } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';
+import { AdvancedOptions } from '../../components/form/advanced-options';
 import { FormCheckbox, FormText, FormTextArea } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
@@ -73,30 +74,20 @@ export const CloudInitDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onC
         </FormCheckbox>
       )}
       <FormText control={control} name="password" label="New password" type="password" autoComplete="new-password" />
-      <details>
-        <summary className="w-fit rounded-sm font-medium text-accent select-none">Advanced options</summary>
-        <div className="mt-3 flex flex-col gap-3">
-          <FormText
-            control={control}
-            name="user"
-            label="Guest user"
-            mono
-            placeholder="Current user"
-            autoComplete="off"
-          />
-          <CloudInitFileFields />
-          {vm.cloudInit?.hasUserData !== false && (
-            <FormCheckbox control={control} name="removesUserData">
-              Remove the current cloud-init user data
-            </FormCheckbox>
-          )}
-          {vm.cloudInit?.hasNetworkConfig !== false && (
-            <FormCheckbox control={control} name="removesNetworkConfig">
-              Let Quorate configure the guest's NICs
-            </FormCheckbox>
-          )}
-        </div>
-      </details>
+      <AdvancedOptions>
+        <FormText control={control} name="user" label="Guest user" mono placeholder="Current user" autoComplete="off" />
+        <CloudInitFileFields />
+        {vm.cloudInit?.hasUserData !== false && (
+          <FormCheckbox control={control} name="removesUserData">
+            Remove the current cloud-init user data
+          </FormCheckbox>
+        )}
+        {vm.cloudInit?.hasNetworkConfig !== false && (
+          <FormCheckbox control={control} name="removesNetworkConfig">
+            Let Quorate configure the guest's NICs
+          </FormCheckbox>
+        )}
+      </AdvancedOptions>
     </FormDialog>
   );
 };

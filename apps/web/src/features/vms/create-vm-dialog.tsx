@@ -7,6 +7,7 @@ import { CreateVmInputSchema } from '@quorate/core/api/vms';
 import { Plus } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';
 import { LINK_CLASSES } from '../../components/compute-components';
+import { AdvancedOptions } from '../../components/form/advanced-options';
 import { FormCheckbox, FormSelect, FormText, FormTextArea } from '../../components/form/fields';
 import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
@@ -136,24 +137,21 @@ export const CreateVmDialog = ({ images, catalogs, existingNames, onCreated, onC
         {getOvercommitWarnings(draft, { nodes, pools }).join(' ')}
       </p>
       {supportsSsh(image) && <SshKeysField />}
-      <details>
-        <summary className="w-fit rounded-sm font-medium text-accent select-none">Advanced options</summary>
-        <div className="mt-3 flex flex-col gap-3">
-          {supportsCloudInit(image) && <UserFields />}
-          {supportsSsh(image) && <CloudInitFileFields />}
-          <PlacementFields
-            defaultPoolLabel={
-              draft.ha ? 'Automatic (shared pool with the most free space)' : "Default (the node's local pool)"
-            }
-          />
-          <NicFields />
-          <SettingFields isNew />
-          <HaField pool={pool} />
-          <FormCheckbox control={control} name="start">
-            Start the VM after creating it
-          </FormCheckbox>
-        </div>
-      </details>
+      <AdvancedOptions>
+        {supportsCloudInit(image) && <UserFields />}
+        {supportsSsh(image) && <CloudInitFileFields />}
+        <PlacementFields
+          defaultPoolLabel={
+            draft.ha ? 'Automatic (shared pool with the most free space)' : "Default (the node's local pool)"
+          }
+        />
+        <NicFields />
+        <HaField pool={pool} />
+        <FormCheckbox control={control} name="start">
+          Start the VM after creating it
+        </FormCheckbox>
+        <SettingFields isNew />
+      </AdvancedOptions>
     </FormDialog>
   );
 };

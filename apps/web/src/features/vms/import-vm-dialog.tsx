@@ -99,7 +99,11 @@ export const ImportVmDialog = ({ onClose }: { readonly onClose: () => void }) =>
           hint={describeFile(chosen)}
           onFile={(file) => void chooseFile(file)}
         />
-        {problem !== null && <p role="alert">{problem}</p>}
+        {problem !== null && (
+          <p role="alert" className="text-xs text-critical">
+            {problem}
+          </p>
+        )}
         <NameField control={control} name="name" label="Name" />
         {sources.map((source, index) => (
           <FormSelect
@@ -133,8 +137,8 @@ const describeFile = (chosen: Chosen | null): string => {
 
 const ImportNotes = ({ notes }: { readonly notes: readonly string[] }) =>
   notes.length > 0 && (
-    <section aria-label="Not carried over, or changed">
-      <p className="font-medium">Not carried over, or changed</p>
+    <section aria-label="Import notes">
+      <p className="font-medium">Import notes</p>
       <ul className="list-disc pl-5 text-xs break-words text-soft">
         {notes.map((note) => (
           <li key={note}>{note}</li>

@@ -2,6 +2,7 @@
 
 import { type AddImageInput, AddImageInputSchema } from '@quorate/core/api/images';
 import type { Vm } from '@quorate/core/api/vms';
+import { listVmDisks } from '@quorate/core/text/vm-disks';
 import { Disc } from 'lucide-react';
 import { FormSelect, FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
@@ -23,9 +24,9 @@ export const SaveImageDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onC
     run: (input: AddImageInput, idempotency) => api.images.add.mutate(input, idempotency),
     onSuccess: ({ jobId }) => navigate(`/jobs?id=${jobId}`),
   });
-  const disks = vm.disks.map(({ volume, sizeBytes }, index) => ({
-    value: String(index),
-    label: `${volume} (${formatBytes(sizeBytes)})`,
+  const disks = listVmDisks({ disks: vm.disks }).map(({ slot, sizeBytes }) => ({
+    value: String(slot),
+    label: `Disk ${slot} (${formatBytes(sizeBytes)})`,
   }));
   return (
     <FormDialog
@@ -39,7 +40,15 @@ export const SaveImageDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onC
       onSubmit={(input) => save.mutate(input)}
       onClose={onClose}
     >
-      <FormText control={control} name="name" label="Name of the image" mono required autoComplete="off" />
+      <FormText
+        control={control}
+        name="name"
+        label="Name of the image"
+        mono
+        required
+        autoComplete="off"
+        hint="Use lowercase letters, digits, dots, underscores and hyphens."
+      />
       {disks.length > 1 && <FormSelect control={control} name="disk" label="Disk" options={disks} />}
     </FormDialog>
   );

@@ -12,6 +12,7 @@ import {
   StopVmInputSchema,
 } from '@quorate/core/api/vms';
 import { ComputeNameSchema } from '@quorate/core/compute/vm';
+import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { listVmDisks } from '@quorate/core/text/vm-disks';
 import {
   ArrowRightLeft,
@@ -28,6 +29,7 @@ import {
 import { z } from 'zod';
 import { vmPagePath } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
+import { AdvancedOptions } from '../../components/form/advanced-options';
 import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields';
 import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { pickDirty, toNumber, toOptional } from '../../components/form/form-rules';
@@ -203,7 +205,7 @@ const toSettings = ({ cpus, memoryMib, iso, nics, ha, ...settings }: ReturnType<
 
 const EDIT_FIELDS = { memoryBytes: 'memoryMib' } as const;
 
-/** Edits a VM's vCPUs, memory, CD-ROM, NICs and other settings. */
+/** Edits a VM's vCPUs, memory, first CD drive, NICs and other settings. */
 export const EditDialog = ({ vm, onClose }: Props) => {
   const api = useApi();
   const { form, control, values } = useApiForm({
@@ -229,7 +231,11 @@ export const EditDialog = ({ vm, onClose }: Props) => {
     <FormDialog
       form={form}
       title={`Edit ${vm.name}`}
-      description="If the VM is running, changes to NICs take effect immediately, and most other changes at the next reboot."
+      description={
+        getVmSettings(vm).hardwareVersion === 1
+          ? 'If the VM is running, most changes take effect at the next reboot.'
+          : 'If the VM is running, most changes to NICs and the CD take effect immediately, and most other changes at the next reboot.'
+      }
       verb="Save"
       icon={Save}
       incompleteReason={Object.keys(changes).length === 0 ? 'There are no changes to save.' : submitBlockedReason}
@@ -238,18 +244,20 @@ export const EditDialog = ({ vm, onClose }: Props) => {
       onSubmit={() => edit.mutate(changes)}
       onClose={onClose}
     >
-      <div className="grid grid-cols-2 gap-3">
+      <div className="grid grid-cols-2 items-start gap-3 sm:grid-cols-3">
         <SizeFields />
         <FormSelect
           control={control}
           name="iso"
-          label="CD-ROM"
+          label="CD drive"
           options={[{ value: '', label: 'Empty' }, ...isos.map(({ name }) => ({ value: name, label: name }))]}
         />
       </div>
       <NicFields />
-      <SettingFields />
       <HaField pool={pool} />
+      <AdvancedOptions>
+        <SettingFields />
+      </AdvancedOptions>
     </FormDialog>
   );
 };

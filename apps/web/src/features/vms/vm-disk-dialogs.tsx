@@ -4,6 +4,7 @@
 
 import { AddVmDiskInputSchema, EditVmDiskInputSchema } from '@quorate/core/api/vm-disks';
 import { EditVmInputSchema, StartVmInputSchema, type Vm } from '@quorate/core/api/vms';
+import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import type { ListedDisk } from '@quorate/core/text/vm-disks';
 import { Disc3, Play, Plus, Save, Trash2, Unplug } from 'lucide-react';
 import type { z } from 'zod';
@@ -24,6 +25,8 @@ const BUS_OPTIONS = [
   { value: 'virtio', label: 'VirtIO' },
   { value: 'sata', label: 'SATA (no hot-plug)' },
 ] as const;
+
+const ISO_HINT = 'You can add ISO images on the Images page.';
 
 const toOptions = (entries: readonly { readonly name: string }[]) =>
   entries.map(({ name }) => ({ value: name, label: name }));
@@ -93,7 +96,7 @@ export const EditDiskDialog = ({ vm, disk: { slot, bus = 'virtio', limits }, onC
     <FormDialog
       form={form}
       title={`Edit disk ${slot} of ${vm.name}`}
-      description="Limits apply immediately, and an empty field means no limit. A new bus applies at the next start."
+      description="Limits count reads and writes together, and apply immediately. A new bus applies at the next start."
       verb="Save"
       icon={Save}
       mutation={edit}
@@ -101,8 +104,14 @@ export const EditDiskDialog = ({ vm, disk: { slot, bus = 'virtio', limits }, onC
       onSubmit={(input) => edit.mutate(input)}
       onClose={onClose}
     >
-      <FormText control={control} name="mibPerSecond" label="Bandwidth limit (MiB/s)" inputMode="decimal" />
-      <FormText control={control} name="iops" label="IOPS limit" inputMode="numeric" />
+      <FormText
+        control={control}
+        name="mibPerSecond"
+        label="Bandwidth limit (MiB/s)"
+        placeholder="No limit"
+        inputMode="decimal"
+      />
+      <FormText control={control} name="iops" label="IOPS limit" placeholder="No limit" inputMode="numeric" />
       <FormSelect control={control} name="bus" label="Bus" options={BUS_OPTIONS} />
     </FormDialog>
   );
@@ -133,7 +142,7 @@ export const DiskAttachmentDialog = ({ vm: { name }, disk: { slot, isAttached, b
     >
       <p>
         {isAttached
-          ? 'Unmount the disk in the guest first. The VM keeps the data as an unused disk.'
+          ? 'If the VM is running, unmount the disk in the guest first. The VM keeps the data as an unused disk.'
           : 'The disk gets the same slot and serial number as before.'}
         {bus === 'sata' && ' SATA disks cannot be hot-plugged, so the change applies at the next start.'}
       </p>
@@ -184,8 +193,8 @@ export const ChangeCdDialog = ({ vm, drive, onClose }: Props & { readonly drive:
   return (
     <FormDialog
       form={form}
-      title={`Change the CD of ${vm.name}`}
-      description={`The change applies ${vm.hardwareVersion === 1 ? 'at the next start' : 'immediately'}.`}
+      title={`Change the CD in drive ${drive === 'iso' ? 1 : 2} of ${vm.name}`}
+      description={`The change applies ${getVmSettings(vm).hardwareVersion === 1 ? 'at the next start' : 'immediately'}.`}
       verb="Save"
       icon={Disc3}
       mutation={edit}
@@ -193,7 +202,7 @@ export const ChangeCdDialog = ({ vm, drive, onClose }: Props & { readonly drive:
       onSubmit={(input) => edit.mutate(input)}
       onClose={onClose}
     >
-      <FormSelect control={control} name="image" label="ISO image" options={options} />
+      <FormSelect control={control} name="image" label="ISO image" options={options} hint={ISO_HINT} />
     </FormDialog>
   );
 };
@@ -224,7 +233,7 @@ export const BootIsoDialog = ({ vm: { name }, onClose }: Props) => {
       onSubmit={(input) => start.mutate(input)}
       onClose={onClose}
     >
-      <FormSelect control={control} name="bootIso" label="ISO image" options={options} />
+      <FormSelect control={control} name="bootIso" label="ISO image" options={options} hint={ISO_HINT} />
     </FormDialog>
   );
 };

@@ -35,7 +35,9 @@ const useBlockedReason = (vm: Vm, operation: VmOperation): string | null =>
   usePageContext().disabledReasonFor('operator') ?? getBlockedReason(vm, operation);
 
 const getVersionReason = (vm: Vm): string | null =>
-  getVmSettings(vm).hardwareVersion < 2 ? 'This requires hardware version 2. Edit the VM to upgrade it.' : null;
+  getVmSettings(vm).hardwareVersion < 2
+    ? 'This requires hardware version 2. Upgrade it under Edit, Advanced options.'
+    : null;
 
 /** Lists the attached and the unused disks. */
 export const DisksPanel = ({ vm }: Props) => {
@@ -82,7 +84,9 @@ export const DisksPanel = ({ vm }: Props) => {
       <Table label="Disks" head={<ColumnHeads names={columns} actions />}>
         {listVmDisks(vm).map((disk) => (
           <tr key={disk.slot}>
-            <RowHead>{disk.slot}</RowHead>
+            <RowHead>
+              <span className="whitespace-nowrap">Disk {disk.slot}</span>
+            </RowHead>
             <Cell>
               <span className="whitespace-nowrap">{formatBytes(disk.sizeBytes)}</span>
             </Cell>
@@ -133,7 +137,7 @@ export const CdDrivesPanel = ({ vm }: Props) => {
       <Table label="CD drives" head={<ColumnHeads names={['Drive', 'ISO image']} actions />}>
         {CD_DRIVES.slice(0, versionReason === null ? 2 : 1).map((drive, index) => (
           <tr key={drive}>
-            <RowHead>{index + 1}</RowHead>
+            <RowHead>Drive {index + 1}</RowHead>
             <Cell>{vm[drive] ?? <span className="text-faint">empty</span>}</Cell>
             <ActionsCell>
               <RowButton

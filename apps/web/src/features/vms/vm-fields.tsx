@@ -100,66 +100,37 @@ export const NicFields = () => {
   return (
     <>
       {nics.map((nic, index) => (
-        <div key={nic.id} className="grid grid-cols-[minmax(0,1fr)_minmax(0,1.4fr)_auto] items-start gap-3">
-          <FormSelect
-            control={control}
-            name={`nics.${index}.network`}
-            label={index === 0 ? 'Network' : `Network ${index + 1}`}
-            options={[...new Set([...networks.map(({ name }) => name), nic.network])].map((name) => ({
-              value: name,
-              label: name,
-            }))}
-            onValue={(network) => {
-              for (const field of ['vlan', isNat(network) ? 'rateLimitMbps' : 'forwards'] as const)
-                setValue(`nics.${index}.${field}`, '', { shouldDirty: true });
-            }}
-          />
-          <FormText
-            control={control}
-            name={`nics.${index}.forwards`}
-            label={index === 0 ? 'Port forwarding' : `Port forwarding ${index + 1}`}
-            mono
-            disabled={!isNat(nic.network)}
-            autoComplete="off"
-            hint={
-              isNat(nic.network)
-                ? '2222:22 forwards port 2222 on the node to port 22 on the VM.'
-                : 'A VM on a bridge is reachable directly at its own IP address.'
-            }
-            externalError={
-              parseForwards(nic.forwards) === null
-                ? 'Enter NODE_PORT:VM_PORT pairs separated by commas, such as 2222:22, 5353:53/udp.'
-                : null
-            }
-          />
-          <span className="pt-6.5">
-            <IconButton icon={X} label={`Remove NIC ${index + 1}`} onClick={() => remove(index)} />
-          </span>
-          <div className="col-span-2 grid grid-cols-3 gap-3">
+        <fieldset
+          key={nic.id}
+          className="flex min-w-0 items-start gap-1 rounded-md border border-line pt-1 pr-1 pb-3 pl-3"
+        >
+          <legend className="px-1 text-xs font-medium text-soft">NIC {index + 1}</legend>
+          <div className="grid min-w-0 flex-1 items-start gap-3 sm:grid-cols-2">
+            <FormSelect
+              control={control}
+              name={`nics.${index}.network`}
+              label="Network"
+              options={[...new Set([...networks.map(({ name }) => name), nic.network])].map((name) => ({
+                value: name,
+                label: name,
+              }))}
+              onValue={(network) => {
+                for (const field of ['vlan', isNat(network) ? 'rateLimitMbps' : 'forwards'] as const)
+                  setValue(`nics.${index}.${field}`, '', { shouldDirty: true });
+              }}
+            />
             <FormSelect
               control={control}
               name={`nics.${index}.model`}
-              label={`NIC ${index + 1} model`}
+              label="Model"
               options={nic.existing?.model ? NIC_MODELS : [{ value: '', label: 'Default' }, ...NIC_MODELS]}
             />
-            {!isNat(nic.network) && (
-              <>
-                <FormText
-                  control={control}
-                  name={`nics.${index}.vlan`}
-                  label={`NIC ${index + 1} VLAN tag`}
-                  placeholder="None"
-                />
-                <FormText
-                  control={control}
-                  name={`nics.${index}.rateLimitMbps`}
-                  label={`NIC ${index + 1} limit (Mbit/s)`}
-                  placeholder="None"
-                />
-              </>
-            )}
+            {isNat(nic.network) ? <ForwardsField index={index} /> : <BridgeFields index={index} />}
           </div>
-        </div>
+          <span className="pt-6.5">
+            <IconButton icon={X} label={`Remove NIC ${index + 1}`} onClick={() => remove(index)} />
+          </span>
+        </fieldset>
       ))}
       <div>
         <Button
@@ -171,6 +142,44 @@ export const NicFields = () => {
           Add NIC
         </Button>
       </div>
+    </>
+  );
+};
+
+const ForwardsField = ({ index }: { readonly index: number }) => {
+  const { control, watch } = useVmForm<'nics'>();
+  const name = `nics.${index}.forwards` as const;
+  return (
+    <div className="col-span-full">
+      <FormText
+        control={control}
+        name={name}
+        label="Port forwarding"
+        mono
+        autoComplete="off"
+        hint="2222:22 forwards port 2222 on the node to port 22 on the VM."
+        externalError={
+          parseForwards(watch(name) ?? '') === null
+            ? 'Enter NODE_PORT:VM_PORT pairs separated by commas, such as 2222:22, 5353:53/udp.'
+            : null
+        }
+      />
+    </div>
+  );
+};
+
+const BridgeFields = ({ index }: { readonly index: number }) => {
+  const { control } = useVmForm<'nics'>();
+  return (
+    <>
+      <FormText control={control} name={`nics.${index}.vlan`} label="VLAN tag" placeholder="None" inputMode="numeric" />
+      <FormText
+        control={control}
+        name={`nics.${index}.rateLimitMbps`}
+        label="Rate limit (Mbit/s)"
+        placeholder="No limit"
+        inputMode="numeric"
+      />
     </>
   );
 };

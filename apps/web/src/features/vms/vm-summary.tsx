@@ -31,6 +31,11 @@ export const VmSummary = ({ vm, signIn }: { readonly vm: Vm; readonly signIn: Cr
     <Panel title="Configuration" flush>
       <ConfigurationFacts vm={vm} />
     </Panel>
+    <div className="lg:col-span-2">
+      <Panel title="Settings" flush>
+        <SettingFacts vm={vm} />
+      </Panel>
+    </div>
     <Panel title="Conditions" flush>
       <Conditions vm={vm} />
     </Panel>
@@ -72,10 +77,10 @@ const StatusFacts = ({ vm }: { readonly vm: Vm }) => {
           {vm.node}
         </PageLink>
       </Fact>
-      <Fact name="IP addresses">
+      <Fact name="IP addresses" wide>
         {vm.nics.length === 0 && 'None (no NICs)'}
         {vm.nics.map(({ mac, network, ...nic }) => (
-          <span key={mac} className="block">
+          <span key={mac} className="block wrap-anywhere">
             {listNicAddresses(nic).join(', ') || 'External DHCP'} <span className="text-soft">({network})</span>
           </span>
         ))}
@@ -133,12 +138,7 @@ const ConfigurationFacts = ({ vm }: { readonly vm: Vm }) => {
         ))}
       </Fact>
       <Fact name="Image">{vm.disks[0]?.image ?? 'None'}</Fact>
-      <Fact name="CD-ROM">{vm.iso ?? 'Empty'}</Fact>
-      {VM_SETTING_ENTRIES.map(([name, { label }]) => (
-        <Fact key={name} name={label}>
-          {formatVmSetting(getVmSettings(vm)[name])}
-        </Fact>
-      ))}
+      <Fact name="CD drives">{[vm.bootIso ?? vm.iso, vm.secondIso].filter(Boolean).join(', ') || 'Empty'}</Fact>
       <Fact name="High availability (HA)" wide>
         {vm.ha ? 'Enabled' : 'Disabled'}
         <span className="block text-xs text-soft">
@@ -147,6 +147,19 @@ const ConfigurationFacts = ({ vm }: { readonly vm: Vm }) => {
             : 'If its node fails, the VM stays down until the node is back. The VM then starts automatically if it was running.'}
         </span>
       </Fact>
+    </dl>
+  );
+};
+
+const SettingFacts = ({ vm }: { readonly vm: Vm }) => {
+  const settings = getVmSettings(vm);
+  return (
+    <dl className={`${FACT_GRID_CLASSES} sm:grid-cols-4 xl:grid-cols-6`}>
+      {VM_SETTING_ENTRIES.map(([name, { label }]) => (
+        <Fact key={name} name={label}>
+          {formatVmSetting(settings[name]).replaceAll(',', ', ')}
+        </Fact>
+      ))}
     </dl>
   );
 };

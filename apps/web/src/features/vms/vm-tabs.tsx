@@ -48,12 +48,14 @@ const NicsPanel = ({ vm: { nics, node } }: { readonly vm: Vm }) => (
               <PageLink href="/networks" className={LINK_CLASSES}>
                 {network}
               </PageLink>
-              {nic.vlan !== undefined && <span className="block text-xs text-soft">VLAN {nic.vlan}</span>}
+              {nic.vlan !== undefined && (
+                <span className="block text-xs whitespace-nowrap text-soft">VLAN {nic.vlan}</span>
+              )}
             </RowHead>
             <Cell>
               {listNicAddresses(nic).length === 0 && <span className="text-soft">assigned by external DHCP</span>}
               {listNicAddresses(nic).map((address) => (
-                <span key={address} className="block font-mono text-xs">
+                <span key={address} className="block font-mono text-xs leading-5">
                   {address}
                 </span>
               ))}

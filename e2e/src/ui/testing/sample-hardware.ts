@@ -1,0 +1,48 @@
+/** Gives two sample VMs of the fake replica the devices of hardware version 2. */
+import type { Vm } from '@quorate/core/api/vms';
+import type { FakeReplicaOptions } from '@quorate/daemon/fake-replica';
+
+type VmService = Parameters<NonNullable<FakeReplicaOptions['services']>>[0]['vms'];
+
+const buildDisk = (vmName: string, slot: number): Vm['disks'][number] => ({
+  slot,
+  pool: 'local',
+  volume: `${vmName}-00000000-disk${slot}.qcow2`,
+  serial: `quorate-disk${slot}`,
+  bus: 'virtio',
+  sizeBytes: (slot + 1) * 10 * 2 ** 30,
+  image: slot === 0 ? 'debian-13' : null,
+});
+
+const addHardware = (vm: Vm): Vm => {
+  if (vm.name !== 'db1' && vm.name !== 'old') return vm;
+  const nic = { model: 'virtio', address: null, forwards: [] } satisfies Partial<Vm['nics'][number]>;
+  const guestAddresses = ['192.0.2.17', '2001:db8:1234:5678:5054:ff:fe00:102'];
+  return {
+    ...vm,
+    hardwareVersion: 2,
+    firmware: 'uefi',
+    cpuModel: 'x86-64-v3',
+    hasGuestAgent: vm.state === 'running',
+    // Slot 1 is unused, so the slot of the second attached disk differs from its index.
+    disks: [buildDisk(vm.name, 0), { ...buildDisk(vm.name, 2), limits: { bytesPerSecond: 50 * 2 ** 20, iops: 500 } }],
+    unusedDisks: [buildDisk(vm.name, 1)],
+    nics: [
+      { ...nic, network: 'default', mac: '52:54:00:00:01:01', address: '10.0.2.16' },
+      { ...nic, network: 'office', mac: '52:54:00:00:01:02', vlan: 20, rateLimitMbps: 100, guestAddresses },
+    ],
+  };
+};
+
+/**
+ * Wraps the fake VM service. The running VM `db1` and the stopped VM `old` always have disks 0 and 2, an unused disk 1,
+ * a NIC on a NAT network and a NIC on a bridge.
+ */
+export const withSampleHardware = (vms: VmService): VmService => ({
+  ...vms,
+  get: (...args) => vms.get(...args).then(addHardware),
+  list: (...args) => vms.list(...args).then((all) => ({ ...all, vms: all.vms.map(addHardware) })),
+  watch: async function* (...args) {
+    for await (const message of vms.watch(...args)) yield { ...message, vms: message.vms.map(addHardware) };
+  },
+});
