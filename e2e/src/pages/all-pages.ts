@@ -178,6 +178,7 @@ export const goTo = (page: Page, url: string): Promise<void> =>
  */
 export const resetAndGoTo = async (page: Page, url: string): Promise<void> => {
   await goTo(page, '/account');
-  await expectPage(page.getByRole('heading', { level: 1, name: 'Account' })).toBeVisible();
+  // If a dialog of the Account page is still open, the heading is hidden from the accessibility tree.
+  await expectPage(page.getByRole('heading', { level: 1, name: 'Account', includeHidden: true })).toBeVisible();
   await goTo(page, url);
 };

@@ -152,6 +152,7 @@ describe.runIf(hasBrowser)('changing VMs in the dashboard', () => {
     await vmsPage.press('Done');
     expect(calls).toHaveLength(2);
     for (const name of ['logs', 'old']) expect(calls).toContainEqual(['delete', { name, confirm: name }]);
-    await expectText(/^2 total/);
+    await expectPage(row('logs').or(row('old'))).toHaveCount(0);
+    await expectPage(row('db1')).toBeVisible();
   });
 });

@@ -277,6 +277,8 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
           {
             network: 'default',
             mac: '52:54:00:00:00:13',
+            vlan: null,
+            rateLimitMbps: null,
             forwards: [{ protocol: 'tcp', hostPort: 2222, guestPort: 22 }],
           },
         ],
