@@ -1,5 +1,5 @@
 // Unpacks QEMU 10 from Debian 13 with all its libraries, so that the VM tests can also run with that version.
-import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { unpackDebianPackages } from './apt.mjs';
 import { toolsDir } from './paths.mjs';
@@ -33,12 +33,12 @@ export async function ensureQemu10({ log }) {
   const packages = ['qemu-system-x86', 'qemu-system-arm', 'qemu-utils'];
   await unpackDebianPackages({ suite: 'trixie', packages, dir: scratch, target: root, withDependencies: true });
   rmSync(scratch, { recursive: true });
-  const lib = `${root}/usr/lib/x86_64-linux-gnu`;
-  const dataDirs = ['share/qemu', 'share/seabios', 'lib/ipxe/qemu'].map((path) => `-L '${root}/usr/${path}'`).join(' ');
+  const lib = '$root/usr/lib/x86_64-linux-gnu';
+  const dataDirs = ['share/qemu', 'share/seabios', 'lib/ipxe/qemu'].map((path) => `-L "$root/usr/${path}"`).join(' ');
   for (const program of programs) {
-    const loader = `'${lib}/ld-linux-x86-64.so.2' --library-path '${lib}'`;
-    const command = `${loader} '${root}/usr/bin/${program}' ${program.startsWith('qemu-system') ? dataDirs : ''}`;
-    const script = `#!/bin/sh\nexport QEMU_MODULE_DIR='${lib}/qemu'\nexec ${command} "$@"\n`;
+    const loader = `"${lib}/ld-linux-x86-64.so.2" --library-path "${lib}"`;
+    const command = `${loader} "$root/usr/bin/${program}" ${program.startsWith('qemu-system') ? dataDirs : ''}`;
+    const script = `#!/bin/sh\nroot='${realpathSync(root)}'\nexport QEMU_MODULE_DIR="${lib}/qemu"\nexec ${command} "$@"\n`;
     writeFileSync(join(qemu10BinDir, program), script, { mode: 0o755 });
   }
 }

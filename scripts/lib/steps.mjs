@@ -27,7 +27,7 @@ export const projects = [
   {
     name: 'qemu-10',
     project: 'int',
-    files: ['apps/agent/', 'packages/qemu/', 'main/migration', 'main/vm-', 'apps/cli/src/vm-'],
+    files: ['apps/agent/', 'packages/qemu/', 'main/migration', 'main/vm-', 'apps/cli/src/vm-', 'apps/cli/src/image-'],
     needs: { etcd: true, build: true, qemu: true, qemu10: true },
     isLong: true,
   },

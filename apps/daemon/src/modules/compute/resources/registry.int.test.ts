@@ -113,7 +113,15 @@ describe('a label update', () => {
         yield bytes;
       },
     };
-    const deps = { etcd: server.client, events: { record: () => undefined }, files, store } as unknown as PoolsDeps;
+    // Without a node, the replica inspects the image itself.
+    const cluster = { observer: { feed: { get: () => ({ members: [] }) } }, nodes: async () => [] };
+    const deps = {
+      etcd: server.client,
+      events: { record: () => undefined },
+      files,
+      store,
+      ...cluster,
+    } as unknown as PoolsDeps;
     const run = { id: 'job', signal, progress: () => undefined } as unknown as JobRun;
     await importImage(deps, { name: 'disk', url: null, format: 'raw' }, run);
     expect(await registry.image.get('disk', signal)).toMatchObject({
