@@ -81,7 +81,8 @@ describe.runIf(canRun)('UEFI variables and TPM state', { timeout: 300_000 }, () 
 
   it('follow live migrations with and without shared storage', async () => {
     mkdirSync(sharedDir());
-    await runCli(`pool create shared --path ${sharedDir()} --shared`);
+    const nodes = '--node quorate-0 --node quorate-1 --node quorate-2';
+    await runCli(`pool create shared --path ${sharedDir()} --shared ${nodes}`);
     await runCli('vm migrate web --node quorate-1 --pool shared --live-only');
     await runCli('vm migrate web --node quorate-2 --live-only');
     await expectState('web', { bootCount: 1 });

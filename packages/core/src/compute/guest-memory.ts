@@ -25,8 +25,8 @@ export const mustPauseToMigrate = ({ accel, version }: Emulator, memoryBytes: nu
 /**
  * The memory size in bytes for a VM that boots: the configured size, padded if that makes live migration safe.
  *
- * A VM with Secure Boot gets no padding, and is paused for migrations instead. Its firmware keeps protected code at the
- * end of the memory, and fails to start if that end is not aligned.
+ * A VM with Secure Boot gets no padding, and is paused for migrations instead, because its firmware expects the
+ * configured size.
  */
 export const bootMemoryBytes = (
   emulator: Emulator,

@@ -5,8 +5,7 @@ import { CPU_LEVELS, type CpuLevel, getVmSettings, type SomeVmSettings } from '@
 /**
  * The features that each level adds, by their names in /proc/cpuinfo, which QEMU also accepts. Source: x86-64 psABI,
  * table 3.1. Level 2 also has AES and PCLMULQDQ here, because encryption in the guest is many times slower without them.
- * Level 3 also has XSAVEOPT, like every real CPU of that level. Without it, QEMU 7.2's emulation rejects CR4.OSXSAVE,
- * and Linux does not boot.
+ * Level 3 also has XSAVEOPT, like every real CPU of that level.
  */
 const LEVEL_FEATURES: Readonly<Record<CpuLevel, readonly string[]>> = {
   'x86-64-v1': [],
