@@ -89,13 +89,16 @@ describe.runIf(hasBrowser)('a cluster with 10,000 VMs', () => {
         ...fleet.slice(1_000, 1_001).map((vm) => ({ ...vm, usage: { cpuPercent: 87, memoryBytes: 2 ** 27 } })),
       ],
     };
+    // Both rows are read at once, because the next poll of `list` reverts the changes.
     await expect
-      .poll(() => {
+      .poll(async () => {
         changes.emit('message', message);
-        return rows().first().textContent();
+        return (await rows().allTextContents()).slice(0, 2);
       })
-      .toMatch(/running \(last known\).*Node stopped responding 3 h ago/);
-    await expectPage(rows().nth(1)).toContainText('87% used');
+      .toEqual([
+        expect.stringMatching(/running \(last known\).*Node stopped responding 3 h ago/),
+        expect.stringContaining('87% used'),
+      ]);
     await saveScreenshot(page, 'vm-list');
     await expectAccessible(page, 'all');
   });

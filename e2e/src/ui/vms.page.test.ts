@@ -297,7 +297,8 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
     await page.getByRole('link', { name: 'old', exact: true }).click();
     await selectAction(page, 'old', 'Delete…');
     await vmsPage.confirm('old', 'Delete VM');
-    await expectText(/^4 total/);
+    await expectText(/^\d+ total/);
+    await expectPage(page.getByRole('link', { name: 'old', exact: true })).toHaveCount(0);
   });
 
   it('schedules backups, and restores the backup of a deleted VM', async () => {
