@@ -173,10 +173,10 @@ const snapshotMemoryBytes = (
     isSameHardware(saved, getHardware(spec)) &&
     possibleMemorySizes(spec.memoryBytes).includes(saved.memoryBytes);
   if (isLoadable) return saved.memoryBytes;
-  const configuredHardware = saved === null ? hardware : describeHardware(saved);
+  const configuredHardware = saved === null ? hardware : describeHardware(saved, getHardware(spec));
   throw new AppError('VM_STATE', {
     message: `snapshot ${name} includes memory, so VM ${spec.name} must have the same hardware as when the snapshot was created (${configuredHardware})`,
-    hint: 'Change the VM to the hardware configuration of the snapshot with "quorate vm set", then retry.',
+    hint: 'Set these values with "quorate vm set", then retry.',
   });
 };
 

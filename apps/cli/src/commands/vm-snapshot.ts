@@ -45,9 +45,11 @@ const listCommand: CommandFactory = (run) =>
     );
 
 const revertCommand: CommandFactory = (run) =>
-  defineVmTaskCommand('revert', 'Revert a VM to a snapshot. All changes to the VM since the snapshot are lost.', [
-    'quorate vm snapshot revert web1 before-upgrade',
-  ])
+  defineVmTaskCommand(
+    'revert',
+    "Revert a VM to a snapshot. All data that the guest has written since the snapshot is lost. The VM's configuration is not reverted.",
+    ['quorate vm snapshot revert web1 before-upgrade'],
+  )
     .aliases(['restore', 'rollback'])
     .argument(...SNAPSHOT_ARGUMENT)
     .option(...YES_OPTION)

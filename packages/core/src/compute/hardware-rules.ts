@@ -79,7 +79,7 @@ export const requireHardwareVersion2 = (vm: SomeVmSettings & { readonly name: st
   if (getVmSettings(vm).hardwareVersion < 2)
     throw new AppError('INVALID_INPUT', {
       message: `${feature} requires hardware version 2, but VM ${vm.name} has version 1`,
-      hint: `Upgrade the hardware with "quorate vm set ${vm.name} --hardware-version 2", and then reboot the VM.`,
+      hint: `To upgrade an existing VM, run "quorate vm set ${vm.name} --hardware-version 2", and then reboot the VM.`,
     });
 };
 

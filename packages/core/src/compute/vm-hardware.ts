@@ -37,9 +37,23 @@ export const isSameHardware = (a: VmHardware, b: VmHardware): boolean =>
   a.nicCount === b.nicCount &&
   a.isoImage === b.isoImage;
 
-/** Describes the configured hardware for an error message. Nothing stores or compares this text. */
-export const describeHardware = ({ cpus, memoryBytes, diskCount, nicCount, isoImage }: VmHardware): string =>
-  `vCPUs: ${cpus}, memory: ${withoutPadding(memoryBytes) / MIB} MiB, disks: ${diskCount}, NICs: ${nicCount}, ISO: ${isoImage}`;
+const listHardware = ({ cpus, memoryBytes, diskCount, nicCount, isoImage }: VmHardware): string[] => [
+  `vCPUs: ${cpus}`,
+  `memory: ${withoutPadding(memoryBytes) / MIB} MiB`,
+  `disks: ${diskCount}`,
+  `NICs: ${nicCount}`,
+  `ISO: ${isoImage}`,
+];
+
+/**
+ * Describes the configured hardware for an error message. With `other`, only the values that differ are listed, if any
+ * do. Nothing stores or compares this text.
+ */
+export const describeHardware = (hardware: VmHardware, other?: VmHardware): string => {
+  const all = listHardware(hardware);
+  const different = all.filter((entry) => other === undefined || !listHardware(other).includes(entry));
+  return (different.length > 0 ? different : all).join(', ');
+};
 
 /**
  * Encodes the hardware for the `fits.hardware` field of a snapshot.

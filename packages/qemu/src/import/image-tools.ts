@@ -99,7 +99,7 @@ const createImageTools = ({ sandbox, qemuImg, searchPath, head }: ToolsContext, 
     if (result.code === 0 || result.code === step.harmlessCode) return;
     if (/No space left|quota exceeded/.test(result.stderr))
       throw new AppError('POOL_FULL', { message: `the storage pool ran out of space for ${file.name}` });
-    const hint = 'Compare the checksum of the file with the original. The file must not depend on other files.';
+    const hint = 'Compare the checksum of the file with that of the original, and download or export the file again.';
     throw invalidImageError(file.name, `${step.problem}: ${describeFailure(result)}`, hint);
   };
   const readText = async (file: InputFile, step: { command: string[]; problem: string; harmlessCode?: number }) => {

@@ -85,11 +85,14 @@ export const newVmIdentity = ({ clock }: VmsDeps, name: string, { actor, idempot
 
 /** Throws `CONFLICT` if a record with the new VM's name was found. */
 export const requireNameFree = (found: StoredVm | null): void => {
-  if (found !== null)
-    throw new AppError('CONFLICT', {
-      message: `VM ${found.value.spec.name} already exists`,
-      hint: 'Choose a different name.',
-    });
+  if (found === null) return;
+  const { spec, task } = found.value;
+  const jobHint =
+    task?.isDone === false ? ` If you are repeating a request, run "quorate job wait ${task.jobId}" instead.` : '';
+  throw new AppError('CONFLICT', {
+    message: `VM ${spec.name} already exists`,
+    hint: `Choose a different name.${jobHint}`,
+  });
 };
 
 /** Returns the record of a new VM. */

@@ -8,6 +8,7 @@ import { describeChange, failRestoredChange, getOpenChange } from './change-stat
 import { isConfirmed } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
 import { getSilence, readCaches } from './queries';
+import type { VmRecord } from './store';
 import { getPendingJob, isJobActive, throwVmNotFound } from './tasks';
 
 /** A job that fails does not change the VM's record, so the progress is also read at this interval. */
@@ -68,14 +69,21 @@ const readProgress = async (deps: VmsDeps, input: WaitForVmInput, signal: AbortS
   if (change === undefined) return task === null ? APPLIED : SUPERSEDED;
   if (change.state === 'applied') return APPLIED;
   if (change.error !== null) {
-    const isStartRetried = getOpenChange(record)?.power?.state === 'running';
-    const retryHint = `Quorate keeps trying to start the VM. To cancel the start, run "quorate vm stop ${name}".`;
-    const hint = isStartRetried ? [change.error.hint, retryHint].filter(Boolean).join(' ') : change.error.hint;
+    const hint = [change.error.hint, describeRetry(record)].filter(Boolean).join(' ');
     return { state: 'failed', message: change.error.message, error: { ...change.error, hint } };
   }
   if (getOpenChange(record) === null) return SUPERSEDED;
   const { message } = describeChange(record, change, getSilence(deps, node) === null);
   return { state: 'pending', message, error: null };
+};
+
+/** Tells the user that a failed change is still open and how to withdraw it. Returns null for a final failure. */
+const describeRetry = (record: VmRecord): string | null => {
+  const open = getOpenChange(record);
+  if (open === null) return null;
+  return open.power?.state === 'running'
+    ? `Quorate keeps trying to start the VM. To cancel the start, run "quorate vm stop ${record.spec.name}".`
+    : 'The change is stored, and Quorate keeps trying to apply it. Undo the change before you restart the VM.';
 };
 
 const describeJob = (job: Job | null): VmChangeProgress => {
