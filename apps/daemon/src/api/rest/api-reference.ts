@@ -221,6 +221,7 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'kv.put': '{"value":"10.0.0.5"}',
   'pools.create': '{"name":"fast","path":"/srv/fast","nodes":["n1"]}',
   'pools.edit': '{"nodes":["n1","n2"]}',
+  'images.copy': '{"node":"n2"}',
   'imageCatalogs.set': '{"url":"https://mirror.example.net/debian-cloud/"}',
   'imageCatalogs.fetch': '{"image":"debian/13"}',
   'images.add': '{"name":"debian-13","file":"debian-13.qcow2"}',
@@ -250,6 +251,7 @@ const EXAMPLE_QUERIES: Readonly<Record<string, string>> = {
   'records/value': 'path=schedules/nightly',
   'records/last-seen': 'path=schedules/nightly',
   'diff/record': 'path=schedules/nightly',
+  'web1/wait': 'generation=1&waitMs=20000',
   'restore/plan': `name=${SNAPSHOT}`,
 };
 
@@ -258,6 +260,7 @@ const EXAMPLE_NAMES: Readonly<Record<string, string>> = {
   'api-tokens': 'k3v7x2m4qd',
   backups: SNAPSHOT,
   channels: 'on-call',
+  disks: '1',
   files: 'debian.iso',
   'storage-pools': 'fast',
   images: 'debian-13',
