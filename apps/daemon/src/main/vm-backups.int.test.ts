@@ -5,6 +5,7 @@
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { attachConsole, killQemusUnder, signal } from '@quorate/agent/testing/test-node';
@@ -18,7 +19,6 @@ import { type ObjectStore, openObjectStore } from '@quorate/host/object-store';
 import { startTestStore, type TestStore } from '@quorate/host/testing/test-store';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
-import { readSeed } from '@quorate/qemu/seed';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -428,13 +428,8 @@ describe.skipIf(installedQemu === null)('VM backups', () => {
   }, async () => {
     const readSeedText = async (vm: string) => {
       const name = readdirSync(getPoolDir()).find((item) => item.startsWith(`${vm}-`) && item.includes('-seed.')) ?? '';
-      const format = name.endsWith('.raw') ? 'raw' : 'qcow2';
-      return Object.values(
-        (await readSeed(
-          { img: installedQemu?.img ?? '', path: join(getPoolDir(), name), format, scratch: replica.dataDir },
-          signal,
-        )) ?? {},
-      ).join('');
+      // A seed's files are stored as plain text, also in the uncompressed qcow2 file of a restored VM.
+      return readFile(join(getPoolDir(), name), 'utf8');
     };
     const cloudInit = { user: 'ada', password: 'secret' };
     await expectJobSucceeds('vms.create', {

@@ -27,17 +27,8 @@ import type { MenuAction } from '../../ui/action-menu';
 import { CloudInitDialog } from './cloud-init-dialog';
 import { getBlockedReason, isOff } from './describe-vm';
 import { SaveImageDialog } from './save-image-dialog';
-import {
-  CloneDialog,
-  DeleteDialog,
-  EditDialog,
-  MigrateDialog,
-  PowerOffDialog,
-  RebootDialog,
-  ResetDialog,
-  ResizeDiskDialog,
-  ShutdownDialog,
-} from './vm-dialogs';
+import { CloneDialog, DeleteDialog, EditDialog, MigrateDialog, ResizeDiskDialog } from './vm-dialogs';
+import { PowerOffDialog, RebootDialog, ResetDialog, ShutdownDialog } from './vm-power-dialogs';
 
 const DIALOGS = {
   shutdown: ShutdownDialog,

@@ -7,25 +7,12 @@ import {
   CloneVmInputSchema,
   EditVmInputSchema,
   MigrateVmInputSchema,
-  RebootVmInputSchema,
   ResizeVmInputSchema,
-  StopVmInputSchema,
 } from '@quorate/core/api/vms';
 import { ComputeNameSchema } from '@quorate/core/compute/vm';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { listVmDisks } from '@quorate/core/text/vm-disks';
-import {
-  ArrowRightLeft,
-  Camera,
-  Copy,
-  HardDrive,
-  Power,
-  PowerOff,
-  RotateCcw,
-  RotateCw,
-  Save,
-  Trash2,
-} from 'lucide-react';
+import { ArrowRightLeft, Camera, Copy, HardDrive, Save, Trash2 } from 'lucide-react';
 import { z } from 'zod';
 import { vmPagePath } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
@@ -57,133 +44,6 @@ import { canRunVms, HaField, NicFields, PlacementFields, SizeFields } from './vm
 import { SettingFields } from './vm-setting-fields';
 
 type Props = { readonly vm: Vm; readonly onClose: () => void };
-
-const TIMEOUT_OPTIONS = [
-  { value: '30s', label: '30 seconds' },
-  { value: '2m', label: '2 minutes' },
-  { value: '10m', label: '10 minutes' },
-] as const;
-
-type Timeout = (typeof TIMEOUT_OPTIONS)[number]['value'];
-
-/** Asks the guest to shut down (ACPI), and optionally powers off the VM if the guest does not. */
-export const ShutdownDialog = ({ vm: { name }, onClose }: Props) => {
-  const api = useApi();
-  const { form, control, values } = useApiForm({
-    schema: StopVmInputSchema,
-    defaultValues: { wait: '2m' as Timeout, force: false },
-    toInput: (options) => ({ name, ...options }),
-  });
-  const stop = useComputeMutation({
-    run: (input: { wait: Timeout; force: boolean }, idempotency) =>
-      api.vms.stop.mutate({ name, ...input }, idempotency),
-    onSuccess: onClose,
-  });
-  return (
-    <FormDialog
-      form={form}
-      title={`Shut down ${name}?`}
-      description="The guest receives an ACPI shutdown request. By default, the VM keeps running if the guest does not shut down before the timeout."
-      verb="Shut down"
-      icon={Power}
-      isDanger={values.force}
-      mutation={stop}
-      errorTitle="Failed to shut down the VM"
-      onSubmit={(input) => stop.mutate(input)}
-      onClose={onClose}
-    >
-      <FormSelect control={control} name="wait" label="Timeout" options={TIMEOUT_OPTIONS} />
-      <FormCheckbox control={control} name="force">
-        Power off the VM when the timeout expires
-        <span className="block text-xs text-soft">Data that the guest has not written to disk is lost.</span>
-      </FormCheckbox>
-    </FormDialog>
-  );
-};
-
-/** Shuts the guest down gracefully and starts the VM again, which applies pending changes. */
-export const RebootDialog = ({ vm: { name }, onClose }: Props) => {
-  const api = useApi();
-  const { form, control } = useApiForm({
-    schema: RebootVmInputSchema,
-    defaultValues: { wait: '2m' as Timeout },
-    toInput: ({ wait }) => ({ name, wait }),
-  });
-  const reboot = useComputeMutation({
-    run: (timeout: Timeout, idempotency) => api.vms.reboot.mutate({ name, wait: timeout }, idempotency),
-    onSuccess: onClose,
-  });
-  return (
-    <FormDialog
-      form={form}
-      title={`Reboot ${name}?`}
-      description="The VM shuts down gracefully and starts again with any pending changes applied. If the guest does not shut down before the timeout, the VM keeps running."
-      verb="Reboot"
-      icon={RotateCw}
-      mutation={reboot}
-      errorTitle="Failed to reboot the VM"
-      onSubmit={({ wait }) => reboot.mutate(wait)}
-      onClose={onClose}
-    >
-      <FormSelect control={control} name="wait" label="Timeout" options={TIMEOUT_OPTIONS} />
-    </FormDialog>
-  );
-};
-
-/** Stops the VM immediately, without involving the guest. */
-export const PowerOffDialog = ({ vm: { name }, onClose }: Props) => {
-  const api = useApi();
-  const stop = useComputeMutation({
-    run: (_input: undefined, idempotency) => api.vms.stop.mutate({ name, force: true }, idempotency),
-    onSuccess: onClose,
-  });
-  return (
-    <ConfirmDialog
-      title={`Power off ${name}?`}
-      name={null}
-      verb="Power off"
-      icon={PowerOff}
-      disabledReason={usePageContext().disabledReasonFor('operator')}
-      busy={stop.isPending}
-      failure={stop.failure}
-      errorTitle="Failed to power off the VM"
-      onConfirm={() => stop.mutate(undefined)}
-      onClose={onClose}
-    >
-      <p>
-        The VM stops immediately, without shutting down the guest. Data that the guest has not written to disk is lost.
-      </p>
-    </ConfirmDialog>
-  );
-};
-
-/** Confirms a hard reset, which restarts the VM without shutting down the guest. */
-export const ResetDialog = ({ vm: { name }, onClose }: Props) => {
-  const api = useApi();
-  const reset = useComputeMutation({
-    run: (_input: undefined, idempotency) => api.vms.reset.mutate({ name }, idempotency),
-    onSuccess: onClose,
-  });
-  return (
-    <ConfirmDialog
-      title={`Reset ${name}?`}
-      name={null}
-      verb="Reset VM"
-      icon={RotateCcw}
-      disabledReason={usePageContext().disabledReasonFor('operator')}
-      busy={reset.isPending}
-      failure={reset.failure}
-      errorTitle="Failed to reset the VM"
-      onConfirm={() => reset.mutate(undefined)}
-      onClose={onClose}
-    >
-      <p>
-        A hard reset restarts the VM immediately, without shutting down the guest. Data that the guest has not written
-        to disk is lost.
-      </p>
-    </ConfirmDialog>
-  );
-};
 
 const toEditValues = (vm: Vm) => ({
   cpus: String(vm.cpus),
