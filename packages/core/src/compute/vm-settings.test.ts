@@ -17,6 +17,7 @@ const settingOf = (schema: z.ZodType): VmSetting => ({
   fallback: null,
   label: '',
   description: '',
+  defaultText: '',
   needsRestart: false,
 });
 
