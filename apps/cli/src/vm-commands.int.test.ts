@@ -166,7 +166,7 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
     });
     expect(await bootCount('web')).toBe(2);
     // The hint comes from the node and passes through the job record.
-    const hint = /to fix:? +Change the VM to/i;
+    const hint = /to fix:? +Set these values with/i;
     expect(await errorOutput('vm snapshot revert web clean --yes')).toMatch(hint);
     const jobId = (await getVm('web')).failure?.jobId;
     for (const text of [
@@ -176,7 +176,7 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
     ])
       expect(text).toMatch(hint);
     expect(await (await restRequest('GET', `/v1/jobs/${jobId}`)).json()).toMatchObject({
-      error: { code: 'VM_STATE', hint: expect.stringContaining('Change the VM') },
+      error: { code: 'VM_STATE', hint: expect.stringContaining('Set these values') },
     });
     await outputOf('vm snapshot delete web clean --yes');
   });

@@ -47,9 +47,12 @@ describe.skipIf(installedQemu === null)('hardware version 2', () => {
     await expect.poll(() => node.reported.map(({ state }) => state), POLL).toEqual(['panicked', 'running']);
 
     const terminal = await node.serial(vm);
-    for (const reports of [4, 6]) {
+    // Reports are not counted here, because a state that changes during a report is left out of the next one.
+    for (let restart = 2; restart <= 3; restart += 1) {
+      const since = (await node.status(vm))?.since ?? '';
       await monitor('o /b 0x505 1');
-      await expect.poll(() => node.reported.length, POLL).toBe(reports);
+      const detail = expect.stringContaining('was restarted');
+      await untilStatus({ state: 'running', since: expect.not.stringContaining(since), detail });
     }
     await terminal.waitFor(TINY_GREETING);
     await monitor('o /b 0x505 1');
