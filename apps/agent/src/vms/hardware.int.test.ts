@@ -46,16 +46,14 @@ describe.skipIf(installedQemu === null)('hardware version 2', () => {
     await untilStatus({ state: 'running', pid: vm.pid, detail: 'the VM was restarted because the guest panicked' });
     await expect.poll(() => node.reported.map(({ state }) => state), POLL).toEqual(['panicked', 'running']);
 
-    const terminal = await node.serial(vm);
-    // Reports are not counted here, because a state that changes during a report is left out of the next one.
-    for (let restart = 2; restart <= 3; restart += 1) {
-      const since = (await node.status(vm))?.since ?? '';
+    const countBoots = async () =>
+      (await node.call(vmCalls.consoleLog, { id: vm.id, maxBytes: 8_192 })).text.split(TINY_GREETING).length - 1;
+    // Each panic waits for a complete boot, because the firmware resets the guest once more during a restart.
+    for (const boots of [2, 3, 4]) {
+      await expect.poll(countBoots, POLL).toBe(boots);
+      await untilStatus({ state: 'running' });
       await monitor('o /b 0x505 1');
-      const detail = expect.stringContaining('was restarted');
-      await untilStatus({ state: 'running', since: expect.not.stringContaining(since), detail });
     }
-    await terminal.waitFor(TINY_GREETING);
-    await monitor('o /b 0x505 1');
     await untilStatus({ state: 'panicked', detail: expect.stringContaining('not restarted again') });
   });
 
