@@ -13,7 +13,8 @@ const WORKSPACES = {
   'packages/pki': { imports: ['core', 'kit'] },
   'packages/qemu': { imports: ['core', 'kit'] },
   'packages/host': { imports: ['core', 'kit'] },
-  'apps/agent': { imports: ['core', 'kit', 'pki', 'qemu', 'host'] },
+  'packages/restic': { imports: ['core', 'kit'] },
+  'apps/agent': { imports: ['core', 'kit', 'pki', 'qemu', 'host', 'restic'] },
   'apps/daemon': {
     imports: ['core', 'client', 'kit', 'etcd', 'pki', 'qemu', 'host', 'agent'],
     layers: [

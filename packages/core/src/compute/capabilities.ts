@@ -12,6 +12,7 @@ export type Capability =
   | 'hardware-2'
   | `${'native' | 'emulate' | 'uefi'}-${GuestArchitecture}`
   | CpuLevel
+  | 'restic'
   | 'secure-boot'
   | 'tpm';
 
@@ -30,6 +31,7 @@ const DESCRIPTIONS: Readonly<Record<Capability, string>> = {
   'emulate-aarch64': describePackage('QEMU for aarch64', 'qemu-system-arm'),
   'uefi-x86_64': describePackage('the UEFI firmware OVMF', 'ovmf'),
   'uefi-aarch64': describePackage('the UEFI firmware for aarch64', 'qemu-efi-aarch64'),
+  restic: describePackage('the backup program restic', 'restic'),
   'secure-boot': describePackage('UEFI firmware with Secure Boot', 'ovmf'),
   tpm: describePackage('the TPM emulator swtpm', 'swtpm'),
   'x86-64-v1': 'does not support the CPU model x86-64-v1',

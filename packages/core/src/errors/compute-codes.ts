@@ -48,6 +48,43 @@ export const computeErrors = {
     remedy:
       'Make sure that the directory of the storage pool exists on the node, is mounted and is writable by Quorate.',
   },
+  RESTIC_MISSING: {
+    ...conflict,
+    exit: 69,
+    remedy: 'Install restic 0.14 or newer on the node, for example with "apt install restic". No restart is required.',
+  },
+  RESTIC_FAILED: {
+    ...conflict,
+    remedy: 'See the output of restic in the error message. If data is missing or corrupt, check the repository.',
+  },
+  REPOSITORY_MISSING: {
+    ...conflict,
+    remedy: 'Make sure that the backup destination is mounted, and that the repository was not moved or deleted.',
+  },
+  REPOSITORY_UNUSABLE: {
+    ...conflict,
+    exit: 73,
+    remedy: 'Make sure that the backup destination exists, is mounted and is writable by Quorate.',
+  },
+  REPOSITORY_FULL: {
+    http: 507,
+    trpc: 'PRECONDITION_FAILED',
+    exit: 73,
+    remedy: 'Free up space at the backup destination, or delete backups and prune the repository.',
+  },
+  REPOSITORY_LOCKED: {
+    ...conflict,
+    remedy: 'Retry after the other operation has finished. Quorate removes stale locks automatically.',
+  },
+  REPOSITORY_PASSWORD_INVALID: {
+    ...conflict,
+    remedy: 'The repository may belong to another cluster. Choose another destination, or recover that cluster.',
+  },
+  REPOSITORY_CORRUPT: {
+    ...conflict,
+    exit: 65,
+    remedy: 'Run "restic check" on the repository and follow its advice, or back up to another destination.',
+  },
   IMAGE_INVALID: {
     http: 422,
     trpc: 'BAD_REQUEST',

@@ -1,0 +1,126 @@
+/**
+ * The calls that a replica makes to a node's agent to manage the restic repositories that store VM backups. Their
+ * inputs contain secrets, so they must never be logged or stored in a job.
+ *
+ * Every call can throw `REPOSITORY_UNUSABLE`, `REPOSITORY_FULL`, `POOL_UNUSABLE` and the object store's errors. Calls
+ * with a password can also throw `REPOSITORY_MISSING`, `REPOSITORY_PASSWORD_INVALID`, `REPOSITORY_LOCKED` and
+ * `REPOSITORY_CORRUPT`. Calls that run restic throw `RESTIC_MISSING` or `RESTIC_FAILED`.
+ */
+
+import { z } from 'zod';
+import { nodeCall } from './link';
+import { PoolLocationSchema } from './vm';
+
+/** The maximum number of snapshots or side files in one call or response. */
+export const REPOSITORY_PAGE_SIZE = 1_000;
+
+/** The ID of a repository, a snapshot or a tree. */
+export const ResticIdSchema = z.string().regex(/^[0-9a-f]{64}$/);
+const FileNameSchema = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,199}$/);
+const SideFileTextSchema = z.string().max(512 * 1_024);
+const EmptySchema = z.object({});
+
+/** The repository is `POOL/restic/NAME`, in a directory pool of the node that receives the call. */
+const PoolDestinationSchema = z.object({ kind: z.literal('pool'), pool: PoolLocationSchema, name: FileNameSchema });
+
+/** Where a repository is stored, as seen from the node that receives the call. */
+export const RepositoryDestinationSchema = z.discriminatedUnion('kind', [
+  /** The repository is `PATH/NAME`. The directory `path` must exist. */
+  z.object({ kind: z.literal('directory'), path: z.string().startsWith('/').max(1_024), name: FileNameSchema }),
+  PoolDestinationSchema,
+  z.object({
+    kind: z.literal('s3'),
+    endpoint: z.string(),
+    bucket: z.string(),
+    region: z.string(),
+    /** The key prefix of the repository, without a slash at either end. */
+    prefix: z.string().min(1),
+    accessKeyId: z.string(),
+    secretAccessKey: z.string(),
+    pathStyle: z.boolean(),
+    caPem: z.string().nullable(),
+    /** The upload limit of one call. 0 means no limit. */
+    bytesPerSecond: z.number().nonnegative(),
+  }),
+]);
+export type RepositoryDestination = z.infer<typeof RepositoryDestinationSchema>;
+
+/** Everything that a node needs to use a repository. The password must be random, with 256 bits of entropy. */
+export const RepositoryAccessSchema = z.object({
+  destination: RepositoryDestinationSchema,
+  password: z.string().regex(/^[!-~]{32,256}$/),
+});
+export type RepositoryAccess = z.infer<typeof RepositoryAccessSchema>;
+
+const ResticSnapshotSchema = z.object({
+  id: ResticIdSchema,
+  /** The hash of the root directory, which covers the names and content of all files. A copy keeps this ID. */
+  treeId: ResticIdSchema,
+  timeMs: z.number(),
+  hostname: z.string(),
+  tags: z.array(z.string()),
+});
+export type ResticSnapshot = z.infer<typeof ResticSnapshotSchema>;
+
+const AccessInputSchema = z.object({ repository: RepositoryAccessSchema });
+const DestinationInputSchema = z.object({ destination: RepositoryDestinationSchema });
+const SnapshotIdsSchema = z.array(ResticIdSchema).max(REPOSITORY_PAGE_SIZE);
+
+export const repositoryCalls = {
+  /**
+   * Verifies that restic is installed, that the password is correct and that the destination is writable. No other
+   * call creates a repository. Set `create` only for the first use of a destination, so that an unmounted file system
+   * causes `REPOSITORY_MISSING` later.
+   */
+  init: nodeCall(
+    'repository.init',
+    AccessInputSchema.extend({ create: z.boolean() }),
+    z.object({ wasCreated: z.boolean() }),
+  ),
+  /** Lists snapshots in the order of their IDs. `next` is `after` for the next page, or null on the last page. */
+  snapshots: nodeCall(
+    'repository.snapshots',
+    AccessInputSchema.extend({ after: ResticIdSchema.optional() }),
+    z.object({ snapshots: z.array(ResticSnapshotSchema).max(REPOSITORY_PAGE_SIZE), next: ResticIdSchema.nullable() }),
+  ),
+  /** Removes snapshots, but not their data. Missing snapshots are ignored. Backups can run at the same time. */
+  forget: nodeCall('repository.forget', AccessInputSchema.extend({ snapshotIds: SnapshotIdsSchema }), EmptySchema),
+  /** Removes the data that no snapshot uses. Throws `REPOSITORY_LOCKED` while a backup or a restore is running. */
+  prune: nodeCall('repository.prune', AccessInputSchema, z.object({ freedBytes: z.number(), sizeBytes: z.number() })),
+  /** Runs `restic check` with an exclusive lock. Corruption is not an error: the response has `isIntact: false`. */
+  check: nodeCall(
+    'repository.check',
+    AccessInputSchema.extend({ readData: z.boolean() }),
+    z.object({ isIntact: z.boolean(), output: z.string().max(4_000) }),
+  ),
+  /** Copies a snapshot to another existing repository, and returns the copy. Side files are not copied. */
+  copy: nodeCall(
+    'repository.copy',
+    z.object({ from: RepositoryAccessSchema, to: RepositoryAccessSchema, snapshotId: ResticIdSchema }),
+    ResticSnapshotSchema,
+  ),
+  /**
+   * Creates or replaces a side file. Side files are stored unencrypted in the subdirectory `quorate` of an existing
+   * repository, which restic ignores.
+   */
+  writeSideFile: nodeCall(
+    'repository.writeSideFile',
+    DestinationInputSchema.extend({ name: FileNameSchema, text: SideFileTextSchema }),
+    EmptySchema,
+  ),
+  /** Reads one page of the side files whose names start with `prefix`. A missing repository has no side files. */
+  readSideFiles: nodeCall(
+    'repository.readSideFiles',
+    DestinationInputSchema.extend({ prefix: z.string().max(200), after: FileNameSchema.optional() }),
+    z.object({
+      files: z.array(z.object({ name: FileNameSchema, text: SideFileTextSchema })).max(REPOSITORY_PAGE_SIZE),
+      next: FileNameSchema.nullable(),
+    }),
+  ),
+  /** Removes side files. Missing files are ignored. */
+  removeSideFiles: nodeCall(
+    'repository.removeSideFiles',
+    DestinationInputSchema.extend({ names: z.array(FileNameSchema).max(REPOSITORY_PAGE_SIZE) }),
+    EmptySchema,
+  ),
+};
