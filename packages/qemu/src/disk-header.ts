@@ -12,6 +12,7 @@ import {
   readQcow2Header,
 } from '@quorate/core/compute/image-header';
 import { AppError } from '@quorate/core/errors/app-error';
+import { isFilePath } from './disk-location';
 
 type Base = ReturnType<typeof parseBaseImage>;
 /** `name` identifies the disk in error messages. */
@@ -49,6 +50,8 @@ const findRawFileFlaw = async (path: string): Promise<string | null> =>
  *   pool. Errors from `open` are passed through.
  */
 export const validateDiskHeader = async ({ path, name, format }: Disk): Promise<Base> => {
+  // A volume that is not a file is raw, so it has no header.
+  if (!isFilePath(path)) return null;
   const invalid = (reason: string) =>
     new AppError('IMAGE_INVALID', {
       message: `${name} ${reason}`,

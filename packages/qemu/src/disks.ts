@@ -6,6 +6,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
 import { z } from 'zod';
 import { diskNode } from './arguments';
+import { type DiskLocation, toImageOptions } from './disk-location';
 import type { Qmp } from './qmp';
 
 const ImageSchema = z.object({
@@ -48,11 +49,7 @@ export const toDiskError = (message: string): AppError =>
  * @param stopping - Aborts when the agent stops. After that, no command starts and read-only commands are killed. A
  *   command that is changing a disk may finish.
  */
-export const offlineDisks = (
-  img: string,
-  files: readonly { readonly path: string; readonly format: string }[],
-  stopping: AbortSignal,
-): Disks => {
+export const offlineDisks = (img: string, files: readonly DiskLocation[], stopping: AbortSignal): Disks => {
   const run = async (...args: string[]): Promise<string> => {
     stopping.throwIfAborted();
     const abortable = args[0] === 'info' ? { signal: stopping } : {};
@@ -65,10 +62,7 @@ export const offlineDisks = (
     return stdout;
   };
   // `--image-opts` is the only way to specify the format for `qemu-img snapshot`.
-  const imageArguments = files.map(({ path, format }) => [
-    '--image-opts',
-    `driver=${format},file.driver=file,file.filename=${path.replaceAll(',', ',,')}`,
-  ]);
+  const imageArguments = files.map((file) => ['--image-opts', toImageOptions(file)]);
   const query = () =>
     Promise.all(
       imageArguments.map(async (file) => ImageSchema.parse(JSON.parse(await run('info', '--output=json', ...file)))),

@@ -1,5 +1,5 @@
 /**
- * Implements a storage pool as a directory, and declares the driver interface for all pool types.
+ * Implements a storage pool as a directory.
  *
  * A marker file identifies the directory as the pool. An unmounted file system appears as an empty directory without
  * the marker, and the driver never writes there. A volume has a temporary name that starts with a dot until it is
@@ -17,57 +17,7 @@ import { getLowSpaceThreshold } from '@quorate/core/health/disk';
 import { formatBytes } from '@quorate/core/text/format';
 import { readFileIfExists, removeFile, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { randomHex } from '@quorate/kit/ids';
-
-/**
- * Access to one pool on this node. All methods except `getPath`, `mark` and `unmark` throw `POOL_UNUSABLE` if the pool
- * is unavailable.
- */
-export type PoolDriver = {
-  /** Returns the path that QEMU opens. */
-  readonly getPath: (name: string) => string;
-  /**
-   * Writes the marker file. Returns true if the directory was already marked for this pool. Throws `CONFLICT` if it
-   * belongs to another pool.
-   */
-  readonly mark: () => Promise<boolean>;
-  readonly unmark: () => Promise<void>;
-  readonly space: () => Promise<{ readonly freeBytes: number; readonly totalBytes: number }>;
-  /** Returns the sorted file names, including those of incomplete volumes. */
-  readonly names: () => Promise<readonly string[]>;
-  /** Returns a volume's file size in bytes, or null if the volume does not exist. */
-  readonly fileSize: (name: string) => Promise<number | null>;
-  /**
-   * Reads a volume's header without locking the volume or opening any other file. Returns null if the name is not a
-   * regular file.
-   */
-  readonly describe: (name: string) => Promise<FoundVolume | null>;
-  /**
-   * Creates a volume atomically. If the volume exists, it is kept and `fill` is not called. `fill` must flush what it
-   * writes. Throws `POOL_FULL`.
-   */
-  readonly create: (name: string, fill: (path: string) => Promise<void>, needsBytes?: number) => Promise<void>;
-  /**
-   * Replaces a volume atomically with what `fill` writes to disk. A process that has the volume open keeps the old one.
-   * Throws `POOL_FULL`.
-   */
-  readonly replace: (name: string, fill: (path: string) => Promise<void>) => Promise<void>;
-  /** Provides an empty temporary file while `use` runs. Throws `POOL_FULL`. */
-  readonly scratch: <T>(use: (path: string) => Promise<T>, needsBytes?: number) => Promise<T>;
-  /** Provides a private temporary directory while `use` runs. */
-  readonly withWorkspace: <T>(use: (workspace: Workspace) => Promise<T>) => Promise<T>;
-  readonly remove: (name: string) => Promise<void>;
-  /** Removes the incomplete volumes that a dead agent left behind. */
-  readonly sweep: () => Promise<void>;
-};
-
-/** A temporary directory in a pool, for an import that does not know in advance how much space it needs. */
-export type Workspace = {
-  readonly dir: string;
-  /** Reserves space for the next `bytes` bytes, and releases the previous reservation. Throws `POOL_FULL`. */
-  readonly claim: (bytes: number) => Promise<void>;
-  /** Turns a flushed file in `dir` into a volume. An existing volume is kept. */
-  readonly publish: (path: string, name: string) => Promise<void>;
-};
+import type { DriverContext, PoolDriver, Workspace } from './driver';
 
 const MARKER_FILE = '.quorate-pool';
 const INCOMPLETE_PREFIX = '.quorate-part-';
@@ -85,20 +35,10 @@ const RESERVE_BYTES = 16 * 2 ** 20;
 const IMPORT_RESERVE = { fraction: 0.05, maxBytes: 2 * 2 ** 30 };
 const HEADER_BYTES = 1_024;
 
-type DriverContext = {
-  /** The agent's directory, which holds the pools that have no path. */
-  readonly dir: string;
-  readonly nowMs: () => number;
-  /** When this agent started, in Unix milliseconds. */
-  readonly agentStartMs: number;
-  /** The bytes reserved for volumes that are being created, by the device number of the file system. */
-  readonly pendingBytes: Map<number, number>;
-};
-
 /** Creates the driver for a directory pool. */
 export const createDirectoryDriver = (
   pool: PoolLocation,
-  { dir, nowMs, agentStartMs, pendingBytes }: DriverContext,
+  { dir, nowMs, agentStartMs, pendingBytes, tool }: DriverContext,
 ): PoolDriver => {
   const root = pool.path ?? join(dir, 'pools', pool.name);
   const getPath = (name: string): string => join(root, name);
@@ -128,8 +68,15 @@ export const createDirectoryDriver = (
     }
   };
   const { scratch, withWorkspace } = createTemporaryFiles({ pool, root, dir, pendingBytes, sweep });
+  const create: PoolDriver['create'] = (name, fill, needsBytes) =>
+    withPool(async () => {
+      if ((await unlessMissing(lstat(getPath(name)))) !== null) return;
+      await scratch((path) => fill(path).then(() => publishFile(path, getPath(name))), needsBytes);
+      await syncDirectory(root);
+    });
   return {
     getPath,
+    ...createDiskAccess({ getPath, create }, tool),
     mark: () =>
       withPoolErrors(async () => {
         if (!(await unlessMissing(stat(root)))?.isDirectory())
@@ -165,12 +112,7 @@ export const createDirectoryDriver = (
         });
       }),
     describe: (name) => describeFile(getPath(name), name),
-    create: (name, fill, needsBytes) =>
-      withPool(async () => {
-        if ((await unlessMissing(lstat(getPath(name)))) !== null) return;
-        await scratch((path) => fill(path).then(() => publishFile(path, getPath(name))), needsBytes);
-        await syncDirectory(root);
-      }),
+    create,
     replace: (name, fill) =>
       withPool(async () => {
         await scratch((path) => fill(path).then(() => rename(path, getPath(name))));
@@ -183,6 +125,21 @@ export const createDirectoryDriver = (
     sweep: () => withPool(sweep),
   };
 };
+
+const createDiskAccess = (
+  { getPath, create }: Pick<PoolDriver, 'getPath' | 'create'>,
+  tool: DriverContext['tool'],
+): Pick<PoolDriver, 'locate' | 'createDisk' | 'withFile'> => ({
+  locate: ({ name, format }) => ({ path: getPath(name), format }),
+  createDisk: ({ name, format, sizeBytes, base = null, needsBytes, fill }, signal) => {
+    const write = async (path: string): Promise<void> => {
+      await tool.create({ path, format, sizeBytes, base }, signal);
+      await fill?.({ path, format });
+    };
+    return create(name, write, needsBytes);
+  },
+  withFile: ({ name }, use) => use(getPath(name)),
+});
 
 type SpaceContext = Pick<DriverContext, 'dir' | 'pendingBytes'> & {
   readonly pool: PoolLocation;

@@ -1,7 +1,7 @@
 import type { PoolLocation } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isTimeout, raceAbort, withTimeout } from '@quorate/kit/abort';
-import type { PoolDriver } from './directory';
+import type { PoolDriver } from './driver';
 
 const PROBE_TIMEOUT_MS = 15_000;
 

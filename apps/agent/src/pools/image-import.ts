@@ -30,7 +30,7 @@ import { detectDiskFirmware, detectIsoFirmware, HEAD_BYTES } from '@quorate/qemu
 import { detectCompression, detectImage, invalidImageError, requireLength } from '@quorate/qemu/import/formats';
 import { type ImageTools, openImageTools } from '@quorate/qemu/import/image-tools';
 import type { AgentContext } from '../context';
-import type { PoolDriver, Workspace } from './directory';
+import type { PoolDriver, Workspace } from './driver';
 import { hashFile, withImageFile, writeSparseFile } from './import-files';
 import { createDuplex } from './streams';
 

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { open } from 'node:fs/promises';
 import type { ImageFile } from '@quorate/qemu/import/allocation';
-import type { Workspace } from './directory';
+import type { Workspace } from './driver';
 
 const BUFFER_BYTES = 2 ** 20;
 /** Blocks of this size that contain only zeros are not written, so that the file is sparse. */

@@ -21,7 +21,8 @@ import { DIRECT, type ProxySettings } from '@quorate/kit/proxy-settings';
 import { validateDiskHeader } from '@quorate/qemu/disk-header';
 import { createDiskTool, type DiskTool } from '@quorate/qemu/disk-tool';
 import type { AgentContext, CallContext } from '../context';
-import { createDirectoryDriver, type PoolDriver } from './directory';
+import { createDirectoryDriver } from './directory';
+import type { PoolDriver } from './driver';
 import { createHealthProbe } from './health-probe';
 import { registerImageImport } from './image-import';
 import { createDuplex, registerVolumeStreams } from './streams';
@@ -37,15 +38,16 @@ const DESCRIBE_CONCURRENCY = 16;
 
 /** Registers the pool and volume calls, and returns the pool functions that the agent's other services use. */
 export const createPoolService = (context: PoolContext, proxySettings: ProxySettings = DIRECT) => {
+  const tool = createDiskTool(context.searchPath);
   // The start time is moved back because file timestamps lag slightly behind the clock.
   const driverContext = {
     dir: context.dir,
+    tool,
     nowMs: context.clock.now,
     agentStartMs: context.clock.now() - 100,
     pendingBytes: new Map<number, number>(),
   };
   const getDriver = (pool: PoolLocation): PoolDriver => DRIVERS[pool.type](pool, driverContext);
-  const tool = createDiskTool(context.searchPath);
   const deps = { getDriver, tool };
   const getPath = ({ pool, name }: Volume): string => getDriver(pool).getPath(name);
   /**
@@ -62,8 +64,7 @@ export const createPoolService = (context: PoolContext, proxySettings: ProxySett
   registerVolumeStreams(context, { ...deps, requireIdle });
   registerImageImport(context, { ...deps, searchPath: context.searchPath, proxySettings });
   context.handle(volumeCalls.create, async ({ volume, sizeBytes, base }, { signal }) => {
-    const create = (path: string) => tool.create({ path, format: volume.format, sizeBytes, base }, signal);
-    await getDriver(volume.pool).create(volume.name, create);
+    await getDriver(volume.pool).createDisk({ ...volume, sizeBytes, base }, signal);
     return {};
   });
   context.handle(volumeCalls.inspect, async ({ volume }) => {
@@ -89,6 +90,7 @@ export const createPoolService = (context: PoolContext, proxySettings: ProxySett
   context.handle(volumeCalls.copy, (input, call) => copyVolume(deps, input, call));
   return {
     getPath,
+    locate: (volume: Volume) => getDriver(volume.pool).locate(volume),
     freeBytes: async (pool: PoolLocation): Promise<number> => (await getDriver(pool).space()).freeBytes,
     /**
      * Creates a volume, unless it exists, from what `fill` writes to the given path. Throws `POOL_FULL` or

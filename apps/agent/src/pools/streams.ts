@@ -16,7 +16,7 @@ import { findStandaloneQcow2Problem, validateDiskHeader } from '@quorate/qemu/di
 import type { DiskTool } from '@quorate/qemu/disk-tool';
 import type { z } from 'zod';
 import type { AgentContext } from '../context';
-import type { PoolDriver } from './directory';
+import type { PoolDriver } from './driver';
 
 type StreamsDeps = {
   readonly getDriver: (pool: PoolLocation) => PoolDriver;
