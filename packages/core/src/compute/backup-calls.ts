@@ -1,18 +1,120 @@
-/** The calls that a replica makes to a node's agent to create and verify VM backups. */
+/**
+ * The calls that a replica makes to a node's agent to create, restore and verify VM backups. A backup is one snapshot in
+ * a restic repository. An input with a `repository` contains secrets, and its call can throw the errors that
+ * `repository-calls.ts` lists.
+ */
 
 import { z } from 'zod';
 import { Sha256Schema } from '../api/files';
 import { FirmwareVolumesSchema } from './firmware';
 import { nodeCall } from './link';
-import { VmDiskSchema, VmIdSchema, VmSpecSchema, VolumeSchema } from './vm';
+import { RepositoryAccessSchema, ResticIdSchema } from './repository-calls';
+import { MAX_DISKS, SlottedDiskSchema, VmDiskSchema, VmIdSchema, VmSpecSchema, VolumeSchema } from './vm';
 import { VM_SETTING_FIELDS } from './vm-settings';
 
 /** The maximum number of characters of console output that a boot test returns. */
 export const MAX_BOOT_TEST_OUTPUT_CHARS = 1_000;
 
+/** The names of the files in a backup, other than the disks. Each `.raw` file is the content of one volume. */
+export const BACKUP_FILES = {
+  manifest: 'vm.json',
+  seed: 'seed.raw',
+  firmwareVars: 'efivars.raw',
+  tpmState: 'tpm.raw',
+} as const;
+
+/** Returns the name of the file in a backup that holds the disk in a slot. */
+export const backupDiskFile = (slot: number): string => `disk${slot}.raw`;
+
+const MAX_BACKUP_VOLUMES = MAX_DISKS + 3;
+const ByteCountSchema = z.number().int().nonnegative();
+
+/** A file in a backup that holds a volume. `sizeBytes` is the volume's virtual size. */
+export const BackupFileSchema = z.object({
+  name: z.string().regex(/^[a-z0-9]{1,16}\.raw$/),
+  sizeBytes: z.number().int().positive(),
+});
+export type BackupFile = z.infer<typeof BackupFileSchema>;
+const BackupFilesSchema = z.array(BackupFileSchema).max(MAX_BACKUP_VOLUMES);
+
+/** `inconclusive` means that the data was restored, but that the boot test could not tell whether the guest boots. */
+export const VerificationOutcomeSchema = z.enum(['passed', 'failed', 'inconclusive']);
+export type VerificationOutcome = z.infer<typeof VerificationOutcomeSchema>;
+
+const SnapshotInputSchema = z.object({
+  repository: RepositoryAccessSchema,
+  snapshotId: ResticIdSchema,
+  /** The signed hash of the content. A snapshot with another hash counts as corrupt. */
+  treeId: ResticIdSchema.optional(),
+});
+const TestVmSchema = VmSpecSchema.pick({ cpus: true, memoryBytes: true }).extend({
+  settings: z.object(VM_SETTING_FIELDS).optional(),
+});
 const CheckedVolumeSchema = z.object({ volume: VolumeSchema, sha256: Sha256Schema });
 
 export const backupCalls = {
+  /**
+   * Stores the attached disks of a running or stopped VM as of one instant, together with its seed and firmware state.
+   * The node reads only the changed blocks if it has tracked them since an earlier snapshot that is still in the
+   * repository. Throws `CONFLICT` if `slots` is outdated, `POOL_FULL` or `QEMU_FAILED`.
+   */
+  create: nodeCall(
+    'backup.create',
+    z.object({
+      id: VmIdSchema,
+      repository: RepositoryAccessSchema,
+      /** The slots of the attached disks that the manifest describes. */
+      slots: z.array(SlottedDiskSchema.shape.slot).max(MAX_DISKS),
+      /** The content of the file `vm.json`. The node does not interpret it. */
+      manifest: z.string().max(256 * 1_024),
+      /** The time and the tags of the restic snapshot. Its host name is the VM's name. */
+      timeMs: z.number(),
+      tags: z.array(z.string().max(256)).max(16),
+      /** Reads all data, even if the changed blocks are known. */
+      isFull: z.boolean().default(false),
+    }),
+    z.object({
+      snapshotId: ResticIdSchema,
+      treeId: ResticIdSchema,
+      files: BackupFilesSchema,
+      wasRunning: z.boolean(),
+      /** True if the guest agent froze the file systems. */
+      wasFrozen: z.boolean(),
+      /** True if only the changed blocks were read from every disk. */
+      isIncremental: z.boolean(),
+      readBytes: ByteCountSchema,
+      /** The bytes that were added to the repository, after deduplication and compression. */
+      storedBytes: ByteCountSchema,
+    }),
+  ),
+  /**
+   * Restores files of a backup to new standalone volumes. A volume appears only when it is complete, and an existing
+   * volume is kept, so the call can be retried. After a failure, the caller removes the volumes. Throws `POOL_FULL`.
+   */
+  restore: nodeCall(
+    'backup.restore',
+    SnapshotInputSchema.extend({
+      files: z.array(BackupFileSchema.extend({ volume: VolumeSchema })).max(MAX_BACKUP_VOLUMES),
+    }),
+    z.object({}),
+  ),
+  /**
+   * Restores `files` to temporary files in the directory pool `pool`, and boots a VM without a network from them. A bad
+   * backup is not an error: the outcome is `failed`. Throws `POOL_FULL`, or `NODE_UNSCHEDULABLE` if memory is short.
+   */
+  verify: nodeCall(
+    'backup.verify',
+    SnapshotInputSchema.extend(TestVmSchema.shape).extend({
+      pool: VolumeSchema.shape.pool,
+      files: BackupFilesSchema,
+      disks: z.array(SlottedDiskSchema.pick({ slot: true, bus: true, serial: true })).max(MAX_DISKS),
+    }),
+    z.object({
+      outcome: VerificationOutcomeSchema,
+      message: z.string().max(1_000),
+      consoleText: z.string().max(MAX_BOOT_TEST_OUTPUT_CHARS),
+    }),
+  ),
   /**
    * Copies the VM's disks, as of one instant, to the standalone `volumes`. There is one volume for each disk, in that
    * disk's pool. Either all volumes are created or none. Throws `POOL_FULL`.
@@ -34,13 +136,12 @@ export const backupCalls = {
     }),
   ),
   /**
-   * Verifies the checksums and the structure of the volumes, then boots a temporary VM from them. A bad backup is not
+   * Verifies a backup of 0.3.2, which consists of qcow2 volumes, and boots a temporary VM from it. A bad backup is not
    * an error: the response has `isGood: false`, and `words` holds the message.
    */
   prove: nodeCall(
     'backup.prove',
-    VmSpecSchema.pick({ cpus: true, memoryBytes: true }).extend({
-      settings: z.object(VM_SETTING_FIELDS).optional(),
+    TestVmSchema.extend({
       disks: z.array(CheckedVolumeSchema.extend(VmDiskSchema.pick({ slot: true, bus: true, serial: true }).shape)),
       firmwareVars: CheckedVolumeSchema.optional(),
       tpmState: CheckedVolumeSchema.optional(),
@@ -52,6 +153,8 @@ export const backupCalls = {
     }),
     z.object({
       isGood: z.boolean(),
+      /** Absent on 0.3.2 nodes. */
+      outcome: VerificationOutcomeSchema.optional(),
       words: z.string().max(1_000),
       consoleText: z.string().max(MAX_BOOT_TEST_OUTPUT_CHARS),
     }),
