@@ -2,7 +2,9 @@
  * Declares the context that the agent passes to its services (VMs, pools, networks and so on). Each service picks the
  * members that it needs.
  */
+import type { Server } from 'node:net';
 import type { Duplex } from 'node:stream';
+import type { TransferAddress } from '@quorate/core/compute/channel-calls';
 import type { AgentRequest, NodeCall, NodeStream, Progress } from '@quorate/core/compute/link';
 import type { Clock } from '@quorate/kit/clock';
 import type { Closer } from '@quorate/kit/closer';
@@ -41,6 +43,16 @@ export type AgentContext = {
     input: z.input<I>,
     signal: AbortSignal,
   ) => Promise<z.output<O>>;
+  /** Connections to other nodes. */
+  readonly channels: {
+    /**
+     * Opens a stream on a channel that a replica has created with `withNodeChannel`. The stream closes when the signal
+     * aborts. Throws the other node's error, or `NODE_UNREACHABLE` if the channel is closed.
+     */
+    readonly connect: (channelId: string, signal: AbortSignal) => Promise<Duplex>;
+    /** Makes a server listen on a free transfer port until the signal aborts. Throws `NODE_PEER_UNREACHABLE`. */
+    readonly listen: (server: Server, signal: AbortSignal) => Promise<TransferAddress>;
+  };
 };
 
 /** What the handler of a call receives: a cancellation signal, and a function that reports progress to the replica. */

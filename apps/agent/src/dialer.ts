@@ -2,6 +2,7 @@
  * Keeps a link (a mutual TLS connection) open to every replica that the agent knows, and sends the agent's requests
  * over these links. The agent rejects a replica whose cluster generation is older than the newest one it has accepted.
  */
+import { Socket } from 'node:net';
 import type { PeerCertificate } from 'node:tls';
 import {
   type ClusterInfo,
@@ -62,6 +63,7 @@ type Link = {
   readonly wire: Wire;
   readonly generation: number;
   readonly serial: string;
+  readonly localAddress: string | undefined;
   knownUrls: readonly string[] | null;
 };
 
@@ -95,6 +97,7 @@ const RETRYABLE_CODES: readonly ErrorCode[] = [
  *
  * @returns `callReplica`, which sends a request to any replica; `dial`, which adds replica URLs; and `changes`, which
  *   yields whenever a link opens or closes. A URL is dropped when it is unreachable and no connected replica lists it.
+ *   `getLocalAddress` returns the IP address from which this node reaches the replicas.
  */
 export const createDialer = (
   context: Pick<AgentContext, 'clock' | 'logger' | 'signal'>,
@@ -106,12 +109,7 @@ export const createDialer = (
   const callReplica = createReplicaCaller(context, links);
   const revokedSerials = new Set<string>();
   let newestGeneration = 0;
-  const isWanted = (url: string): boolean => {
-    const informedLinks = links.get().filter(({ knownUrls }) => knownUrls !== null);
-    return (
-      informedLinks.length === 0 || informedLinks.some((link) => link.url === url || link.knownUrls?.includes(url))
-    );
-  };
+  const isWanted = (url: string): boolean => isListed(links.get(), url);
 
   /**
    * Returns to an older replica's generation if that replica reports that the newer one was undone. The agent never
@@ -165,6 +163,7 @@ export const createDialer = (
         url,
         generation,
         serial,
+        localAddress: socket instanceof Socket ? socket.localAddress : undefined,
         knownUrls: null,
         wire: openWire(socket, { isInitiator: true, serve, toConnectionError }),
       };
@@ -205,7 +204,12 @@ export const createDialer = (
       void keepConnected(url);
     }
   };
-  return { callReplica, dial, changes: (): AsyncIterable<unknown> => links.watch(signal) };
+  return {
+    callReplica,
+    getLocalAddress: () => chooseLocalAddress(links.get()),
+    dial,
+    changes: (): AsyncIterable<unknown> => links.watch(signal),
+  };
 };
 
 /** Returns TLS options that accept the replicas of this cluster, but no removed member. */
@@ -302,4 +306,16 @@ const createReplicaCaller = (
       finished.abort();
     }
   };
+};
+
+/** Prefers an address that other hosts can reach, because a node can be linked to its own replica over loopback. */
+const chooseLocalAddress = (links: readonly Link[]): string | undefined => {
+  const addresses = links.flatMap(({ localAddress }) => localAddress ?? []);
+  return addresses.find((address) => !address.startsWith('127.') && address !== '::1') ?? addresses[0];
+};
+
+/** Returns true if a connected replica lists the URL, or if no replica has sent its list yet. */
+const isListed = (links: readonly Link[], url: string): boolean => {
+  const informedLinks = links.filter(({ knownUrls }) => knownUrls !== null);
+  return informedLinks.length === 0 || informedLinks.some((link) => link.url === url || link.knownUrls?.includes(url));
 };

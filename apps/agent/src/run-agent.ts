@@ -14,13 +14,14 @@ import { acquireLock } from '@quorate/kit/file-lock';
 import { runLoop } from '@quorate/kit/loop';
 import { DIRECT, type ProxySettings } from '@quorate/kit/proxy-settings';
 import type { AgentStatus } from './agent-status';
+import { createChannelService } from './channels/service';
 import type { AgentContext } from './context';
 import { createDialer, type Membership } from './dialer';
 import { createDispatcher } from './dispatcher';
 import { getForwardingFacts } from './networks/forward-ports';
 import { startServices } from './services';
 
-type BaseContext = Omit<AgentContext, 'callReplica' | 'handle' | 'serve'>;
+type BaseContext = Omit<AgentContext, 'callReplica' | 'channels' | 'handle' | 'serve'>;
 
 /** Returns the agent's directory within a data directory. */
 export const getAgentDir = (dataDir: string): string => join(dataDir, 'node');
@@ -67,10 +68,18 @@ export const startAgent = async (
 ): Promise<(urls: readonly string[]) => void> => {
   const { clock, dir, logger, signal } = context;
   const { handle, serve, dispatch } = createDispatcher(context);
-  const { callReplica, dial, changes } = createDialer(context, { membership, dispatch });
+  const { callReplica, dial, changes, getLocalAddress } = createDialer(context, { membership, dispatch });
+  const channels = createChannelService(
+    { handle, serve, dispatch },
+    { getHost: () => config.transfer_address || getLocalAddress(), ports: config.transfer_ports },
+  );
   handle(nodeCalls.free, async () => ({ diskBytes: await freeBytes(dir), memoryBytes: freemem() }));
   const hostFacts = getHostFacts();
-  const getServiceFacts = await startServices({ ...context, handle, serve, callReplica }, config, proxySettings);
+  const getServiceFacts = await startServices(
+    { ...context, handle, serve, callReplica, channels },
+    config,
+    proxySettings,
+  );
   let everyMs = config.heartbeat;
   const sendHeartbeat = async (loopSignal: AbortSignal): Promise<void> => {
     const addresses = (await localIpv4Networks()).slice(0, MAX_NODE_ADDRESSES);

@@ -10,6 +10,7 @@ import { type Clock, systemClock } from '@quorate/kit/clock';
 import { createCloser } from '@quorate/kit/closer';
 import { silentLogger } from '@quorate/kit/logger';
 import { openWire, parseMessage, type Wire } from '@quorate/kit/wire';
+import { createChannelService } from '../channels/service';
 import { createLinks } from '../client/links';
 import type { AgentContext } from '../context';
 import { createDispatcher } from '../dispatcher';
@@ -21,6 +22,8 @@ type Options = {
   readonly dir?: string;
   readonly searchPath?: string;
   readonly clock?: Clock;
+  /** The setting `node.transfer_ports`. */
+  readonly transferPorts?: string | undefined;
   /** The replica of another test node, to link both nodes to the same replica. */
   readonly replica?: ReturnType<typeof createLinks>;
 };
@@ -33,6 +36,7 @@ export const linkInMemory = ({
   node = 'n1',
   clock = systemClock,
   searchPath = testPath(),
+  transferPorts = '61000-61099',
   ...options
 }: Options = {}) => {
   const dir = options.dir ?? mkdtempSync(join(tmpdir(), 'quorate-node-'));
@@ -42,6 +46,7 @@ export const linkInMemory = ({
   const closer = createCloser();
   const replica = options.replica ?? createLinks({ signal: new AbortController().signal });
   const { handle, serve, dispatch } = createDispatcher({ clock, logger: silentLogger, signal });
+  let linkBytes = 0;
   const dial = (): Wire => {
     const [near, far] = socketPair();
     const agentWire = openWire(near, {
@@ -50,6 +55,7 @@ export const linkInMemory = ({
       toConnectionError: () => new AppError('DAEMON_UNREACHABLE', { message: 'the link is broken' }),
     });
     replica.attach(node, far);
+    for (const end of [near, far]) end.on('data', (chunk: Buffer) => (linkBytes += chunk.length));
     return agentWire;
   };
   let wire = dial();
@@ -65,12 +71,15 @@ export const linkInMemory = ({
     handle,
     serve,
     callReplica,
+    channels: createChannelService({ handle, serve, dispatch }, { getHost: () => '127.0.0.1', ports: transferPorts }),
   };
   return {
     context,
     links: replica.links,
     node,
     replica,
+    /** Returns the number of bytes that the node and the replica have exchanged. */
+    getLinkBytes: () => linkBytes,
     /** Breaks the link, as if the replica had died. */
     disconnect: async (): Promise<void> => {
       wire.close();

@@ -2,6 +2,7 @@
  * The daemon's configuration schema, which parses the merged configuration file, environment variables and flags. Rules
  * that involve several keys are in `rules.ts`. docs/reference/config.md is generated from the `describe()` texts.
  */
+
 import { z } from 'zod';
 import { ROTATE_EVERY_MS } from '../cluster/certificate-lifetime';
 import { REJOIN_POLICIES } from '../join/rejoin';
@@ -9,6 +10,7 @@ import { BackupConfigSchema } from './backup-schema';
 import { DurationSchema } from './duration';
 import { EtcdConfigSchema } from './etcd-schema';
 import { OidcConfigSchema } from './oidc-schema';
+import { TRANSFER_KEYS } from './transfer-schema';
 import { VirtualIpConfigSchema } from './virtual-ip';
 
 const duration = (fallback: string) => DurationSchema.prefault(fallback);
@@ -260,6 +262,7 @@ export const ConfigSchema = z.strictObject({
         .describe(
           "Host ports that operators can forward to VMs. Exclude ports used by other services on the host. The default excludes Quorate's own ports.",
         ),
+      ...TRANSFER_KEYS,
       allow_shared_user: z
         .boolean()
         .default(false)

@@ -4,6 +4,12 @@ import type { ErrorDefinition } from './error-definition';
 const conflict = { http: 409, trpc: 'CONFLICT', exit: 65 } as const;
 
 export const computeErrors = {
+  NODE_PEER_UNREACHABLE: {
+    http: 503,
+    trpc: 'SERVICE_UNAVAILABLE',
+    exit: 69,
+    remedy: 'Allow TCP connections between the nodes on node.transfer_ports, and check node.transfer_address.',
+  },
   NODE_UNREACHABLE: {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
