@@ -11,6 +11,7 @@ import { listUefiFirmware } from '@quorate/qemu/firmware/descriptors';
 import { watchQemuCapabilities } from '@quorate/qemu/hardware/emulators';
 import { probeQemu } from '@quorate/qemu/probe';
 import { chooseLauncher } from '@quorate/qemu/unit-launcher';
+import { findRestic } from '@quorate/restic/commands';
 import { startBackupService } from './backups';
 import { createClaimService } from './claims';
 import type { AgentContext } from './context';
@@ -18,6 +19,7 @@ import { listFirmwareCapabilities } from './firmware/capabilities';
 import { startHostWatchdog } from './host-watchdog';
 import { startNetworkService } from './networks/service';
 import { createPoolService } from './pools/service';
+import { createRepositoryService } from './repositories/service';
 import { startSeedService } from './seeds';
 import { startVmService } from './vms/service';
 
@@ -58,11 +60,16 @@ export const startServices = async (
     updateSeed: seeds.update,
     networks,
   });
+  createRepositoryService(context, { pools, proxySettings });
   await startBackupService(context, { qemu, launcher, pools, vms });
   const hasUnexpectedSharedUser = qemu !== null && launcher.users === null && !config.allow_shared_user;
   const getQemuCapabilities = watchQemuCapabilities(qemu);
   return () => ({
-    capabilities: [...getQemuCapabilities(), ...listFirmwareCapabilities(listUefiFirmware(), context.searchPath)],
+    capabilities: [
+      ...getQemuCapabilities(),
+      ...listFirmwareCapabilities(listUefiFirmware(), context.searchPath),
+      ...(findRestic(context.searchPath) === undefined ? [] : ['restic']),
+    ],
     accel: qemu?.accel ?? null,
     qemuVersion: qemu?.version ?? null,
     hasUnexpectedSharedUser,

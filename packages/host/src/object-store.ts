@@ -40,6 +40,7 @@ export type ObjectStoreOptions = {
   readonly proxySettings: ProxySettings;
 };
 
+type ByteRange = { readonly offset: number; readonly length: number };
 export type StoredObject = { readonly key: string; readonly sizeBytes: number; readonly modifiedAtMs: number };
 
 /**
@@ -47,6 +48,8 @@ export type StoredObject = { readonly key: string; readonly sizeBytes: number; r
  */
 export type ObjectStore = {
   readonly putText: (key: string, text: string, signal: ExternalPass) => Promise<void>;
+  /** Uploads an object in one request. The store verifies its checksum. */
+  readonly putBytes: (key: string, content: Buffer, signal: ExternalPass) => Promise<void>;
   /**
    * Uploads a file atomically, and then verifies the size and checksum that the store reports.
    *
@@ -58,11 +61,11 @@ export type ObjectStore = {
   /** Downloads a small text object. Returns null if the object does not exist or is larger than 1 MiB. */
   readonly getText: (key: string, signal: AbortSignal) => Promise<string | null>;
   /**
-   * Streams an object.
+   * Streams an object, or the part of `range` that is inside the object.
    *
    * @throws AppError `NOT_FOUND` if the object does not exist.
    */
-  readonly get: (key: string, signal: AbortSignal) => AsyncGenerator<Uint8Array>;
+  readonly get: (key: string, signal: AbortSignal, range?: ByteRange) => AsyncGenerator<Uint8Array>;
   readonly list: (prefix: string, signal: AbortSignal) => Promise<StoredObject[]>;
   /** Deletes an object. A missing object is not an error. */
   readonly remove: (key: string, signal: ExternalPass) => Promise<void>;
@@ -100,27 +103,27 @@ export const openObjectStore = async (options: ObjectStoreOptions): Promise<Obje
       throw toObjectStoreError(error, store);
     }
   };
-  const getObjectBody = async (Key: string, signal: AbortSignal): Promise<Readable | null> => {
+  const getObjectBody = async (Key: string, signal: AbortSignal, range?: ByteRange): Promise<Readable | null> => {
+    const Range = range && `bytes=${range.offset}-${range.offset + range.length - 1}`;
     try {
-      const { Body } = await client.send(new sdk.GetObjectCommand({ Bucket, Key }), { abortSignal: signal });
+      const { Body } = await client.send(new sdk.GetObjectCommand({ Bucket, Key, Range }), { abortSignal: signal });
       return Body instanceof Readable ? Body : null;
     } catch (error) {
       if (isObjectNotFound(error)) return null;
+      if (error instanceof Error && error.name === 'InvalidRange') return Readable.from([]);
       throw error;
     }
   };
   const uploader = createUploader({ sdk, client, bucket: Bucket });
+  const put = (object: { Key: string; Body: Buffer; ContentType: string }, signal: AbortSignal) =>
+    withErrorMapping(signal, async () => {
+      const ContentMD5 = createHash('md5').update(object.Body).digest('base64');
+      await client.send(new sdk.PutObjectCommand({ Bucket, ...object, ContentMD5 }), { abortSignal: signal });
+    });
 
   return {
-    putText: (key, text, signal) =>
-      withErrorMapping(signal, async () => {
-        const Body = Buffer.from(text, 'utf8');
-        const ContentMD5 = createHash('md5').update(Body).digest('base64');
-        await client.send(
-          new sdk.PutObjectCommand({ Bucket, Key: key, Body, ContentMD5, ContentType: 'application/json' }),
-          { abortSignal: signal },
-        );
-      }),
+    putText: (Key, text, signal) => put({ Key, Body: Buffer.from(text), ContentType: 'application/json' }, signal),
+    putBytes: (Key, Body, signal) => put({ Key, Body, ContentType: 'application/octet-stream' }, signal),
     putFile: (key, file, { pace, signal }) =>
       withErrorMapping(signal, () => uploader.send(key, file, { pace, signal })),
     putStream: (key, stream, options) =>
@@ -138,9 +141,9 @@ export const openObjectStore = async (options: ObjectStoreOptions): Promise<Obje
         }
         return Buffer.concat(chunks).toString('utf8');
       }),
-    get: async function* (key, signal) {
+    get: async function* (key, signal, range) {
       try {
-        const body = await getObjectBody(key, signal);
+        const body = await getObjectBody(key, signal, range);
         if (body === null) throw objectNotFoundError(key, { host, bucket: Bucket });
         yield* readChunks(body, signal);
       } catch (error) {

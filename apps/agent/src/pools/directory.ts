@@ -150,7 +150,7 @@ type SpaceContext = Pick<DriverContext, 'dir' | 'pendingBytes'> & {
  * Returns true if the directory may be on the file system of etcd's data, which is stored next to the agent's
  * directory. Btrfs subvolumes share their space but not their device number, so the sizes are compared too.
  */
-const sharesSpaceWithEtcd = async ({ root, dir }: SpaceContext): Promise<boolean> => {
+export const sharesSpaceWithEtcd = async ({ root, dir }: Pick<SpaceContext, 'root' | 'dir'>): Promise<boolean> => {
   const { type, blocks } = await statfs(root);
   const others = await Promise.all([dir, join(dir, '..', 'etcd')].map((path) => statfs(path).catch(() => null)));
   return others.some((other) => other?.type === type && other.blocks === blocks);

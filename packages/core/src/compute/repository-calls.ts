@@ -8,7 +8,8 @@
  */
 
 import { z } from 'zod';
-import { nodeCall } from './link';
+import { ChannelIdSchema } from './channel-calls';
+import { nodeCall, nodeStream } from './link';
 import { PoolLocationSchema } from './vm';
 
 /** The maximum number of snapshots or side files in one call or response. */
@@ -17,7 +18,7 @@ export const REPOSITORY_PAGE_SIZE = 1_000;
 /** The ID of a repository, a snapshot or a tree. */
 export const ResticIdSchema = z.string().regex(/^[0-9a-f]{64}$/);
 const FileNameSchema = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,199}$/);
-const SideFileTextSchema = z.string().max(512 * 1_024);
+export const SideFileSchema = z.object({ name: FileNameSchema, text: z.string().max(512 * 1_024) });
 const EmptySchema = z.object({});
 
 /** The repository is `POOL/restic/NAME`, in a directory pool of the node that receives the call. */
@@ -25,9 +26,9 @@ const PoolDestinationSchema = z.object({ kind: z.literal('pool'), pool: PoolLoca
 
 /** Where a repository is stored, as seen from the node that receives the call. */
 export const RepositoryDestinationSchema = z.discriminatedUnion('kind', [
-  /** The repository is `PATH/NAME`. The directory `path` must exist. */
-  z.object({ kind: z.literal('directory'), path: z.string().startsWith('/').max(1_024), name: FileNameSchema }),
   PoolDestinationSchema,
+  /** Another node serves the repository through a channel. `location` describes the repository in messages. */
+  z.object({ kind: z.literal('node'), channel: ChannelIdSchema, location: z.string().max(300) }),
   z.object({
     kind: z.literal('s3'),
     endpoint: z.string(),
@@ -66,10 +67,21 @@ const AccessInputSchema = z.object({ repository: RepositoryAccessSchema });
 const DestinationInputSchema = z.object({ destination: RepositoryDestinationSchema });
 const SnapshotIdsSchema = z.array(ResticIdSchema).max(REPOSITORY_PAGE_SIZE);
 
+export const repositoryStreams = {
+  /**
+   * One HTTP connection with restic's REST protocol. The client can read and lock the repository, and with `append`
+   * also add snapshots. It cannot change or remove data, and has no access to side files.
+   */
+  rest: nodeStream(
+    'repository.rest',
+    z.object({ destination: PoolDestinationSchema, permission: z.enum(['read', 'append']) }),
+  ),
+};
+
 export const repositoryCalls = {
   /**
    * Verifies that restic is installed, that the password is correct and that the destination is writable. No other
-   * call creates a repository. Set `create` only for the first use of a destination, so that an unmounted file system
+   * call creates a repository. Set `create` only for the first use of a destination, so that a deleted repository
    * causes `REPOSITORY_MISSING` later.
    */
   init: nodeCall(
@@ -103,17 +115,13 @@ export const repositoryCalls = {
    * Creates or replaces a side file. Side files are stored unencrypted in the subdirectory `quorate` of an existing
    * repository, which restic ignores.
    */
-  writeSideFile: nodeCall(
-    'repository.writeSideFile',
-    DestinationInputSchema.extend({ name: FileNameSchema, text: SideFileTextSchema }),
-    EmptySchema,
-  ),
+  writeSideFile: nodeCall('repository.writeSideFile', DestinationInputSchema.extend(SideFileSchema.shape), EmptySchema),
   /** Reads one page of the side files whose names start with `prefix`. A missing repository has no side files. */
   readSideFiles: nodeCall(
     'repository.readSideFiles',
     DestinationInputSchema.extend({ prefix: z.string().max(200), after: FileNameSchema.optional() }),
     z.object({
-      files: z.array(z.object({ name: FileNameSchema, text: SideFileTextSchema })).max(REPOSITORY_PAGE_SIZE),
+      files: z.array(SideFileSchema).max(REPOSITORY_PAGE_SIZE),
       next: FileNameSchema.nullable(),
     }),
   ),

@@ -1,0 +1,148 @@
+/** Deduplicates blobs against the repository's index, and writes new blobs to packs and index files. */
+import { ResticIdSchema } from '@quorate/core/compute/repository-calls';
+import { createMutex } from '@quorate/kit/mutex';
+import { z } from 'zod';
+import { listIds, requireSupportedSize } from './backend';
+import { compress, decompress } from './compression';
+import { computeId, decrypt, encrypt } from './crypto';
+import { createIdSet } from './id-set';
+import { encodeJson, loadJson, type Repository } from './repository';
+
+const IndexEntrySchema = z.object({
+  id: ResticIdSchema,
+  type: z.enum(['data', 'tree']),
+  offset: z.number(),
+  length: z.number(),
+  /** Present only if the blob is compressed. */
+  uncompressed_length: z.number().optional(),
+});
+const IndexedPackSchema = z.object({ id: ResticIdSchema, blobs: z.array(IndexEntrySchema) });
+const IndexFileSchema = z.object({ packs: z.array(IndexedPackSchema).nullish() });
+type IndexEntry = z.infer<typeof IndexEntrySchema>;
+type Pack = { readonly parts: Buffer[]; readonly blobs: IndexEntry[]; sizeBytes: number };
+
+/** A pack is closed at this size, so that it usually fits into one S3 request of 8 MiB. */
+const PACK_BYTES = 7 * 2 ** 20;
+/** An index file is written after this many blobs or packs. A retry of a failed backup reuses the indexed data. */
+const INDEX_LIMITS = { blobs: 20_000, packs: 150 };
+
+export type BlobStore = Awaited<ReturnType<typeof openBlobStore>>;
+
+/** Reads the index. The caller must hold a lock from before this call until the snapshot is written. */
+export const openBlobStore = async (repository: Repository) => {
+  const { backend, key, signal } = repository;
+  const dataIds = createIdSet();
+  const trees = new Map<string, IndexEntry & { readonly pack: string }>();
+  const indexNames = await listIds(backend, 'index', signal);
+  for (const name of indexNames) {
+    const index = await loadJson(repository, { type: 'index', name }, IndexFileSchema);
+    for (const pack of index?.packs ?? [])
+      for (const blob of pack.blobs)
+        if (blob.type === 'data') dataIds.add(blob.id);
+        else trees.set(blob.id, { ...blob, pack: pack.id });
+  }
+  const packer = createPacker(repository);
+  /** Returns a tree blob, or null if it is missing or corrupt. */
+  const loadTree = async (id: string): Promise<Buffer | null> => {
+    const entry = trees.get(id);
+    if (entry === undefined) return null;
+    const stored = await backend.load({ type: 'data', name: entry.pack }, signal, entry);
+    const plaintext = stored === null ? null : await decrypt(key, stored);
+    if (plaintext === null) return null;
+    const content = entry.uncompressed_length ? await decompress(plaintext).catch(() => null) : plaintext;
+    return content !== null && computeId(content) === id ? content : null;
+  };
+  return {
+    hasData: dataIds.has,
+    loadTree,
+    /** Stores a data blob unless it exists, and returns its ID. The caller may reuse `content` afterward. */
+    saveData: async (content: Uint8Array): Promise<string> => {
+      const id = computeId(content);
+      if (dataIds.has(id)) return id;
+      dataIds.add(id);
+      await packer.add({ id, type: 'data' }, content);
+      return id;
+    },
+    /** Stores the root tree, and returns when all packs and then their index are durable. */
+    finish: async (tree: Buffer): Promise<{ readonly treeId: string; readonly addedBytes: number }> => {
+      const treeId = computeId(tree);
+      // A pack must not contain both data and trees.
+      await packer.closePack();
+      if ((await loadTree(treeId)) === null) await packer.add({ id: treeId, type: 'tree' }, tree);
+      return { treeId, addedBytes: await packer.finish() };
+    },
+    /** Returns false if an index file that was used for deduplication has been removed. */
+    isIndexIntact: async (): Promise<boolean> => {
+      const currentNames = new Set(await listIds(backend, 'index', signal));
+      return indexNames.every((name) => currentNames.has(name));
+    },
+  };
+};
+
+/** Fills one pack while the previous pack is uploaded. After one failure, `finish` fails too. */
+const createPacker = ({ backend, key, signal }: Repository) => {
+  const serialize = createMutex();
+  const unindexed: z.infer<typeof IndexedPackSchema>[] = [];
+  let pack: Pack = { parts: [], blobs: [], sizeBytes: 0 };
+  let uploading = Promise.resolve();
+  let addedBytes = 0;
+  const saveFile = async (type: 'data' | 'index', content: Buffer): Promise<string> => {
+    requireSupportedSize(content.length);
+    const name = computeId(content);
+    await backend.save({ type, name }, content, signal);
+    addedBytes += content.length;
+    return name;
+  };
+  const saveIndex = async (): Promise<void> => {
+    if (unindexed.length > 0) await saveFile('index', await encodeJson(key, { packs: unindexed.splice(0) }));
+  };
+  const upload = async ({ parts, blobs }: Pack): Promise<void> => {
+    const header = Buffer.concat(await encrypt(key, Buffer.concat(blobs.flatMap(encodeHeaderEntry))));
+    unindexed.push({ id: await saveFile('data', Buffer.concat([...parts, header, uint32(header.length)])), blobs });
+    const blobCount = unindexed.reduce((sum, entry) => sum + entry.blobs.length, 0);
+    if (blobCount >= INDEX_LIMITS.blobs || unindexed.length >= INDEX_LIMITS.packs) await saveIndex();
+  };
+  const closePack = async (): Promise<void> => {
+    await uploading;
+    if (pack.blobs.length === 0) return;
+    uploading = upload(pack);
+    // The next call of `closePack` or `finish` throws the error.
+    uploading.catch(() => undefined);
+    pack = { parts: [], blobs: [], sizeBytes: 0 };
+  };
+  return {
+    closePack,
+    add: async (blob: Pick<IndexEntry, 'id' | 'type'>, content: Uint8Array): Promise<void> => {
+      const compressed = await compress(content);
+      const parts = await encrypt(key, compressed ?? content);
+      const length = parts.reduce((sum, part) => sum + part.length, 0);
+      const uncompressedLength = compressed === null ? undefined : content.length;
+      await serialize(async () => {
+        pack.parts.push(...parts);
+        pack.blobs.push({ ...blob, offset: pack.sizeBytes, length, uncompressed_length: uncompressedLength });
+        pack.sizeBytes += length;
+        if (pack.sizeBytes >= PACK_BYTES || pack.blobs.length >= INDEX_LIMITS.blobs) await closePack();
+      }, signal);
+    },
+    finish: async (): Promise<number> => {
+      await closePack();
+      await uploading;
+      await saveIndex();
+      return addedBytes;
+    },
+  };
+};
+
+/** Encodes one entry of a pack header. Bit 0 of the first byte marks a tree, and bit 1 a compressed blob. */
+const encodeHeaderEntry = ({ id, type, length, uncompressed_length: uncompressedLength }: IndexEntry): Buffer[] => {
+  const typeBit = type === 'tree' ? 1 : 0;
+  return uncompressedLength === undefined
+    ? [Buffer.of(typeBit), uint32(length), Buffer.from(id, 'hex')]
+    : [Buffer.of(typeBit | 2), uint32(length), uint32(uncompressedLength), Buffer.from(id, 'hex')];
+};
+
+const uint32 = (value: number): Buffer => {
+  const bytes = Buffer.alloc(4);
+  bytes.writeUInt32LE(value);
+  return bytes;
+};

@@ -1,0 +1,211 @@
+/**
+ * Runs the real restic to read and maintain a repository. Every command takes the repository's lock, and throws
+ * `RESTIC_FAILED`, `REPOSITORY_LOCKED` or an error of the backend. `program` is the path from `requireRestic`.
+ */
+import { accessSync, constants } from 'node:fs';
+import { delimiter, isAbsolute, join } from 'node:path';
+import { addAbortSignal } from 'node:stream';
+import type { ResticSnapshot } from '@quorate/core/compute/repository-calls';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { execStream } from '@quorate/kit/exec-stream';
+import { type Backend, listIds } from './backend';
+import { type Gateway, startGateway, withReadAhead } from './gateway';
+import { acquireLock, type LockMode } from './lock';
+import type { Repository } from './repository';
+import type { Permission } from './rest-server';
+import { findSnapshots, getSnapshot } from './snapshots';
+
+export type SnapshotFile = {
+  readonly snapshotId: string;
+  readonly name: string;
+  /** If set, the snapshot must have this root tree. restic verifies all content against it. */
+  readonly treeId?: string | undefined;
+};
+
+type Session = Omit<Gateway, 'close'> & { readonly password: string; readonly close: () => Promise<void> };
+type Command = { readonly args: readonly string[]; readonly session: Session; readonly source?: Session };
+
+const MAX_OUTPUT_CHARS = 2_000;
+
+/** Returns the path of restic in `searchPath` (in the format of PATH), or undefined if it is not installed. */
+export const findRestic = (searchPath: string): string | undefined =>
+  searchPath
+    .split(delimiter)
+    .map((dir) => join(dir, 'restic'))
+    .find((path) => {
+      try {
+        accessSync(path, constants.X_OK);
+        return isAbsolute(path);
+      } catch {
+        return false;
+      }
+    });
+
+/** Like `findRestic`, but throws `RESTIC_MISSING`. */
+export const requireRestic = (searchPath: string): string => {
+  const program = findRestic(searchPath);
+  if (program !== undefined) return program;
+  throw new AppError('RESTIC_MISSING', {
+    message: 'VM backups require restic, which is not installed on the node',
+    data: { isFinal: true },
+  });
+};
+
+/**
+ * Streams one file of a snapshot. The content is complete only if the iteration finishes without an error.
+ *
+ * @throws AppError `NOT_FOUND` if the snapshot does not exist, or `REPOSITORY_CORRUPT` if the snapshot has another
+ *   tree or restic cannot read the file although the destination is reachable.
+ */
+export async function* dumpFile(program: string, repository: Repository, file: SnapshotFile): AsyncGenerator<Buffer> {
+  const { treeId } = await getSnapshot(repository, file.snapshotId);
+  if (file.treeId !== undefined && file.treeId !== treeId)
+    throw new AppError('REPOSITORY_CORRUPT', {
+      message: `snapshot ${file.snapshotId.slice(0, 8)} does not have the content that was recorded for the backup`,
+      data: { isFinal: true },
+    });
+  const session = await openSession(
+    { ...repository, backend: withReadAhead(failOnMissingPack(repository.backend)) },
+    'shared',
+    'read',
+  );
+  try {
+    yield* stream(program, { session, args: ['dump', '--quiet', '--no-lock', file.snapshotId, `/${file.name}`] });
+  } catch (error) {
+    if (!isReportedByRestic(error)) throw error;
+    throw new AppError('REPOSITORY_CORRUPT', { message: `cannot read ${file.name} from the backup`, cause: error });
+  } finally {
+    await session.close();
+  }
+}
+
+/**
+ * Removes unused data. If there is no space for repacking, only completely unused packs are removed.
+ *
+ * @param prepare - Runs first, under the exclusive lock.
+ * @returns The change of the total size of the packs, and their remaining size.
+ */
+export const pruneRepository = async (program: string, repository: Repository, prepare?: () => Promise<void>) => {
+  const measure = async (): Promise<number> =>
+    (await repository.backend.list('data', repository.signal)).reduce((sum, { size }) => sum + size, 0);
+  let previousBytes: number | undefined;
+  const prune = async (options: readonly string[]) => {
+    const session = await openSession(repository, 'exclusive', 'full');
+    try {
+      await prepare?.();
+      previousBytes ??= await measure();
+      await run(program, { session, args: ['prune', ...options] });
+      const sizeBytes = await measure();
+      return { freedBytes: Math.max(0, previousBytes - sizeBytes), sizeBytes };
+    } finally {
+      await session.close();
+    }
+  };
+  return prune([]).catch((error: unknown) => {
+    if (!isAppError(error, 'REPOSITORY_FULL') && !isAppError(error, 'OBJECT_STORE_FULL')) throw error;
+    return prune(['--max-repack-size', '0']);
+  });
+};
+
+/** Verifies the structure of the repository, and with `readData` also every blob. `output` is restic's report. */
+export const checkRepository = async (
+  program: string,
+  repository: Repository,
+  { readData }: { readonly readData: boolean },
+): Promise<{ readonly isIntact: boolean; readonly output: string }> => {
+  const session = await openSession(repository, 'exclusive', 'read');
+  try {
+    const args = ['check', '--no-lock', ...(readData ? ['--read-data'] : [])];
+    return { isIntact: true, output: await run(program, { session, args }) };
+  } catch (error) {
+    if (!isReportedByRestic(error)) throw error;
+    return { isIntact: false, output: error.message };
+  } finally {
+    await session.close();
+  }
+};
+
+/** Copies a snapshot unless the target already has a copy, and returns the copy. Throws `NOT_FOUND`. */
+export const copySnapshot = async (
+  program: string,
+  { from, to, snapshotId }: { readonly from: Repository; readonly to: Repository; readonly snapshotId: string },
+): Promise<ResticSnapshot> => {
+  const original = await getSnapshot(from, snapshotId);
+  const source = await openSession(from, 'shared', 'read');
+  try {
+    const session = await openSession(to, 'shared', 'append');
+    await run(program, { session, source, args: ['copy', snapshotId] }).finally(session.close);
+  } finally {
+    await source.close();
+  }
+  const snapshots = await findSnapshots(to, await listIds(to.backend, 'snapshots', to.signal));
+  const copy = snapshots.find(({ treeId, hostname }) => treeId === original.treeId && hostname === original.hostname);
+  if (copy !== undefined) return copy;
+  throw new AppError('RESTIC_FAILED', { message: `restic did not copy snapshot ${snapshotId.slice(0, 8)}` });
+};
+
+/** Returns false if restic was killed or could not start, which says nothing about the repository. */
+const isReportedByRestic = (error: unknown): error is AppError =>
+  isAppError(error, 'RESTIC_FAILED') && error.data['isReported'] === true;
+
+/** restic 0.14 would retry the download of a missing pack for about a minute. */
+const failOnMissingPack = (backend: Backend): Backend => ({
+  ...backend,
+  load: async (file, signal, range) => {
+    const content = await backend.load(file, signal, range);
+    if (content !== null || file.type !== 'data') return content;
+    throw new AppError('REPOSITORY_CORRUPT', {
+      message: `pack ${file.name.slice(0, 8)} is missing from the backup repository ${backend.location}`,
+    });
+  },
+});
+
+const openSession = async (repository: Repository, mode: LockMode, permission: Permission): Promise<Session> => {
+  const lock = await acquireLock(repository, mode);
+  try {
+    const gateway = await startGateway(repository.backend, lock, permission);
+    const close = (): Promise<void> => {
+      gateway.close();
+      return lock.release();
+    };
+    return { ...gateway, password: repository.password, close };
+  } catch (error) {
+    await lock.release();
+    throw error;
+  }
+};
+
+async function* stream(program: string, { args, session, source }: Command): AsyncGenerator<Buffer> {
+  const signal = source === undefined ? session.signal : AbortSignal.any([session.signal, source.signal]);
+  const env = {
+    RESTIC_REPOSITORY: session.url,
+    RESTIC_PASSWORD: session.password,
+    ...(source === undefined ? {} : { RESTIC_FROM_REPOSITORY: source.url, RESTIC_FROM_PASSWORD: source.password }),
+  };
+  let stderr = '';
+  const onStderr = (chunk: Buffer): void => {
+    const text = session.redact(stderr + chunk);
+    stderr = (source?.redact(text) ?? text).slice(-MAX_OUTPUT_CHARS);
+  };
+  try {
+    yield* addAbortSignal(signal, execStream(program, [...args, '--no-cache'], { env, onStderr }));
+  } catch (error) {
+    signal.throwIfAborted();
+    const exitCode = error instanceof Error && 'exitCode' in error ? error.exitCode : null;
+    // Status 2 is a crash with a stack trace, except that `dump` of restic 0.14 also uses it for ordinary errors.
+    const isReported = exitCode === 1 || (exitCode === 2 && !stderr.includes('.go:'));
+    throw new AppError('RESTIC_FAILED', {
+      message: `restic ${args[0]} failed: ${stderr.trim() || 'no output'}`,
+      cause: error,
+      data: { isReported },
+    });
+  }
+}
+
+/** Runs a command, and returns the end of its standard output. */
+const run = async (program: string, command: Command): Promise<string> => {
+  let output = '';
+  for await (const chunk of stream(program, command))
+    output = command.session.redact(output + chunk).slice(-MAX_OUTPUT_CHARS);
+  return output.trim();
+};
