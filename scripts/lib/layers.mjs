@@ -16,7 +16,7 @@ const WORKSPACES = {
   'packages/restic': { imports: ['core', 'kit'] },
   'apps/agent': { imports: ['core', 'kit', 'pki', 'qemu', 'host', 'restic'] },
   'apps/daemon': {
-    imports: ['core', 'client', 'kit', 'etcd', 'pki', 'qemu', 'host', 'agent'],
+    imports: ['core', 'client', 'kit', 'etcd', 'pki', 'qemu', 'host', 'restic', 'agent'],
     layers: [
       'config',
       'platform',

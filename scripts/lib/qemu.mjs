@@ -4,7 +4,7 @@ import { capture, which } from './exec.mjs';
 import { canInstallPackages } from './optional-tools.mjs';
 import { SetupProblem } from './problem.mjs';
 
-const packages = ['qemu-system-x86', 'qemu-utils', 'ovmf', 'swtpm'];
+const packages = ['qemu-system-x86', 'qemu-utils', 'ovmf', 'swtpm', 'restic'];
 const advice = `Run "apt-get install --no-install-recommends ${packages.join(' ')}" as root.`;
 const isInstalled = () => which('qemu-system-x86_64') !== undefined && which('qemu-img') !== undefined;
 /** Without these packages, only the tests of UEFI and the TPM are skipped. */

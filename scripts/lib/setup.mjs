@@ -12,6 +12,7 @@ import { canInstallPackages, provideTool } from './optional-tools.mjs';
 import { SetupProblem } from './problem.mjs';
 import { ensureQemu } from './qemu.mjs';
 import { ensureQemu10 } from './qemu-10.mjs';
+import { ensureRestic, ensureResticVersions } from './restic.mjs';
 import { ensureTinyLinux } from './tiny-linux.mjs';
 import { quietEnv } from './turbo.mjs';
 
@@ -22,7 +23,7 @@ const minimumNode = [20, 19];
  * Installs the dependencies, builds the workspaces and provides the requested tools.
  *
  * @param {{ etcd?: boolean, etcdVersions?: boolean, chromium?: boolean, qemu?: boolean, qemu10?: boolean,
- *   debianGuest?: boolean, build?: boolean,
+ *   debianGuest?: boolean, restic?: boolean, resticVersions?: boolean, build?: boolean,
  *   dashboard?: boolean }} needs `dashboard` selects whether the build includes the dashboard.
  * @param {{ require?: 'none' | 'installable' | 'all' }} [options] Which of Chromium, QEMU and the Linux guest fail the
  *   setup when they are needed and missing. `installable` means Chromium and QEMU, and only if setup could have
@@ -40,6 +41,8 @@ export async function setup(
     qemu = false,
     qemu10 = false,
     debianGuest = false,
+    restic = qemu,
+    resticVersions = false,
     build = true,
     dashboard = true,
   } = {},
@@ -60,7 +63,9 @@ export async function setup(
         etcd ? ensureEtcd({ log }).then((found) => Object.assign(tools, { etcd: found })) : undefined,
         etcdVersions ? ensureEtcdVersions({ log }) : undefined,
         qemu10 ? ensureQemu10({ log }) : undefined,
-        provideTestTools({ chromium, qemu, debianGuest, require, log }).then((found) => Object.assign(tools, found)),
+        provideTestTools({ chromium, qemu, debianGuest, restic, resticVersions, require, log }).then((found) =>
+          Object.assign(tools, found),
+        ),
       ]);
       const problems = outcomes.filter((outcome) => outcome.status === 'rejected').map((outcome) => outcome.reason);
       for (const problem of problems.slice(1)) printProblem(problem);
@@ -91,7 +96,7 @@ function checkNode() {
 }
 
 /** The tools are provided in sequence, because apt runs one installation at a time. */
-async function provideTestTools({ chromium, qemu, debianGuest, require, log }) {
+async function provideTestTools({ chromium, qemu, debianGuest, restic, resticVersions, require, log }) {
   const isRequired = require === 'all' || (require === 'installable' && canInstallPackages());
   const browser = chromium
     ? await provideTool(() => ensureChromium({ log }), { isRequired, skips: 'Browser tests' })
@@ -107,7 +112,10 @@ async function provideTestTools({ chromium, qemu, debianGuest, require, log }) {
     debianGuest && emulator.skipReason === undefined
       ? await provideTool(() => ensureDebianGuest({ log }), debianOptions)
       : {};
-  const skipReasons = [browser, emulator, guest, debian].flatMap(({ skipReason }) => skipReason ?? []);
+  if (resticVersions) await ensureResticVersions({ log });
+  const resticOptions = { isRequired: require === 'all', skips: 'VM backups' };
+  const backups = restic ? await provideTool(() => ensureRestic({ log }), resticOptions) : {};
+  const skipReasons = [browser, emulator, guest, debian, backups].flatMap(({ skipReason }) => skipReason ?? []);
   for (const reason of skipReasons) log(reason);
   return { chromium: browser.value, skipReasons };
 }

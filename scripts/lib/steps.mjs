@@ -39,6 +39,13 @@ export const projects = [
     isLong: true,
   },
   {
+    name: 'restic-versions',
+    project: 'int',
+    files: ['packages/restic/'],
+    needs: { restic: true, resticVersions: true },
+    isLong: true,
+  },
+  {
     name: 'drills',
     needs: { etcd: true, etcdVersions: true, build: true, chromium: true, qemu: true, debianGuest: true },
     isLong: true,

@@ -255,7 +255,7 @@ const addQemu = async (log: (line: string) => void, baseImage: string): Promise<
   log('adding QEMU to the host image (once)');
   const name = `qs${randomBytes(2).toString('hex')}`;
   const install =
-    'apt-get update -q && apt-get install -y -q --no-install-recommends qemu-system-x86 qemu-utils && apt-get clean';
+    'apt-get update -q && apt-get install -y -q --no-install-recommends qemu-system-x86 qemu-utils restic && apt-get clean';
   try {
     await runOrThrow(podman('run', ...LIMITS, '--network', 'host', '--name', name, baseImage, 'sh', '-c', install), {
       timeoutMs: 600_000,

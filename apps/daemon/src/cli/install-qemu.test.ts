@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { ensureQemu } from './install-qemu';
+import { ensureQemu, ensureRestic } from './install-qemu';
 
 let bin: string;
 beforeEach(() => {
@@ -14,6 +14,19 @@ const addProgram = (name: string, script: string): void =>
   writeFileSync(join(bin, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
 const addApt = (script: string): void => addProgram('apt-get', `echo "$*" >> ${bin}/calls\n${script}`);
 const ensure = (isRoot = true) => ensureQemu({ env: { PATH: bin }, isRoot, write: () => undefined });
+
+describe('ensureRestic', () => {
+  it('warns if restic cannot be installed, and otherwise installs it once', async () => {
+    const messages: string[] = [];
+    const host = { env: { PATH: bin }, isRoot: true, write: (text: string) => void messages.push(text) };
+    await ensureRestic(host);
+    expect(messages.splice(0).at(-1)).toContain('warning: VM backups require restic');
+    addApt(`[ "$3" = restic ] && /bin/ln -s apt-get ${bin}/restic`);
+    await ensureRestic(host);
+    await ensureRestic(host);
+    expect(messages).toEqual(['installing restic for VM backups\n']);
+  });
+});
 
 describe('ensureQemu', () => {
   it('installs QEMU once, without recommended packages, even if the package lists cannot be updated', async () => {

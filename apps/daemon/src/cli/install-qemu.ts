@@ -1,7 +1,8 @@
-/** Installs QEMU with apt for `quorated node enable`. */
+/** Installs QEMU and restic with apt for `quorated node enable`. */
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
 import { probeQemu } from '@quorate/qemu/probe';
+import { findRestic } from '@quorate/restic/commands';
 
 /** Image imports need the decompressors, and systemd needs D-Bus to run them in a sandbox. */
 const IMPORT_PACKAGES = ['dbus', 'xz-utils', 'zstd'];
@@ -56,6 +57,19 @@ export const ensureQemu = async (host: QemuHost): Promise<string> => {
     message: 'apt-get installed QEMU, but qemu-system-x86_64 or qemu-img is not on the PATH or does not run',
     hint: `Check "qemu-system-x86_64 --version" and "qemu-img --version", ${THEN_RETRY}`,
   });
+};
+
+/** Installs restic unless it is installed. VMs also run without restic, so a failure only causes a warning. */
+export const ensureRestic = async (host: QemuHost): Promise<void> => {
+  const isInstalled = (): boolean => findRestic(host.env['PATH'] ?? '') !== undefined;
+  if (host.isRoot && !isInstalled()) {
+    host.write('installing restic for VM backups\n');
+    await runApt(host, ['update'])
+      .then(() => runApt(host, ['install', '--no-install-recommends', 'restic', '--yes', '--no-remove']))
+      .catch(() => undefined);
+  }
+  if (!isInstalled())
+    host.write('warning: VM backups require restic. Install it, for example with "sudo apt-get install restic".\n');
 };
 
 const missing = (reason: string, hint: string): AppError =>

@@ -19,7 +19,7 @@ import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { readEnvironment } from '@quorate/kit/environment';
 import { enableNodeInConfig } from '../config/enable-node-in-config';
 import { resolvePaths } from '../config/paths';
-import { ensureQemu } from './install-qemu';
+import { ensureQemu, ensureRestic, type QemuHost } from './install-qemu';
 import { type LocalApi, openLocalApi } from './local-api';
 import { readLocalState } from './local-daemon';
 import { type ConfigOptions, getConfigPath, loadConfigFromOptions } from './options';
@@ -47,12 +47,14 @@ export const enableNode = async (options: ConfigOptions): Promise<void> => {
       message: `the environment variable ${source.variable} disables the node and overrides ${configPath}`,
       hint: 'Remove the variable from the environment of quorated, then run this command again.',
     });
-  const qemuVersion = await ensureQemu({
+  const host: QemuHost = {
     env: readEnvironment(),
     isRoot: process.getuid?.() === 0,
     write: (text) => process.stdout.write(text),
-  });
+  };
+  const qemuVersion = await ensureQemu(host);
   print(`QEMU ${qemuVersion} is installed`);
+  await ensureRestic(host);
 
   const { dataDir, adminSocket } = resolvePaths(config);
   const isReplica = existsSync(join(dataDir, 'identity.json'));
