@@ -77,6 +77,7 @@ describe.runIf(canRun)('a Debian guest', { timeout: 2 * STEP_MS }, () => {
   definePart('with UEFI, Secure Boot and a TPM', (step) => {
     const state = DISK_AND_FIRMWARE_STATE;
     let original: Identity;
+    let backupId: string;
 
     step('boots through signed boot loaders', async () => {
       const hardware = '--firmware uefi --secure-boot --tpm --memory 512M --disk 2G';
@@ -89,9 +90,19 @@ describe.runIf(canRun)('a Debian guest', { timeout: 2 * STEP_MS }, () => {
 
     defineLiveSteps(step, 'secure', state, `${LAN_PREFIX}.11`);
 
-    step('is deleted, and restored from a frozen backup with its identity, variables and TPM', async () => {
+    step('is restored in place with its SSH host keys, addresses, data, variables and TPM', async () => {
       const guest = await connectToVm(cluster, 'secure');
-      const backupId = await backUpFrozen(cluster, { vm: 'secure', guest }, state);
+      backupId = await backUpFrozen(cluster, { vm: 'secure', guest }, state);
+      const { id, nics } = await getVm('secure');
+      await quorate('vm stop secure --force');
+      await quorate(`vm backup restore ${backupId} --in-place --delete-snapshots --start --yes`);
+      const restored = await connectToVm(cluster, 'secure');
+      expect(await restored.waitForBoot()).toEqual(original);
+      await state.expectWord(restored, 'kept');
+      expect(await getVm('secure')).toMatchObject({ id, nics: nics.map(({ mac, address }) => ({ mac, address })) });
+    });
+
+    step('is deleted, and restored from a frozen backup with its identity, variables and TPM', async () => {
       await quorate('vm delete secure --yes');
       await quorate(`vm backup restore ${backupId} --start`);
       const restored = await connectToVm(cluster, 'secure');

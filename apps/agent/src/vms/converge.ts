@@ -36,6 +36,9 @@ export const applyDesiredState = async (
   { spec, power }: Pick<DesiredVm, 'power' | 'spec'>,
   signal: AbortSignal,
 ): Promise<void> => {
+  // An in-place restore replaces the TPM's volume. An unsaved working copy must not overwrite the restored state.
+  if (vm.activeRun === null && spec.revertedBy !== vm.record.spec.revertedBy)
+    await vm.context.firmware.releaseTpm({ spec: vm.record.spec, dir: vm.dir }, false);
   // Only a stored VM has a status in which a failure can be reported.
   if (power === null || !vm.isStored) await vm.save({ spec });
   if (power?.state === 'running') await start(vm, { spec }, signal);

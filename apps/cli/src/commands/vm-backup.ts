@@ -19,6 +19,7 @@ import type { Session } from '../session';
 import { formatBytes, formatTimeAgo } from '../view/format';
 import { formatKeyValues, formatTable, sanitizeLine } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { createInPlaceOption, type InPlaceOptions, restoreInPlace } from './vm-restore-in-place';
 import { followTask, NO_WAIT_OPTION, runTask, type TaskOptions, VM_ARGUMENT, YES_OPTION } from './vm-task';
 
 type PlacementOptions = TaskOptions & { readonly node?: string; readonly pool?: string };
@@ -194,15 +195,16 @@ const verifyCommand: CommandFactory = (run) =>
       }),
     );
 
-type RestoreOptions = PlacementOptions & {
-  readonly name?: string;
-  readonly newIdentity?: boolean;
-  readonly ha?: boolean;
-  readonly start?: boolean;
-  /** False for `--no-network`. */
-  readonly network?: false | readonly string[];
-  readonly allowUnauthenticated?: boolean;
-};
+type RestoreOptions = PlacementOptions &
+  InPlaceOptions & {
+    readonly name?: string;
+    readonly newIdentity?: boolean;
+    readonly ha?: boolean;
+    readonly start?: boolean;
+    /** False for `--no-network`. */
+    readonly network?: false | readonly string[];
+    readonly allowUnauthenticated?: boolean;
+  };
 
 const parseNicOption = (text: string) => {
   const [network = '', address] = text.split('=');
@@ -213,11 +215,18 @@ const restoreCommand: CommandFactory = (run) =>
   withNoWaitOption(
     defineCommand(
       'restore',
-      'Restore a VM backup. Under the name of a deleted original, the VM keeps its ID, addresses, port forwarding rules and HA setting. Under another name, the VM is an independent copy.',
-      ['quorate vm backup restore "$ID" --start', 'quorate vm backup restore "$ID" --name web2 --start'],
+      'Restore a VM backup. Under the name of a deleted original, the VM keeps its ID, addresses, port forwarding rules and HA setting. Under another name, the VM is an independent copy. With --in-place, the backup replaces the disks of the existing VM.',
+      [
+        'quorate vm backup restore "$ID" --start',
+        'quorate vm backup restore "$ID" --name web2 --start',
+        'quorate vm backup restore "$ID" --in-place --start',
+      ],
     ),
   )
     .argument(...ID_ARGUMENT)
+    .addOption(createInPlaceOption())
+    .option('--delete-snapshots', "with --in-place, delete the VM's snapshots, which are stored in the replaced disks")
+    .option(...YES_OPTION)
     .option('--name <name>', 'name of the restored VM (default: the name of the original VM)')
     .option('--new-identity', "create an independent copy even under the original's name")
     .option(
@@ -238,29 +247,25 @@ const restoreCommand: CommandFactory = (run) =>
       'restore the backup even if its manifest has no valid signature (requires the admin role)',
     )
     .action(
-      run(
-        async (
-          session,
-          { wait, name, node, pool, network, newIdentity, ha, start = false, allowUnauthenticated }: RestoreOptions,
-          [id = ''],
-        ) => {
-          validateInput(OneVmBackupSchema, { id }, 'vm backup restore');
-          const newName = name ?? (await getBackup(await session.connect(), id)).vm;
-          const nics = network === false ? [] : network?.map(parseNicOption);
-          const input = validateInput(
-            RestoreVmBackupInputSchema,
-            { id, as: newName, node, pool, start, allowUnauthenticated, nics, newIdentity, ha: ha ? undefined : false },
-            'vm backup restore',
-          );
-          const formatSuccess = (task: { readonly node: string }) =>
-            `Restored the backup as VM ${newName} on node ${task.node}. The VM is ${start ? 'running' : 'stopped'}.`;
-          await runTask(session, {
-            wait,
-            request: (api, callOptions) => api.vmBackups.restore.mutate(input, callOptions),
-            formatSuccess,
-          });
-        },
-      ),
+      run(async (session, options: RestoreOptions, [id = '']) => {
+        validateInput(OneVmBackupSchema, { id }, 'vm backup restore');
+        if (options.inPlace || options.deleteSnapshots) return restoreInPlace(session, id, options);
+        const { wait, name, node, pool, network, newIdentity, ha, start = false, allowUnauthenticated } = options;
+        const newName = name ?? (await getBackup(await session.connect(), id)).vm;
+        const nics = network === false ? [] : network?.map(parseNicOption);
+        const input = validateInput(
+          RestoreVmBackupInputSchema,
+          { id, as: newName, node, pool, start, allowUnauthenticated, nics, newIdentity, ha: ha ? undefined : false },
+          'vm backup restore',
+        );
+        const formatSuccess = (task: { readonly node: string }) =>
+          `Restored the backup as VM ${newName} on node ${task.node}. The VM is ${start ? 'running' : 'stopped'}.`;
+        await runTask(session, {
+          wait,
+          request: (api, callOptions) => api.vmBackups.restore.mutate(input, callOptions),
+          formatSuccess,
+        });
+      }),
     );
 
 const scanCommand: CommandFactory = (run) =>

@@ -31,6 +31,7 @@ const ACTIVITIES: Readonly<Record<string, string>> = {
   'vm.add-disk': 'adding disk',
   'vm.delete-disk': 'deleting disk',
   'vm.snapshot': 'creating snapshot',
+  'vm.restore-in-place': 'restoring',
   'vm.revert': 'reverting',
   'vm.delete-snapshot': 'deleting snapshot',
   'vm.move': 'migrating',

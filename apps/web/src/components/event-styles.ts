@@ -66,6 +66,7 @@ export const EVENT_STYLES: Readonly<Record<EventType, EventStyle>> = {
   'vm.created': { icon: Sparkles, before: 'VM', after: 'was created' },
   'vm.started': { icon: Play, before: 'VM', after: 'was started' },
   'vm.stopped': { icon: Power, before: 'VM', after: 'stopped' },
+  'vm.restored': { icon: Undo2, before: 'VM', after: 'was restored from a backup' },
   'vm.rebooted': { icon: Play, before: 'VM', after: 'was rebooted' },
   'vm.restarted': { icon: LifeBuoy, before: 'VM', after: 'is being restarted automatically' },
   'vm.failed': { icon: ShieldAlert, before: 'VM', after: 'failed' },

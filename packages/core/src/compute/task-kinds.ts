@@ -44,6 +44,7 @@ const TASK_TRAITS = {
   'vm.delete-disk': [],
   'vm.snapshot': [],
   'vm.revert': ['setsPowerState', 'delaysFailover'],
+  'vm.restore-in-place': ['setsPowerState', 'acceptsAdoptedVm'],
   'vm.delete-snapshot': [],
   'vm.move': ['vacatesNode'],
   'vm.delete': ['setsPowerState', 'stopsVm', 'vacatesNode'],

@@ -200,7 +200,7 @@ export const VmSpecSchema = z.object({
   firmwareVars: VolumeSchema.optional(),
   /** The persistent state of the TPM. */
   tpmState: VolumeSchema.optional(),
-  /** The job that last reverted the VM. It is an input of the generation ID, which tells the guest about a revert. */
+  /** The job that last reverted the VM or restored it in place. The guest's generation ID depends on this field. */
   revertedBy: BoundedTextSchema.optional(),
   /** The cloud-init seed. The node rewrites it before a start if the NICs have changed. */
   seed: VolumeSchema.nullable(),

@@ -49,6 +49,7 @@ export const EVENT_TYPES = [
   'vm.started',
   'vm.stopped',
   'vm.rebooted',
+  'vm.restored',
   'vm.failed',
   'vm.restarted',
   'vm.adopted',

@@ -47,6 +47,7 @@ export const BUILT_IN_KINDS = {
   'vm.create': { ...COMPUTE, command: 'quorate vm create' },
   'vm.clone': { ...COMPUTE, command: 'quorate vm clone' },
   'vm.restore': { ...COMPUTE, command: 'quorate vm backup restore' },
+  'vm.restore-in-place': { ...COMPUTE, command: 'quorate vm backup restore --in-place', isDestructive: true },
   'vm.import': { ...COMPUTE, command: 'quorate vm import' },
   'vm.start': { ...COMPUTE, command: 'quorate vm start' },
   'vm.stop': { ...COMPUTE, command: 'quorate vm stop', isDestructive: true },

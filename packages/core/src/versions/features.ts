@@ -25,6 +25,8 @@ export const features = {
   'cloud-init': '0.4.0',
   /** Reboot jobs: an older replica has no handler for them and cannot read their event. */
   'vm-reboot': '0.4.0',
+  /** In-place restores: an older replica has no handler for the job, and would not delete the replaced volumes. */
+  'vm-restore-in-place': '0.4.0',
   /** One HA lease per node: an older replica would revoke the whole lease when one VM stops. */
   'node-lease': '0.4.0',
   /** Editing labels and descriptions: an older replica could overwrite an edit with an outdated copy of the record. */

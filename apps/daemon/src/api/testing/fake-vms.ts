@@ -1,3 +1,4 @@
+import type { RestoreInPlacePlan } from '@quorate/core/api/vm-restore-in-place';
 import type { ListVmsInput, ListVmsOutput, Vm, VmChange, VmSummary, VmsMessage, VmTask } from '@quorate/core/api/vms';
 import { mergePlacementRules } from '@quorate/core/compute/placement-rules';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -99,6 +100,13 @@ const summarize = (vms: readonly Vm[]): VmSummary => {
   };
 };
 
+const planRestoreInPlace = ({ name, pid, snapshots }: Vm): RestoreInPlacePlan => ({
+  vm: name,
+  isStopped: pid === null,
+  disks: [{ slot: 0, action: 'replace', pool: 'local', sizeBytes: 512 * MIB, currentSizeBytes: 1_024 * MIB }],
+  snapshots: snapshots.map((snapshot) => snapshot.name),
+});
+
 /** Yields all VMs, and then the differences after each item of `changes`. */
 async function* watchVms(vms: ReadonlyMap<string, Vm>, changes: AsyncIterable<unknown>): AsyncGenerator<VmsMessage> {
   let sent: ReadonlyMap<string, Vm> | undefined;
@@ -171,6 +179,8 @@ export const fakeVms = (hasSampleData = false): ApiServices['vms'] => {
     },
     import: async ({ name, start }) => add(name, start ? running : stopped),
     restore: async ({ as, start }) => add(as, start ? running : stopped),
+    planRestoreInPlace: async () => planRestoreInPlace(get('web1')),
+    restoreInPlace: async ({ start }) => put({ ...get('web1'), snapshots: [], ...(start ? running : stopped) }),
     clone: async ({ name, as, start }) => add(as, { cpus: get(name).cpus, ...(start ? running : stopped) }),
     edit: change((vm, { cpus = vm.cpus, memoryBytes = vm.memoryBytes, ha = vm.ha, placement, spread }) => ({
       placement: mergePlacementRules(vm.placement, { ...placement, spread }),

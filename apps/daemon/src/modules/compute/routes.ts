@@ -1,3 +1,4 @@
+import { t } from '../../platform/rpc/init';
 import { vmBackupsRouter } from './backups/router';
 import { imageCatalogsRouter } from './catalogs/router';
 import { networksRouter } from './networks/router';
@@ -6,6 +7,7 @@ import { imagesRouter } from './pools/images-router';
 import { poolsRouter } from './pools/router';
 import { resourcesRouter } from './resources/router';
 import { sshKeysRouter } from './ssh-keys/router';
+import { restoreInPlaceRouter } from './vms/restore-in-place-router';
 import { vmsRouter } from './vms/router';
 
 /** The tRPC routers of the compute module, by the name under which the API serves them. */
@@ -14,7 +16,7 @@ export const computeRoutes = {
   images: imagesRouter,
   imageCatalogs: imageCatalogsRouter,
   vms: vmsRouter,
-  vmBackups: vmBackupsRouter,
+  vmBackups: t.mergeRouters(vmBackupsRouter, restoreInPlaceRouter),
   nodes: nodesRouter,
   networks: networksRouter,
   sshKeys: sshKeysRouter,

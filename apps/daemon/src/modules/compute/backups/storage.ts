@@ -212,6 +212,8 @@ export const copyDisksToNode = async (
   const { record, node, volumes } = target;
   for (const [index, { sizeBytes, sha256, key }] of record.disks.entries()) {
     const volume = volumes[index];
+    // An in-place restore keeps the VM's current seed.
+    if (volume === undefined && record.vm.includesSeed && index === record.disks.length - 1) return;
     if (volume === undefined)
       throw new AppError('INTERNAL', {
         message: `no target volume was specified for disk ${index} of VM backup ${record.id}`,

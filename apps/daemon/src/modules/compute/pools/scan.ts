@@ -84,6 +84,13 @@ const readKnownVolumes = async (
       );
       return [...files.map((file): KnownVolume => ({ ...file, owner, isNeeded: phase === 'kept' })), ...temporary];
     }),
+    ...vms.flatMap(({ value: { spec, restoreVolumes = [] } }) =>
+      restoreVolumes
+        .flatMap(({ volumes }) => volumes)
+        .map(
+          ({ name }): KnownVolume => ({ name, node: null, owner: { kind: 'vm', name: spec.name }, isNeeded: false }),
+        ),
+    ),
     ...vms.flatMap(({ value: { spec, node, task } }) => {
       // A job may be creating, migrating or deleting the VM's volumes.
       const isNeeded = task === null || task.isDone;

@@ -97,6 +97,8 @@ export const confirmRecord = async (
   };
   const adopted = newest !== undefined && isLarger(newest.spec, record.spec) ? { isAdopted: true } : {};
   const change = failRestoredChange(record);
+  // An in-place restore may have finished since the record was written, so the VM may use the listed volumes.
+  const outdated = { trueUpToFence: undefined, restoreVolumes: undefined };
   const hasChangedNode = update !== undefined && update.node !== record.node;
   const event = hasChangedNode
     ? [
@@ -115,7 +117,7 @@ export const confirmRecord = async (
     deps,
     {
       compares,
-      then: [store.put({ ...record, ...update, ...adopted, change, generation, trueUpToFence: undefined }), ...event],
+      then: [store.put({ ...record, ...update, ...adopted, change, generation, ...outdated }), ...event],
     },
     { signal },
   );

@@ -9,6 +9,7 @@ import { isRetryableVmJobError } from '../vm-job';
 import type { VmsDeps } from './deps';
 import { hasLostItsNode, planOnAnotherNode } from './failover';
 import { createOperationFactory } from './operation';
+import { removeRestoreVolumes } from './restore-cleanup';
 import { requireNotRunningElsewhere } from './running-elsewhere';
 import type { VmRecord } from './store';
 import { defineTaskHandler, type TaskContext, type TaskHandler } from './tasks';
@@ -50,6 +51,7 @@ const deleteVm = async (deps: VmsDeps, task: TaskContext): Promise<'removed'> =>
   const ignoreIfNeverCreated = (error: unknown) =>
     !isDefined && isAppError(error, 'POOL_UNUSABLE') ? undefined : Promise.reject(error);
   for (const volume of getOwnedVolumes(spec)) await call(volumeCalls.remove, { volume }).catch(ignoreIfNeverCreated);
+  for (const entry of record.restoreVolumes ?? []) await removeRestoreVolumes(deps, { record, entry }, run.signal);
   if (isDefined) await call(vmCalls.undefine, fenced);
   for (;;) {
     const { allocationGuard } = await store.inventory(run.signal);

@@ -35,6 +35,8 @@ import { createProvisioning, createProvisioningHandlers } from './provision';
 import { createVmQueries } from './queries';
 import { createRebootHandler } from './reboot';
 import { createReconciler, handleStatusReport } from './reconcile';
+import { startRestoreCleanup } from './restore-cleanup';
+import { createRestoreInPlaceHandler, createRestoreInPlaceOperations } from './restore-in-place';
 import { createSnapshotHandlers, createSnapshotOperations } from './snapshots';
 import { startVmStatuses } from './status';
 import { createVmsStore } from './store';
@@ -76,6 +78,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
   links.onConnected(onLinked);
   for (const node of links.connectedNodes()) onLinked(node);
   registerNodeHandlers(deps, scheduleReconcile);
+  startRestoreCleanup(deps);
 
   const handlers = [
     ...createProvisioningHandlers(deps, watch),
@@ -86,6 +89,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
     ...createSnapshotHandlers(deps),
     createDeleteHandler(deps),
     createRebootHandler(deps),
+    createRestoreInPlaceHandler(deps, power.start),
     createCloudInitHandler(deps),
     createMigrationHandler(deps),
   ];
@@ -114,6 +118,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
       ...createDiskOperations(deps, hooks),
       ...createSnapshotOperations(deps),
       ...createDeleteOperation(deps),
+      ...createRestoreInPlaceOperations(deps),
       migrate,
       wait: (input: WaitForVmInput, signals: Parameters<typeof waitForChange>[2]) =>
         waitForChange(deps, input, signals),

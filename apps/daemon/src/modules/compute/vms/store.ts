@@ -6,7 +6,13 @@
  * `allocationGuard`. The guard is an optimistic lock: one key that every such change compares and updates.
  */
 import { randomUUID } from 'node:crypto';
-import { ChangeResultSchema, DesiredPowerSchema, type VmSpec, VmSpecSchema } from '@quorate/core/compute/vm';
+import {
+  ChangeResultSchema,
+  DesiredPowerSchema,
+  type VmSpec,
+  VmSpecSchema,
+  VolumeSchema,
+} from '@quorate/core/compute/vm';
 import { ListedVmStatusSchema } from '@quorate/core/compute/vm-calls';
 import type { Op } from '@quorate/etcd/api';
 import { z } from 'zod';
@@ -36,6 +42,19 @@ const SpecChangeSchema = ChangeResultSchema.extend({
   state: z.enum(['pending', ...ChangeResultSchema.shape.state.options]),
 });
 export type SpecChange = z.infer<typeof SpecChangeSchema>;
+
+/** The volumes of an in-place restore that are not in the VM's spec. See "Restore in place" in DESIGN.md. */
+const RestoreVolumesSchema = z.object({
+  jobId: z.string(),
+  node: z.string(),
+  volumes: z.array(VolumeSchema),
+  /**
+   * Null while the job may still switch the VM to these volumes. Otherwise the volumes must be deleted, and the deletion
+   * is repeated until this time, in Unix milliseconds.
+   */
+  deleteUntilMs: z.number().nullable(),
+});
+export type RestoreVolumes = z.infer<typeof RestoreVolumesSchema>;
 
 const VmRecordSchema = z.object({
   v: z.literal(1),
@@ -79,6 +98,7 @@ const VmRecordSchema = z.object({
   pausedByJobId: z.string().optional(),
   /** The last reboot job that shut down the guest. Later attempts of that job only start the VM. */
   shutDownByJobId: z.string().optional(),
+  restoreVolumes: z.array(RestoreVolumesSchema).optional(),
   /** The last migration that was committed. */
   movedBy: z.object({ jobId: z.string(), attempt: z.string() }).optional(),
   /** For an HA VM, the times of recent automatic restarts, in Unix milliseconds, oldest first. */

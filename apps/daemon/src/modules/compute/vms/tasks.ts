@@ -195,10 +195,10 @@ export type TaskContext = {
   ) => Promise<z.output<O>>;
 };
 /**
- * A handler's result: an update that is applied when the task is marked as done, undefined for no update, or `removed`
- * if the handler has deleted the record.
+ * A handler's result: an update that is applied when the task is marked as done, undefined for no update, `removed` if
+ * the handler has deleted the record, or `done` if the handler has marked the task as done.
  */
-type Outcome = ((record: VmRecord) => VmRecord) | 'removed' | undefined;
+type Outcome = ((record: VmRecord) => VmRecord) | 'removed' | 'done' | undefined;
 
 /**
  * Updates a VM's record if it still names this job.
@@ -268,7 +268,7 @@ export const defineTaskHandler = <Shape extends z.ZodRawShape>(
         throw error;
       },
     );
-    if (outcome === 'removed') return;
+    if (outcome === 'removed' || outcome === 'done') return;
     await storeStatus(deps, { name, finishedJobId: run.id }, run.signal);
     await updateTaskRecord(deps, { name, run }, (current) => markTaskDone(outcome?.(current) ?? current));
   },

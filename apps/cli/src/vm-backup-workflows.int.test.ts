@@ -1,0 +1,157 @@
+/** In-place restores and VM backup policies from the command line, on one real replica that runs QEMU. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { killQemusUnder } from '@quorate/agent/testing/test-node';
+import type { Vm } from '@quorate/core/api/vms';
+import { createApiHelpers } from '@quorate/daemon/main/testing/api-helpers';
+import { createLocalReplica, type LocalReplica } from '@quorate/daemon/main/testing/local-replica';
+import { installedQemu } from '@quorate/qemu/testing/installed';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { runCommand } from './testing/run-command';
+
+const MIB = 2 ** 20;
+const POLL = { timeout: 30_000, interval: 100 };
+const EXTENDED = { tags: ['extended'] };
+
+let replica: LocalReplica;
+let root: string;
+const { listEventTypes, mutate, waitForReadyNodes } = createApiHelpers(() => replica);
+
+const quorate = (line: string, ...args: readonly string[]) =>
+  runCommand(['--socket', join(replica.dataDir, 's'), ...line.split(' '), ...args], { now: Date.now });
+const outputOf = async (line: string, ...args: readonly string[]): Promise<string> => {
+  const { status, out, err } = await quorate(line, ...args);
+  if (status !== 0) throw new Error(`quorate ${line} exited with ${status}: ${err}`);
+  return out;
+};
+const errorOf = async (line: string, ...args: readonly string[]) =>
+  (await quorate(line, ...args)).err.replace(/\s+/g, ' ');
+const jsonOf = async (line: string) => JSON.parse(await outputOf(`${line} -o json`));
+const getVm = (name: string): Promise<Vm> => jsonOf(`vm show ${name}`);
+const createVm = (name: string, ...args: readonly string[]) =>
+  outputOf(`vm create ${name} --image tiny --memory 16M --pool fast --no-start`, ...args);
+const backUp = async (vm: string): Promise<string> =>
+  (await jsonOf(`vm backup create ${vm} --node n1 --pool vault --no-verify`)).id;
+
+const getDiskPath = async (vm: string, slot: number): Promise<string> => {
+  const { disks, unusedDisks = [] } = await getVm(vm);
+  const disk = [...disks, ...unusedDisks].find((entry) => entry.slot === slot);
+  return join(root, disk?.pool ?? '', disk?.volume ?? '');
+};
+const writePattern = async (vm: string, slot: number, byte: number) =>
+  execFileSync('qemu-io', ['-c', `write -P ${byte} 512k 64k`, await getDiskPath(vm, slot)]);
+const hasPattern = async (vm: string, slot: number, byte: number) =>
+  spawnSync('qemu-io', ['-rU', '-c', `read -P ${byte} 512k 64k`, await getDiskPath(vm, slot)]).status === 0;
+const listDiskFiles = (vm: string) =>
+  ['fast', 'slow']
+    .flatMap((pool) => readdirSync(join(root, pool)))
+    .filter((name) => name.includes(`${vm}-`) && name.includes('disk'));
+
+describe.skipIf(installedQemu === null)('VM backup workflows', () => {
+  beforeAll(async () => {
+    root = mkdtempSync(join(tmpdir(), 'quorate-pools-'));
+    replica = await createLocalReplica('127.0.143.77', 'n1');
+    await replica.serve({ node: { enabled: true, accel: 'tcg' }, vms: { quota_disk_bytes: 1_024 * MIB } });
+    await waitForReadyNodes(1);
+    for (const pool of ['fast', 'slow', 'vault']) {
+      mkdirSync(join(root, pool));
+      await outputOf(`pool create ${pool} --node n1 --path ${join(root, pool)}`);
+    }
+  }, 100_000);
+  afterAll(async () => {
+    if (replica) killQemusUnder(replica.dataDir);
+    await replica?.remove();
+    rmSync(root, { recursive: true, force: true });
+  });
+
+  describe('restore in place', () => {
+    it('replaces a corrupt disk, keeps the identity and settings, and deletes the old volume', async () => {
+      await createVm('web');
+      await writePattern('web', 0, 1);
+      const backup = await backUp('web');
+      await outputOf('vm label web tier=gold');
+      await outputOf('vm set web --memory 32M');
+      await outputOf('vm snapshot create web later');
+      const { id, nics, labels, memoryBytes } = await getVm('web');
+      writeFileSync(await getDiskPath('web', 0), 'corrupt');
+
+      const restore = `vm backup restore ${backup} --in-place`;
+      expect(await errorOf(`${restore} --yes`)).toContain('deletes these snapshots of VM web: later');
+      await expect(mutate('vmBackups.restoreInPlace', { id: backup, deleteSnapshots: true })).rejects.toThrow(
+        'requires confirmation',
+      );
+      expect(await outputOf(`${restore} --delete-snapshots --start --yes`)).toContain('The VM is running.');
+
+      const restored = await getVm('web');
+      expect(restored).toMatchObject({ id, nics, labels, memoryBytes, state: 'running', snapshots: [] });
+      expect(await hasPattern('web', 0, 1)).toBe(true);
+      await expect.poll(() => listDiskFiles('web'), POLL).toEqual([restored.disks[0]?.volume]);
+      expect(await listEventTypes('web')).toContain('vm.restored');
+      expect(await errorOf(`${restore} --yes`)).toContain('must be stopped');
+      await outputOf('vm delete web --yes');
+    });
+
+    it('handles disks that were added, deleted or resized, and keeps each disk in its pool', EXTENDED, async () => {
+      await createVm('db');
+      for (const slot of [1, 2]) {
+        await outputOf('vm disk create db 4M --pool slow');
+        await writePattern('db', slot, slot);
+      }
+      const backup = await backUp('db');
+      await outputOf('vm disk create db 2M');
+      await writePattern('db', 3, 3);
+      await writePattern('db', 1, 9);
+      await outputOf('vm resize db 8M --disk 1');
+      await outputOf('vm disk detach db 2');
+      await outputOf('vm disk delete db 2 --yes');
+      await outputOf('vm set db --profile emulated');
+
+      const preview = await errorOf(`vm backup restore ${backup} --in-place`);
+      expect(preview).toMatch(
+        /Disk 1 .* from 8.* to 4.*Disk 2 .* created in pool fast.*Disk 3 .* detached.*"Profile" has changed/,
+      );
+      expect(await hasPattern('db', 1, 9)).toBe(true);
+      await outputOf(`vm backup restore ${backup} --in-place --yes`);
+
+      expect(await getVm('db')).toMatchObject({
+        state: 'stopped',
+        disks: [{ pool: 'fast' }, { pool: 'slow', sizeBytes: 4 * MIB }, { slot: 2 }],
+        unusedDisks: [{ slot: 3 }],
+      });
+      for (const slot of [1, 2, 3]) expect(await hasPattern('db', slot, slot)).toBe(true);
+      await outputOf('vm delete db --yes');
+      expect(listDiskFiles('db')).toEqual([]);
+    });
+
+    it(
+      'changes nothing if the backup is unreadable, exceeds the quota or belongs to another VM',
+      EXTENDED,
+      async () => {
+        await createVm('mail');
+        await outputOf('vm disk create mail 8M');
+        const restore = `vm backup restore ${await backUp('mail')} --in-place --yes`;
+        await writePattern('mail', 0, 7);
+        const files = listDiskFiles('mail');
+        renameSync(join(root, 'vault'), join(root, 'unmounted'));
+        const { status } = await quorate(restore);
+        renameSync(join(root, 'unmounted'), join(root, 'vault'));
+        expect(status).not.toBe(0);
+        expect(await hasPattern('mail', 0, 7)).toBe(true);
+        await expect.poll(() => listDiskFiles('mail'), POLL).toEqual(files);
+
+        await outputOf('vm disk detach mail 1');
+        await outputOf('vm disk delete mail 1 --yes');
+        await createVm('large', '--disk', '1020M');
+        expect(await errorOf(restore)).toContain('QUOTA_EXCEEDED');
+        await outputOf('vm delete large --yes');
+
+        await outputOf('vm delete mail --yes');
+        await createVm('mail');
+        expect(await errorOf(restore)).toContain('no longer exists');
+        await outputOf('vm delete mail --yes');
+      },
+    );
+  });
+});

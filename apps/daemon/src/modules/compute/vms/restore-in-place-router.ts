@@ -1,0 +1,33 @@
+// The tRPC and REST routes for in-place restores. They are part of the router for VM backups.
+
+import { OneVmBackupSchema } from '@quorate/core/api/vm-backups';
+import { RestoreInPlaceInputSchema, RestoreInPlacePlanSchema } from '@quorate/core/api/vm-restore-in-place';
+import { VmTaskSchema } from '@quorate/core/api/vms';
+import { AppError } from '@quorate/core/errors/app-error';
+import { t } from '../../../platform/rpc/init';
+import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
+
+const REST = { path: '/v1/vm-backups/{id}/restore-in-place', tag: 'vms' } as const;
+
+export const restoreInPlaceRouter = t.router({
+  planRestoreInPlace: viewerProcedure
+    .meta({ rest: { ...REST, method: 'GET', status: 200, summary: 'Preview an in-place restore of a VM backup' } })
+    .input(OneVmBackupSchema.strict())
+    .output(RestoreInPlacePlanSchema)
+    .query(({ ctx, input, signal }) => ctx.services.vms.planRestoreInPlace(input.id, signal ?? ctx.closing)),
+  restoreInPlace: operatorProcedure
+    .meta({
+      rest: { ...REST, method: 'POST', status: 202, summary: 'Replace the disks of a stopped VM with a backup' },
+    })
+    .input(RestoreInPlaceInputSchema.strict())
+    .output(VmTaskSchema)
+    .mutation(({ ctx, input, signal }) => {
+      const { name, role } = ctx.actor;
+      if (input.allowUnauthenticated && role !== 'admin')
+        throw new AppError('FORBIDDEN', {
+          message: `restoring an unauthenticated backup requires the admin role, but ${name} has the ${role} role`,
+          data: { neededRole: 'admin', role },
+        });
+      return ctx.services.vms.restoreInPlace(input, toMutationContext(ctx, signal));
+    }),
+});

@@ -1,0 +1,122 @@
+/**
+ * Interrupts in-place restores of an HA VM at each step. The VM must end up with either all of its old disks or all of
+ * the restored disks, and the pool must contain no other volume of the VM.
+ */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { mkdirSync, readdirSync } from 'node:fs';
+import path from 'node:path';
+import { VmTaskSchema } from '@quorate/core/api/vms';
+import { afterAll, describe, expect, it } from 'vitest';
+import { createNodeHosts, createVmHelpers, type NodeHost } from '../harness/node-host';
+import { expectSuccess } from '../harness/run-command';
+import { useCluster } from '../harness/test-cluster';
+import { hasQemu } from '../harness/vm-processes';
+
+const POLL = { timeout: 60_000, interval: 100 };
+/** The byte that fills the test region of each disk. */
+const BACKED_UP = 1;
+const CURRENT = 2;
+const REGION = '1M 30M';
+const config = { workers: { backup: { enabled: false, copies: false } } };
+
+describe.skipIf(!hasQemu())('restore in place', { timeout: 180_000 }, () => {
+  const getCluster = useCluster('restore-in-place', { count: 1, founders: 1, block: 209, story: true, config });
+  const hosts = createNodeHosts();
+  afterAll(() => hosts.close());
+  let node: NodeHost;
+  let backupId: string;
+
+  const replica = () => getCluster().replica(0);
+  const helpers = () => createVmHelpers(replica());
+  const runCli = async (args: string) =>
+    expectSuccess(args, await replica().quorate(args.split(' '), { timeoutMs: 120_000 })).stdout;
+  const poolPath = (...names: string[]) => path.join(getCluster().dir, 'nas', ...names);
+  const listDiskFiles = () =>
+    readdirSync(poolPath())
+      .filter((name) => /web-.*disk/.test(name))
+      .sort();
+  const getVolumes = async () => (await helpers().vm('web')).disks.map(({ volume }) => volume);
+  const fillDisks = async (byte: number): Promise<void> => {
+    for (const volume of await getVolumes())
+      execFileSync('qemu-io', ['-c', `write -P ${byte} ${REGION}`, poolPath(volume)]);
+  };
+  const expectDisks = async (byte: number): Promise<void> => {
+    const volumes = await getVolumes();
+    await expect.poll(listDiskFiles, POLL).toEqual(volumes);
+    const read = (volume: string) => spawnSync('qemu-io', ['-rU', '-c', `read -P ${byte} ${REGION}`, poolPath(volume)]);
+    expect(volumes.map((volume) => read(volume).status)).toEqual([0, 0]);
+  };
+  const restartReplica = async (failpoint?: string): Promise<void> => {
+    await replica().stop();
+    replica().start(failpoint === undefined ? {} : { env: { QUORATE_FAILPOINT: failpoint } });
+    await replica().waitReady({ timeoutMs: POLL.timeout });
+  };
+  const requestRestore = async (): Promise<string> => {
+    // The console log comes from the node, so it is available once the agent has connected.
+    await expect.poll(() => replica().query('vms.consoleLog', { name: 'web' }), POLL).toBeDefined();
+    await helpers().waitForNodeState(node.name, 'ready');
+    await fillDisks(CURRENT);
+    return VmTaskSchema.parse(await replica().mutate('vmBackups.restoreInPlace', { id: backupId, confirm: 'web' }))
+      .jobId;
+  };
+  /** Kills the agent as soon as the first of the two new disks is complete. */
+  const killAgentWhileWriting = async (): Promise<void> => {
+    await expect.poll(() => listDiskFiles().length, { ...POLL, interval: 2 }).toBeGreaterThan(2);
+    await node.kill();
+  };
+
+  it('backs up a VM with two disks', async () => {
+    await getCluster().bootstrap();
+    node = await hosts.add(getCluster(), 'node-a');
+    await hosts.add(getCluster(), 'node-b');
+    for (const name of ['node-a', 'node-b']) await helpers().waitForNodeState(name, 'ready');
+    mkdirSync(poolPath());
+    await helpers().createSharedPool('nas', { path: poolPath(), nodes: ['node-a', 'node-b'] });
+    await runCli('vm create web --image tiny --memory 16M --disk 32M --ha --node node-a --network none --no-start');
+    await runCli('vm disk create web 32M');
+    await fillDisks(BACKED_UP);
+    backupId = JSON.parse(await runCli('vm backup create web --node node-b --no-verify --json')).id;
+  });
+
+  it.each(['recorded', 'written', 'switched', 'deleting'])(
+    'finishes once if the daemon is killed at "%s"',
+    async (step) => {
+      const countRestores = async () =>
+        (await helpers().events('web')).filter(({ type }) => type === 'vm.restored').length;
+      await restartReplica(`restore-in-place.${step}`);
+      const before = await countRestores();
+      const jobId = await requestRestore();
+      await expect.poll(() => replica().isRunning(), POLL).toBe(false);
+      await restartReplica();
+      await runCli(`job wait ${jobId}`);
+      await expectDisks(BACKED_UP);
+      expect(await countRestores()).toBe(before + 1);
+    },
+  );
+
+  it('finishes if the agent is killed while it writes the disks', async () => {
+    const jobId = await requestRestore();
+    await killAgentWhileWriting();
+    node.start();
+    await runCli(`job wait ${jobId}`);
+    await expectDisks(BACKED_UP);
+  });
+
+  it('keeps the old disks if the job is canceled while the agent is down, and rejects a retry', async () => {
+    const jobId = await requestRestore();
+    await killAgentWhileWriting();
+    await replica().mutate('jobs.cancel', { id: jobId });
+    await restartReplica();
+    node.start();
+    await expectDisks(CURRENT);
+    expect((await replica().quorate(['job', 'retry', jobId])).stderr).toContain('restore --in-place');
+  });
+
+  it('restores and starts the VM on another node after its node is lost', async () => {
+    await node.kill();
+    await expect.poll(() => helpers().getNodeState('node-a'), POLL).not.toBe('ready');
+    await runCli(`vm backup restore ${backupId} --in-place --start --yes`);
+    expect(await helpers().vm('web')).toMatchObject({ node: 'node-b', state: 'running', ha: true });
+    await expectDisks(BACKED_UP);
+  });
+});
