@@ -12,7 +12,7 @@ import { watchQemuCapabilities } from '@quorate/qemu/hardware/emulators';
 import { probeQemu } from '@quorate/qemu/probe';
 import { chooseLauncher } from '@quorate/qemu/unit-launcher';
 import { findRestic } from '@quorate/restic/commands';
-import { startBackupService } from './backups';
+import { startBackupService } from './backups/service';
 import { createClaimService } from './claims';
 import type { AgentContext } from './context';
 import { listFirmwareCapabilities } from './firmware/capabilities';
@@ -60,8 +60,8 @@ export const startServices = async (
     updateSeed: seeds.update,
     networks,
   });
-  createRepositoryService(context, { pools, proxySettings });
-  await startBackupService(context, { qemu, launcher, pools, vms });
+  const repositories = createRepositoryService(context, { pools, proxySettings });
+  await startBackupService(context, { qemu, launcher, pools, repositories, vms });
   const hasUnexpectedSharedUser = qemu !== null && launcher.users === null && !config.allow_shared_user;
   const getQemuCapabilities = watchQemuCapabilities(qemu);
   return () => ({

@@ -27,6 +27,9 @@ export const FILES = {
 /** Returns the QMP block node name of the disk in a slot. */
 export const diskNode = (slot: number): string => `disk${slot}`;
 
+/** Returns the disk's node for a node that a backup has added to that disk. Any other name is returned unchanged. */
+export const withoutBackupPrefix = (node: string): string => node.replace(/^backup-[a-z]+-/, '');
+
 const describeStorage = (spec: VmSpec): string =>
   JSON.stringify([getDiskLayout(spec), spec.iso?.image, spec.secondIso?.image]);
 

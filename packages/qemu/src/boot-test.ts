@@ -13,7 +13,7 @@ import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { diskNode, FILES } from './arguments';
-import { decideBootVerdict, OS_WRITE_BYTES } from './boot-verdict';
+import { type BootVerdict, decideBootVerdict, OS_WRITE_BYTES } from './boot-verdict';
 import { describeExit } from './exit-report';
 import { buildQemuArguments } from './hardware/command-line';
 import { selectEmulator } from './hardware/emulators';
@@ -31,8 +31,8 @@ type BootTestOptions = {
   /** The QEMU arguments for the UEFI firmware and the TPM. */
   readonly firmware: readonly string[];
 };
-/** The result of a boot test. `isGood` is true if the test passed, and `words` describes what was observed. */
-export type BootTestResult = { readonly isGood: boolean; readonly words: string; readonly consoleText: string };
+/** The result of a boot test, with the end of the serial output. */
+export type BootTestResult = BootVerdict & { readonly consoleText: string };
 
 const BIOS_LOG = 'firmware.log';
 /** If no disk is bootable, the BIOS resets immediately, which stops the VM. The BIOS logs to I/O port 0x402. */

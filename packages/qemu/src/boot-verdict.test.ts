@@ -26,14 +26,17 @@ describe('decideBootVerdict', () => {
   it.each<[string, Partial<BootObservation>]>([
     ['login prompt', { consoleText: 'web login: ' }],
     ['wrote 4', { writtenBytes: 4 * 2 ** 20, sinceOsWriteMs: 31_000 }],
-  ])('passes with "%s"', (words, seen) =>
-    expect(decide(seen)).toEqual({ isGood: true, words: expect.stringContaining(words) }),
+  ])('passes with "%s"', (message, seen) =>
+    expect(decide(seen)).toEqual({ outcome: 'passed', message: expect.stringContaining(message) }),
   );
 
   it.each<[string, Partial<BootObservation>]>([
     // The protective MBR of a disk for UEFI has a boot signature, so a BIOS runs it.
-    ['inconclusive', { idleMs: 121_000 }],
-    ['inconclusive', { elapsedMs: 901_000, writtenBytes: 1_024 }],
+    ['a VM that stays silent', { idleMs: 121_000 }],
+    ['a VM that never gets past its boot loader', { elapsedMs: 901_000, writtenBytes: 1_024 }],
+  ])('is inconclusive for %s', (_, seen) => expect(decide(seen)?.outcome).toBe('inconclusive'));
+
+  it.each<[string, Partial<BootObservation>]>([
     ['no bootable disk', { status: 'shutdown', hasStartedBootSector: false }],
     ['no bootable disk', { firmware: 'uefi', consoleText: 'Shell> ', idleMs: 4_000 }],
     [
@@ -42,8 +45,8 @@ describe('decideBootVerdict', () => {
     ],
     ['reset', { firmware: 'uefi', resets: 2 }],
     ['guest-panicked', { status: 'guest-panicked', sinceOsWriteMs: 31_000 }],
-  ])('fails with "%s", and does not claim a boot', (words, seen) => {
-    expect(decide(seen)).toEqual({ isGood: false, words: expect.stringContaining(words) });
-    expect(decide(seen)?.words).not.toContain('booted');
+  ])('fails with "%s", and does not claim a boot', (message, seen) => {
+    expect(decide(seen)).toEqual({ outcome: 'failed', message: expect.stringContaining(message) });
+    expect(decide(seen)?.message).not.toContain('booted');
   });
 });

@@ -2,6 +2,7 @@
  * Decides the result of a boot test from what the test VM has done so far. Pure. A VM that merely keeps running has not
  * booted: firmware also runs an empty boot sector, and waits in its menu indefinitely.
  */
+import type { VerificationOutcome } from '@quorate/core/compute/backup-calls';
 import { formatBytes } from '@quorate/core/text/format';
 import { TINY_GREETING } from './tiny-guest';
 
@@ -23,6 +24,9 @@ export type BootObservation = {
   readonly sinceOsWriteMs: number | null;
 };
 
+/** `message` describes what was observed. */
+export type BootVerdict = { readonly outcome: VerificationOutcome; readonly message: string };
+
 /** Boot loaders write a few KiB of status. Writing this much takes an operating system with a mounted file system. */
 export const OS_WRITE_BYTES = 2 ** 20;
 const WATCH_SECONDS = 30;
@@ -34,12 +38,10 @@ const SHELL_IDLE_MS = 3_000;
 const MAX_RESETS = 1;
 
 /** Returns the result, or null if the test must continue. */
-export const decideBootVerdict = (
-  seen: BootObservation,
-): { readonly isGood: boolean; readonly words: string } | null => {
+export const decideBootVerdict = (seen: BootObservation): BootVerdict | null => {
   const { firmware, status, consoleText, idleMs, sinceOsWriteMs } = seen;
-  const pass = (words: string) => ({ isGood: true, words });
-  const fail = (words: string) => ({ isGood: false, words });
+  const pass = (message: string): BootVerdict => ({ outcome: 'passed', message });
+  const fail = (message: string): BootVerdict => ({ outcome: 'failed', message });
   const hasNoBootDevice =
     firmware === 'bios'
       ? status !== 'running' && !seen.hasStartedBootSector
@@ -62,6 +64,10 @@ export const decideBootVerdict = (
         )
       : null;
   return idleMs > IDLE_TIMEOUT_MS || seen.elapsedMs > TOTAL_TIMEOUT_MS
-    ? fail('the boot test is inconclusive: no guest showed a login prompt on the serial console or wrote to the disks')
+    ? {
+        outcome: 'inconclusive',
+        message:
+          'the boot test is inconclusive: no guest showed a login prompt on the serial console or wrote to the disks',
+      }
     : null;
 };

@@ -12,7 +12,7 @@ type Disk = { readonly path: string; readonly format: 'qcow2' | 'raw' };
  * hosts.
  */
 type Base = { readonly name: string; readonly format: string };
-type NewDisk = Disk & { readonly sizeBytes: number; readonly base: Base | null };
+type NewDisk = Disk & { readonly sizeBytes: number; readonly base: Base | null; readonly clusterBytes?: number };
 type ProgressOptions = { readonly signal: AbortSignal; readonly onPercent?: (percent: number) => void };
 
 const SHORT_TIMEOUT_MS = 60_000;
@@ -51,12 +51,13 @@ export const createDiskTool = (searchPath: string) => {
      * Creates an empty disk with `qemu-img create` and flushes it. An existing file is overwritten, and a new file gets
      * mode 0600. The base is not opened, so it does not have to exist yet.
      */
-    create: async ({ path, format, sizeBytes, base }: NewDisk, signal: AbortSignal): Promise<void> => {
+    create: async ({ path, format, sizeBytes, base, clusterBytes }: NewDisk, signal: AbortSignal): Promise<void> => {
       const backing = base === null ? [] : ['-u', '-b', base.name, '-F', base.format];
+      const cluster = clusterBytes === undefined ? [] : ['-o', `cluster_size=${clusterBytes}`];
       // If qemu-img created the file, other users could read it.
       const file = await open(path, 'w', 0o600);
       try {
-        await runQemuImg(['create', '-q', '-f', format, ...backing, path, String(sizeBytes)], { signal });
+        await runQemuImg(['create', '-q', '-f', format, ...backing, ...cluster, path, String(sizeBytes)], { signal });
         await file.sync();
       } finally {
         await file.close();
@@ -141,9 +142,10 @@ export const createDiskTool = (searchPath: string) => {
 export type DiskTool = ReturnType<typeof createDiskTool>;
 
 const firstLine = ({ stderr, code }: ExecResult): string =>
-  (stderr.trim().split('\n')[0] || `status ${code}`).replace(/^qemu-i\w+: /, '').slice(0, 400);
+  (stderr.trim().split('\n')[0] || `status ${code}`).replace(/^qemu-\w+: /, '').slice(0, 400);
 
-const toToolError = (result: ExecResult): AppError => {
+/** Converts the output of a QEMU tool that has failed to `POOL_FULL`, `IN_USE` or `QEMU_FAILED`. */
+export const toToolError = (result: ExecResult): AppError => {
   const message = firstLine(result);
   if (/No space left|quota exceeded/.test(result.stderr))
     return new AppError('POOL_FULL', { message: `the storage pool is full: ${message}` });

@@ -5,7 +5,7 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
 import { z } from 'zod';
-import { diskNode } from './arguments';
+import { diskNode, withoutBackupPrefix } from './arguments';
 import { type DiskLocation, toImageOptions } from './disk-location';
 import type { Qmp } from './qmp';
 
@@ -131,7 +131,7 @@ export const finishJob = async (qmp: Qmp, id: string, signal?: AbortSignal): Pro
 export const findFailedDisk = async (qmp: Qmp): Promise<{ readonly slot: number; readonly isFull: boolean }> => {
   const found = BlocksSchema.parse(await qmp.run('query-block')).find((block) => (block['io-status'] ?? 'ok') !== 'ok');
   return {
-    slot: Number(/^disk(\d+)$/.exec(found?.inserted?.['node-name'] ?? '')?.[1] ?? -1),
+    slot: Number(/^disk(\d+)$/.exec(withoutBackupPrefix(found?.inserted?.['node-name'] ?? ''))?.[1] ?? -1),
     isFull: found?.['io-status'] === 'nospace',
   };
 };

@@ -6,7 +6,7 @@ import type { DiskLimits, Volume } from '@quorate/core/compute/vm';
 import type { SlottedDisk } from '@quorate/core/compute/vm-disks';
 import type { SomeVmSettings } from '@quorate/core/compute/vm-settings';
 import { z } from 'zod';
-import { diskNode } from './arguments';
+import { diskNode, withoutBackupPrefix } from './arguments';
 import { buildDiskDevice, cdDeviceId, cdNode, diskDeviceId } from './hardware/devices';
 import type { Properties } from './hardware/options';
 import { withPassedFiles } from './pass-file';
@@ -27,7 +27,11 @@ export type LiveProcess = {
 
 /** Returns the names of the block nodes that a device of the guest uses. */
 export const queryNodesInUse = async (qmp: Qmp): Promise<ReadonlySet<string>> =>
-  new Set(BlocksSchema.parse(await qmp.run('query-block')).flatMap(({ inserted }) => inserted?.['node-name'] ?? []));
+  new Set(
+    BlocksSchema.parse(await qmp.run('query-block'))
+      .flatMap(({ inserted }) => inserted?.['node-name'] ?? [])
+      .map(withoutBackupPrefix),
+  );
 
 /** Closes a block node and its files, if the node exists. Throws `QEMU_FAILED` while a device still uses the node. */
 export const closeNode = async (qmp: Qmp, name: string): Promise<void> => {

@@ -6,12 +6,12 @@
  * implement that API, which `process.binding` exposes. No other file may depend on them.
  */
 import { randomUUID } from 'node:crypto';
-import { closeSync, constants, open } from 'node:fs';
+import { closeSync, constants, existsSync, open } from 'node:fs';
 import { Socket, type SocketConstructorOpts } from 'node:net';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { AppError } from '@quorate/core/errors/app-error';
-import { withTimeout } from '@quorate/kit/abort';
+import { isTimeout, withTimeout } from '@quorate/kit/abort';
 import { z } from 'zod';
 import { FILES } from './arguments';
 import type { Qmp } from './qmp';
@@ -76,22 +76,30 @@ export type PassFile = (path: string, options: { readonly isWritable: boolean })
  * and locks the file as usual. The passed descriptors are closed afterward, including those of an agent that died here.
  * Calls for the same process must not overlap.
  *
- * @param dir - The directory of a VM with hardware version 2 or later.
+ * @param dir - The VM's directory. Hardware version 1 has no monitor for files, so its spare monitor must be free.
  * @throws AppError `QEMU_FAILED`, a timeout, or the system error of opening a file.
  */
 export const withPassedFiles = async <T>(
   { qmp, dir, signal }: { readonly qmp: Qmp; readonly dir: string; readonly signal: AbortSignal },
   use: (pass: PassFile) => Promise<T>,
 ): Promise<T> => {
+  const monitor = existsSync(join(dir, FILES.fileMonitor)) ? FILES.fileMonitor : FILES.spareMonitor;
   const pass: PassFile = async (path, { isWritable }) => {
     const opaque = LABEL_PREFIX + randomUUID();
     const commands = [{ execute: 'qmp_capabilities' }, { execute: 'add-fd', arguments: { opaque } }];
     const text = commands.map((command) => `${JSON.stringify(command)}\n`).join('');
     const fd = await promisify(open)(path, (isWritable ? constants.O_RDWR : constants.O_RDONLY) | constants.O_NOFOLLOW);
-    const connection = await sendWithDescriptor(join(dir, FILES.fileMonitor), text, fd);
+    const connection = await sendWithDescriptor(join(dir, monitor), text, fd);
     try {
       const findId = async () => (await findFdSets(qmp, opaque))[0] ?? null;
       return `/dev/fdset/${await qmp.until(findId, { signal: withTimeout(signal, PASS_TIMEOUT_MS), everyMs: 5 })}`;
+    } catch (cause) {
+      if (signal.aborted || !isTimeout(cause)) throw cause;
+      throw new AppError('TIMEOUT', {
+        message: `failed to pass a file to QEMU, because its monitor ${monitor} did not respond`,
+        hint: `Disconnect any program from ${join(dir, monitor)}, then retry.`,
+        cause,
+      });
     } finally {
       connection.destroy();
     }

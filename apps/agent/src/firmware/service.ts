@@ -1,7 +1,11 @@
 /** Manages the UEFI variables and the TPM of this node's VMs. See DESIGN.md. */
 import { mkdir, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { FirmwareVolumes } from '@quorate/core/compute/firmware';
+import {
+  type FirmwareVolumeKind,
+  FirmwareVolumeKindSchema,
+  type FirmwareVolumes,
+} from '@quorate/core/compute/firmware';
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { type GuestArchitecture, getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -19,7 +23,7 @@ import {
   updateSmallVolume,
   writeSmallVolume,
 } from '@quorate/qemu/firmware/small-volume';
-import { newTpmArchive, writeTpmArchive } from '@quorate/qemu/firmware/tpm-archive';
+import { encodeTpmArchive, newTpmArchive, writeTpmArchive } from '@quorate/qemu/firmware/tpm-archive';
 import { withCurrentCertificates, withSecureBoot } from '@quorate/qemu/firmware/variable-store';
 import type { Qemu } from '@quorate/qemu/probe';
 import type { Qmp } from '@quorate/qemu/qmp';
@@ -55,6 +59,8 @@ export const startFirmwareService = async (
     create: (arch: GuestArchitecture, volumes: FirmwareVolumes) => createVolumes(context, arch, volumes),
     /** Implements `firmwareCalls.copy`. */
     copy: (vm: LockedVm, to: FirmwareVolumes) => copyVolumes(context, vm, to),
+    /** Returns the current content of a firmware volume, without its snapshots. */
+    read: (vm: LockedVm, kind: FirmwareVolumeKind) => readVolume(context, vm, kind),
     /**
      * Starts the VM's TPM emulator, and returns the QEMU arguments for the firmware and the TPM. The caller must call
      * `releaseTpm` after QEMU has exited or has failed to start.
@@ -149,17 +155,20 @@ const readVariableStore = async ({ getTools }: Context, path: string, qmp: Qmp |
   });
 };
 
-const copyVolumes = async (context: Context, vm: LockedVm, to: FirmwareVolumes): Promise<void> => {
-  const { createVolume, getPath, getTools, tpms } = context;
+const readVolume = async (context: Context, vm: LockedVm, kind: FirmwareVolumeKind): Promise<Buffer> => {
   const { spec, qmp } = vm;
-  if (to.firmwareVars !== undefined) {
-    const from = requireVolume(spec, spec.firmwareVars, 'UEFI variables');
-    const content = await readVariableStore(context, getPath(from), qmp);
-    await createVolume(to.firmwareVars, (path) => writeSmallVolume(getTools(), path, content));
-  }
-  if (to.tpmState !== undefined) {
-    const state = await tpms.readState(vm, requireVolume(spec, spec.tpmState, 'TPM state'));
-    await createVolume(to.tpmState, (path) => writeTpmArchive(getTools(), path, newTpmArchive(state)));
+  if (kind === 'firmwareVars')
+    return readVariableStore(context, context.getPath(requireVolume(spec, spec.firmwareVars, 'UEFI variables')), qmp);
+  const state = await context.tpms.readState(vm, requireVolume(spec, spec.tpmState, 'TPM state'));
+  return encodeTpmArchive(newTpmArchive(state));
+};
+
+const copyVolumes = async (context: Context, vm: LockedVm, to: FirmwareVolumes): Promise<void> => {
+  for (const kind of FirmwareVolumeKindSchema.options) {
+    const volume = to[kind];
+    if (volume === undefined) continue;
+    const content = await readVolume(context, vm, kind);
+    await context.createVolume(volume, (path) => writeSmallVolume(context.getTools(), path, content));
   }
 };
 

@@ -67,7 +67,7 @@ export const createDirectoryDriver = (
       if (stats !== null && stats.mtimeMs < beforeMs) await rm(getPath(name), { force: true, recursive: true });
     }
   };
-  const { scratch, withWorkspace } = createTemporaryFiles({ pool, root, dir, pendingBytes, sweep });
+  const { requireSpace, scratch, withWorkspace } = createTemporaryFiles({ pool, root, dir, pendingBytes, sweep });
   const create: PoolDriver['create'] = (name, fill, needsBytes) =>
     withPool(async () => {
       if ((await unlessMissing(lstat(getPath(name)))) !== null) return;
@@ -96,6 +96,7 @@ export const createDirectoryDriver = (
     unmark: () =>
       withPoolErrors(async () => ((await readMarker()) === pool.name ? removeFile(getPath(MARKER_FILE)) : undefined)),
     space: () => withPool(space),
+    requireSpace: (bytes) => withPool(() => requireSpace(bytes)),
     names: () =>
       withPool(async () =>
         (await readdir(root, { withFileTypes: true }))
@@ -192,6 +193,10 @@ const createReservation = async (context: SpaceContext, { isImport }: { readonly
 const createTemporaryFiles = (context: SpaceContext & Pick<PoolDriver, 'sweep'>) => {
   const { root, sweep } = context;
   return {
+    requireSpace: async (bytes: number): Promise<void> => {
+      const { claim, release } = await createReservation(context, { isImport: false });
+      await claim(bytes).finally(release);
+    },
     scratch: async <T>(use: (path: string) => Promise<T>, needsBytes = 0): Promise<T> => {
       if (needsBytes > 0) await sweep();
       const { claim, release } = await createReservation(context, { isImport: false });

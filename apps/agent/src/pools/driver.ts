@@ -42,6 +42,8 @@ export type PoolDriver = {
   readonly mark: () => Promise<boolean>;
   readonly unmark: () => Promise<void>;
   readonly space: () => Promise<{ readonly freeBytes: number; readonly totalBytes: number }>;
+  /** Throws `POOL_FULL` if writing this many more bytes would use the space that is reserved for running VMs. */
+  readonly requireSpace: (bytes: number) => Promise<void>;
   /** Returns the sorted file names, including those of incomplete volumes. */
   readonly names: () => Promise<readonly string[]>;
   /** Returns a volume's file size in bytes, or null if the volume does not exist. */

@@ -1,5 +1,6 @@
 import { errorChain } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
+import { removePointInTime } from '@quorate/qemu/backup/point-in-time';
 import { findQemu } from '@quorate/qemu/process';
 import { releaseRunResources } from './active-run';
 import type { VmContext } from './deps';
@@ -44,6 +45,9 @@ export const reattach = async (vm: ManagedVm): Promise<boolean> => {
     if (qmp === null) return;
     startSampling(vm);
     const status = await vm.refreshState();
+    void vm
+      .withLock(null, context.signal, () => removePointInTime({ qmp, dir }))
+      .catch((err: unknown) => context.logger.warn({ vm: run.spec.name, err }, 'failed to clean up after a backup'));
     watchStorage(vm, qmp, { isReattached: true });
     if (status !== 'prelaunch' || vm.record.move !== null) return;
     // The previous agent died during a start. It is unknown whether that agent had acquired the claim.

@@ -32,6 +32,9 @@ export const readTpmArchive = async (tools: SmallVolumeTools, path: string): Pro
   }
 };
 
+/** Returns the content of a volume that holds this archive. Zeros may follow the content. */
+export const encodeTpmArchive = (archive: TpmArchive): Buffer => Buffer.from(JSON.stringify(archive));
+
 /** Overwrites `path` with an archive. Throws `POOL_FULL` or `QEMU_FAILED`. */
 export const writeTpmArchive = (tools: SmallVolumeTools, path: string, archive: TpmArchive): Promise<void> =>
-  writeSmallVolume(tools, path, Buffer.from(JSON.stringify(archive)));
+  writeSmallVolume(tools, path, encodeTpmArchive(archive));

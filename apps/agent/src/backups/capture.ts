@@ -1,0 +1,178 @@
+/** Provides the content of a VM's disks as of one instant, with the ranges that a backup has to read. */
+import { statfs } from 'node:fs/promises';
+import { LOCAL_POOL } from '@quorate/core/api/pools';
+import type { VmDisk } from '@quorate/core/compute/vm';
+import { getAttachedDisks, type SlottedDisk } from '@quorate/core/compute/vm-disks';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
+import { diskNode } from '@quorate/qemu/arguments';
+import {
+  type BlockNode,
+  commitTracking,
+  copyChanges,
+  findParent,
+  queryBlockNodes,
+  startTracking,
+} from '@quorate/qemu/backup/bitmaps';
+import { withDiskServer } from '@quorate/qemu/backup/disk-server';
+import {
+  openPointInTime,
+  preparePointInTime,
+  removePointInTime,
+  startPointInTime,
+} from '@quorate/qemu/backup/point-in-time';
+import { resolveBacking } from '@quorate/qemu/disk-chain';
+import type { Qmp } from '@quorate/qemu/qmp';
+import type { DiskSource } from '@quorate/restic/snapshot-writer';
+import type { LockedVm } from '../vms/service';
+import type { BackupContext } from './deps';
+
+export type DiskContent = Omit<DiskSource, 'name' | 'onProgress'>;
+type Context = BackupContext & { readonly signal: AbortSignal };
+type UseContent<T> = (content: DiskContent) => Promise<T>;
+type Capture = {
+  readonly wasFrozen: boolean;
+  readonly withDisk: <T>(disk: SlottedDisk, use: UseContent<T>) => Promise<T>;
+  /** Makes the stored snapshot the parent of the next backup. Never throws. */
+  readonly commit: (snapshotId: string) => Promise<void>;
+};
+/** `destination` is a stable name for the repository. */
+type CaptureRequest = { readonly vm: LockedVm; readonly destination: string; readonly isFull: boolean };
+type RunningVm = LockedVm & { readonly qmp: Qmp };
+type LiveDisk = {
+  readonly disk: SlottedDisk;
+  readonly node: BlockNode;
+  readonly parent: ReturnType<typeof findParent>;
+  readonly scratchBytes: number;
+};
+
+/** The share of the free space that the scratch files of one backup may take. The rest is left to the guests. */
+const SCRATCH_SHARE = 0.25;
+const SCRATCH_METADATA_BYTES = 2 ** 20;
+
+/** Captures all attached disks of a VM while `use` runs. Throws `POOL_FULL`, `QEMU_FAILED` or `VM_STATE`. */
+export const withCapture = async <T>(
+  context: Context,
+  request: CaptureRequest,
+  use: (capture: Capture) => Promise<T>,
+): Promise<T> => {
+  const { qmp, runName, spec } = request.vm;
+  if (runName === null)
+    return use({
+      wasFrozen: false,
+      withDisk: (disk, useContent) => withIdleDisk(context, disk, useContent),
+      commit: async () => undefined,
+    });
+  if (qmp === null)
+    throw new AppError('VM_STATE', { message: `cannot back up VM ${spec.name} because QEMU is not responding` });
+  // The commands that follow have no timeout.
+  await qmp.run('query-status', {}, { signal: context.signal });
+  const vm = { ...request.vm, qmp };
+  await removePointInTime(vm);
+  try {
+    return await use(await captureRunningVm(context, { ...request, vm }));
+  } finally {
+    // This fails if QEMU has exited or the agent is stopping. The next agent repeats the cleanup.
+    await removePointInTime(vm).catch((err: unknown) =>
+      context.logger.warn({ vm: spec.name, err }, 'failed to clean up after a backup'),
+    );
+  }
+};
+
+const captureRunningVm = async (
+  context: Context,
+  { vm, destination, isFull }: CaptureRequest & { readonly vm: RunningVm },
+): Promise<Capture> => {
+  const { qmp, spec } = vm;
+  const { logger, signal } = context;
+  const allNodes = await queryBlockNodes(qmp);
+  const liveDisks: LiveDisk[] = [];
+  for (const disk of getAttachedDisks(spec)) {
+    // A disk that is attached only after the next restart has no node.
+    const node = allNodes.find((entry) => entry['node-name'] === diskNode(disk.slot));
+    if (node === undefined) continue;
+    const scratchBytes = await prepareDisk(context, vm, { disk, node });
+    liveDisks.push({ disk, node, scratchBytes, parent: isFull ? undefined : findParent(node, destination) });
+  }
+  const nodes = liveDisks.map(({ node }) => node);
+  // A write between these steps is marked for both this backup and the next. In any other order, it could be missed.
+  const start = async (): Promise<void> => {
+    if (nodes.length === 0) return;
+    await startTracking(qmp, nodes);
+    await startPointInTime(vm, nodes);
+    for (const { node, parent } of liveDisks) if (parent !== undefined) await copyChanges(qmp, node, parent.name);
+  };
+  return {
+    wasFrozen: await (vm.guestAgent?.whileFrozen(start, signal) ?? start().then(() => false)),
+    withDisk: (disk, use) => {
+      const live = liveDisks.find((entry) => entry.disk.slot === disk.slot);
+      return live === undefined ? withIdleDisk(context, disk, use) : withLiveDisk(context, { ...live, vm }, use);
+    },
+    commit: (snapshotId) =>
+      commitTracking(qmp, nodes, { destination, snapshotId }).catch((err: unknown) =>
+        logger.warn({ vm: spec.name, err }, 'failed to track the changes since a backup'),
+      ),
+  };
+};
+
+/** Prepares a disk with a scratch file in its own pool, or else in the local pool. Returns the file's limit in bytes. */
+const prepareDisk = (
+  { pools, signal }: Context,
+  vm: RunningVm,
+  { disk, node }: Pick<LiveDisk, 'disk' | 'node'>,
+): Promise<number> => {
+  const prepare = async (path: string): Promise<number> => {
+    const { bavail, bsize } = await statfs(path);
+    const shareBytes = Math.floor((SCRATCH_SHARE * bavail * bsize) / vm.spec.disks.length);
+    const maxBytes = Math.min(shareBytes, 2 * node.image['virtual-size'] + SCRATCH_METADATA_BYTES);
+    await preparePointInTime({ ...vm, signal }, node, { path, maxBytes, tool: pools.tool });
+    return maxBytes;
+  };
+  return pools
+    .getDriver(disk.volume.pool)
+    .scratch(prepare)
+    .catch((error: unknown) => {
+      if (!isAppError(error, 'POOL_FULL')) throw error;
+      return pools.getDriver({ name: LOCAL_POOL, type: 'dir', path: null }).scratch(prepare);
+    });
+};
+
+const withLiveDisk = async <T>(
+  context: Context,
+  { vm, disk, node, parent, scratchBytes }: LiveDisk & { readonly vm: RunningVm },
+  use: UseContent<T>,
+): Promise<T> => {
+  const { signal } = context;
+  const view = await openPointInTime({ ...vm, signal }, node, { hasChanges: parent !== undefined });
+  try {
+    return await use({
+      sizeBytes: view.sizeBytes,
+      read: view.read,
+      allocated: view.listData(),
+      parent: parent && { snapshotId: parent.snapshotId, changed: view.listChanged() },
+    });
+  } catch (cause) {
+    if (!isAppError(cause, 'QEMU_FAILED')) throw cause;
+    // This reports a process that has exited.
+    await vm.qmp.run('query-status', {}, { signal });
+    throw new AppError('QEMU_FAILED', {
+      message: `failed to read disk ${disk.slot} of VM ${vm.spec.name} as it was when the backup started: either the guest overwrote more than the ${formatBytes(scratchBytes)} of temporary space, or the storage is full, too slow or failing`,
+      hint: 'Free up space in the storage pool of the disk (the local pool for a disk in Ceph), or retry when the guest writes less.',
+      cause,
+    });
+  } finally {
+    view.close();
+  }
+};
+
+/** Opens a volume that no process is writing. Throws the errors of `resolveBacking` and `withDiskServer`. */
+export const withIdleDisk = async <T>(
+  context: Context,
+  disk: Pick<VmDisk, 'volume' | 'image'>,
+  use: UseContent<T>,
+): Promise<T> => {
+  await resolveBacking(disk, context.pools.getPath);
+  return withDiskServer(context, { ...context.pools.locate(disk.volume), isWritable: false }, (server) =>
+    use({ sizeBytes: server.sizeBytes, read: server.read, allocated: server.listExtents() }),
+  );
+};

@@ -1,0 +1,324 @@
+// Tests backups and restores on one node, with real QEMU processes and the real restic.
+import { execFileSync, spawnSync } from 'node:child_process';
+import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { repositoryCalls } from '@quorate/core/compute/repository-calls';
+import type { VmSpec } from '@quorate/core/compute/vm';
+import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { getAllDisks, withDisks } from '@quorate/core/compute/vm-disks';
+import { MAX_TRACKED_DESTINATIONS, queryBlockNodes, startTracking } from '@quorate/qemu/backup/bitmaps';
+import {
+  openPointInTime,
+  preparePointInTime,
+  removePointInTime,
+  startPointInTime,
+} from '@quorate/qemu/backup/point-in-time';
+import { createDiskTool } from '@quorate/qemu/disk-tool';
+import type { Qmp } from '@quorate/qemu/qmp';
+import { runDiskCommand, withSpareMonitor } from '@quorate/qemu/testing/guest-writes';
+import { installedQemu, TEST_SEARCH_PATH } from '@quorate/qemu/testing/installed';
+import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
+import { installedRestic } from '@quorate/restic/testing/installed';
+import { describe, expect, it, onTestFinished, type TestContext } from 'vitest';
+import { openBackupNode, testVolume } from '../testing/backup-node';
+import { signal } from '../testing/test-node';
+
+const MIB = 2 ** 20;
+const DISK_BYTES = 32 * MIB + 512;
+const EXTENDED = { tags: ['extended'] };
+const VERSION_2 = { hardwareVersion: 2, cpuModel: 'x86-64-v2' } as const;
+
+type BackupNode = Awaited<ReturnType<typeof openBackupNode>>;
+
+/** Boots a VM whose second disk has 4 MiB of data. `content` is what that disk must contain. */
+const boot = async (node: BackupNode, overrides: Partial<VmSpec> = VERSION_2, pool = 'local') => {
+  const vm = node.createVmWithData(DISK_BYTES, overrides, pool);
+  await node.call(vmCalls.start, vm);
+  const terminal = await node.serial(vm);
+  await terminal.waitFor(TINY_GREETING);
+  const content = Buffer.alloc(DISK_BYTES);
+  /** Writes one byte value to a range, or discards the range if the value is 0. */
+  const write = (value: number, offset: number, length: number) => {
+    content.fill(value, offset, offset + length);
+    const command = `${value === 0 ? 'discard' : `write -P ${value}`} ${offset} ${length}`;
+    return withSpareMonitor(vm.dir, (qmp) => runDiskCommand(qmp, 1, command));
+  };
+  await write(1, 0, 4 * MIB);
+  /** Creates a backup, and checks that it restores the content from before `during` ran. */
+  const backUpAndCompare = async (options?: Parameters<BackupNode['backUp']>[1]) => {
+    const expected = Buffer.from(content);
+    const backup = await node.backUp(vm, options);
+    const restored = readFileSync(await node.restore(backup, 'disk1.raw'));
+    expect(restored.subarray(0, DISK_BYTES).equals(expected), 'the restored disk equals its source').toBe(true);
+    return backup;
+  };
+  return { vm, terminal, content, write, backUpAndCompare };
+};
+
+/** Returns the names of the block nodes and bitmaps that must exist only during a backup. */
+const listLeftovers = async (qmp: Qmp) =>
+  (await queryBlockNodes(qmp))
+    .flatMap((node) => [node['node-name'], ...node['dirty-bitmaps'].map(({ name }) => name)])
+    .filter((name) => /^backup[^:]/.test(name));
+
+const mountSmallPool = (node: BackupNode, size: string, skip: TestContext['skip']): string => {
+  const path = join(node.dir, 'small');
+  mkdirSync(path);
+  if (spawnSync('mount', ['-t', 'tmpfs', '-o', `size=${size}`, 'tmpfs', path]).status !== 0)
+    skip('mounting a tmpfs requires root');
+  onTestFinished(() => void spawnSync('umount', ['-l', path]));
+  return path;
+};
+
+describe.skipIf(installedQemu === null || installedRestic === null)('VM backups', () => {
+  const testIncrements = (settings: Partial<VmSpec>) => async () => {
+    const { vm, write, backUpAndCompare } = await boot(await openBackupNode(), settings);
+    const during = async () => {
+      await write(2, 0, MIB - 200 * 1_024);
+      await write(0, 2 * MIB, MIB);
+      await write(3, DISK_BYTES - 512, 512);
+    };
+    const first = await backUpAndCompare({ during });
+    expect(first).toMatchObject({ isIncremental: false, wasRunning: true, wasFrozen: false });
+    expect(first.readBytes).toBeLessThan(6 * MIB);
+
+    expect(await backUpAndCompare()).toMatchObject({ isIncremental: true, readBytes: MIB + 512 });
+    expect(await withSpareMonitor(vm.dir, listLeftovers)).toEqual([]);
+  };
+  it('stores the disks as of the start, and then reads only the changes', testIncrements(VERSION_2));
+  it('is incremental with hardware version 1', EXTENDED, testIncrements({}));
+  it('is incremental with SATA disks', EXTENDED, testIncrements({ ...VERSION_2, profile: 'windows' }));
+
+  it('captures all disks at the same instant while the guest writes', EXTENDED, async () => {
+    const node = await openBackupNode();
+    const { vm } = await boot(node);
+    const offset = MIB / 2;
+    for (let round = 0; round < 5; round += 1) {
+      let isWriting = true;
+      let count = 0;
+      const writing = withSpareMonitor(vm.dir, async (qmp) => {
+        for (; isWriting; count += 1)
+          for (const slot of [0, 1]) await runDiskCommand(qmp, slot, `write -q -P ${count % 256} ${offset} 512`);
+      });
+      await expect.poll(() => count).toBeGreaterThan(0);
+      const backup = await node.backUp(vm).finally(() => {
+        isWriting = false;
+      });
+      await writing;
+      const readCounter = async (name: string) => readFileSync(await node.restore(backup, name)).readUInt8(offset);
+      const lead = (await readCounter('disk0.raw')) - (await readCounter('disk1.raw'));
+      expect((lead + 256) % 256).toBeLessThanOrEqual(1);
+    }
+  });
+
+  it('reads a large disk correctly while only the start of a chunk is overwritten', EXTENDED, async () => {
+    const node = await openBackupNode();
+    const { vm, content, write } = await boot(node);
+    // A disk of this size is read in chunks that span several clusters of the scratch file.
+    await node.call(vmCalls.resizeDisk, { ...vm, disk: 1, sizeBytes: 65 * 1_024 * MIB });
+    const expected = Buffer.from(content.subarray(0, 4 * MIB));
+    const { repository, snapshotId } = await node.backUp(vm, { during: () => write(2, 0, 512) });
+    const env = { RESTIC_PASSWORD: repository.password, RESTIC_REPOSITORY: join(node.dir, 'local/restic/repository') };
+    const args = ['--no-cache', '--no-lock', 'dump', snapshotId, 'disk1.raw'];
+    // restic is killed when its output exceeds `maxBuffer`.
+    const { stdout } = spawnSync(installedRestic ?? '', args, { env, maxBuffer: 4 * MIB, killSignal: 'SIGKILL' });
+    expect(stdout.subarray(0, 4 * MIB).equals(expected)).toBe(true);
+  });
+
+  it('tracks the changes for each of the most recent destinations', EXTENDED, async () => {
+    const node = await openBackupNode();
+    const { vm, write, backUpAndCompare } = await boot(node);
+    for (let index = 0; index <= MAX_TRACKED_DESTINATIONS; index += 1) {
+      await node.backUp(vm, { to: `to${index}` });
+      await write(10 + index, index * MIB, MIB);
+    }
+    expect(await backUpAndCompare({ to: 'to3' })).toMatchObject({ isIncremental: true, readBytes: 2 * MIB });
+    expect(await backUpAndCompare({ to: 'to1' })).toMatchObject({ isIncremental: true, readBytes: 4 * MIB });
+    expect(await backUpAndCompare({ to: 'to0' })).toMatchObject({ isIncremental: false });
+  });
+
+  it('reads everything on request, and after a deleted parent, a revert, a resize or a stop', EXTENDED, async () => {
+    const node = await openBackupNode();
+    const { vm, content, write, backUpAndCompare } = await boot(node);
+    await node.backUp(vm);
+    const { repository, snapshotId, ...full } = await node.backUp(vm, { isFull: true });
+    expect(full.isIncremental).toBe(false);
+    expect(full.storedBytes).toBeLessThan(32 * 1_024);
+
+    await node.call(repositoryCalls.forget, { repository, snapshotIds: [snapshotId] });
+    expect((await backUpAndCompare()).isIncremental).toBe(false);
+
+    const snapshot = await node.call(vmCalls.snapshot, { ...vm, name: 'before' });
+    await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, snapshots: [snapshot] } });
+    await write(2, 0, MIB);
+    expect((await backUpAndCompare()).isIncremental).toBe(true);
+    await node.call(vmCalls.revert, { ...vm, name: 'before', hasMemory: true });
+    content.fill(1, 0, MIB);
+    expect((await backUpAndCompare()).isIncremental).toBe(false);
+
+    await node.call(vmCalls.resizeDisk, { ...vm, disk: 1, sizeBytes: 40 * MIB });
+    expect(await backUpAndCompare()).toMatchObject({ isIncremental: false, files: [{}, { sizeBytes: 40 * MIB }] });
+
+    await node.call(vmCalls.stop, { ...vm, isForced: false, waitMs: 30_000 });
+    expect(await backUpAndCompare()).toMatchObject({ isIncremental: false, wasRunning: false });
+  });
+
+  it('reads a disk again that was changed while it was unplugged', EXTENDED, async () => {
+    const node = await openBackupNode();
+    const { vm, content, write, backUpAndCompare } = await boot(node);
+    await node.backUp(vm);
+    await node.call(vmCalls.apply, { ...vm, spec: withDisks(vm.spec, getAllDisks(vm.spec), [0]) });
+    await expect(node.backUp(vm)).rejects.toMatchObject({ code: 'CONFLICT' });
+    // The tiny test guest releases a disk only when it is reset.
+    await node.call(vmCalls.reset, vm);
+    await expect.poll(() => spawnSync('qemu-io', ['-c', 'write -P 9 0 1M', vm.dataPath]).status).toBe(0);
+    content.fill(9, 0, MIB);
+    await node.call(vmCalls.apply, vm);
+
+    expect((await backUpAndCompare({ during: () => write(2, 0, MIB) })).isIncremental).toBe(false);
+    expect((await backUpAndCompare()).isIncremental).toBe(true);
+  });
+
+  it('skips the holes of a disk and of its base image, and restores a sparse disk', EXTENDED, async () => {
+    const node = await openBackupNode();
+    const vm = node.createVmWithData(512 * MIB);
+    const base = testVolume('image-data@0123456789abcdef.qcow2');
+    execFileSync('qemu-img', ['create', '-q', '-f', 'qcow2', node.getPath(base), '300M']);
+    execFileSync('qemu-io', ['-c', 'write -P 1 100M 2M', '-c', 'write -P 2 299M 1M', node.getPath(base)]);
+    execFileSync('qemu-img', ['rebase', '-u', '-b', base.name, '-F', 'qcow2', vm.dataPath]);
+    execFileSync('qemu-io', ['-c', 'write -z 100M 1M', '-c', 'write -P 3 400M 1M', vm.dataPath]);
+    const stopped = await node.call(vmCalls.define, vm).then(() => node.backUp(vm));
+    const running = await node.call(vmCalls.start, vm).then(() => node.backUp(vm));
+
+    for (const backup of [stopped, running]) {
+      expect(backup.readBytes).toBeLessThanOrEqual(4 * MIB);
+      const path = await node.restore(backup, 'disk1.raw', testVolume(backup.snapshotId));
+      execFileSync('qemu-img', ['compare', '-U', path, vm.dataPath]);
+      expect(statSync(path).size).toBeLessThan(4 * MIB);
+    }
+  });
+});
+
+describe.skipIf(installedQemu === null || installedRestic === null)('failed VM backups', () => {
+  it('keeps the guest writing and the changes tracked when the agent stops during a backup', async () => {
+    const node = await openBackupNode();
+    const { vm, write, backUpAndCompare } = await boot(node);
+    await node.backUp(vm);
+    await write(2, 0, MIB);
+    let restarted = Promise.resolve();
+    const during = async () => {
+      restarted = node.restart(async () => {
+        expect(await withSpareMonitor(vm.dir, listLeftovers)).not.toEqual([]);
+        await write(3, MIB, MIB);
+      });
+    };
+    await expect(node.backUp(vm, { during })).rejects.toThrow();
+    await restarted;
+
+    await expect.poll(() => withSpareMonitor(vm.dir, listLeftovers)).toEqual([]);
+    expect(await backUpAndCompare()).toMatchObject({ isIncremental: true, readBytes: 2 * MIB });
+    expect(await node.status(vm)).toMatchObject({ state: 'running', isRestartNeeded: false });
+  });
+
+  it('cleans up after an interruption at every QMP command', EXTENDED, async () => {
+    const node = await openBackupNode();
+    const { vm, terminal, backUpAndCompare } = await boot(node);
+    await node.backUp(vm);
+    const scratch = { path: join(node.dir, 'scratch'), maxBytes: MIB, tool: createDiskTool(TEST_SEARCH_PATH) };
+    const interruption = new Error('interrupted');
+    await withSpareMonitor(vm.dir, async (qmp) => {
+      const disks = (await queryBlockNodes(qmp)).filter((entry) => entry['node-name'] === 'disk0');
+      for (let limit = 0, remaining = -1; remaining < 0; limit += 1) {
+        remaining = limit;
+        const run: Qmp['run'] = (command, ...rest) => {
+          if (!command.startsWith('query-')) remaining -= 1;
+          return remaining < 0 ? Promise.reject(interruption) : qmp.run(command, ...rest);
+        };
+        const until: Qmp['until'] = (check, options) =>
+          qmp.until(() => (remaining < 0 ? Promise.reject(interruption) : check()), options);
+        const process = { qmp: { ...qmp, run, until }, dir: vm.dir, signal };
+        try {
+          for (const disk of disks) await preparePointInTime(process, disk, scratch);
+          await startTracking(process.qmp, disks);
+          await startPointInTime(process, disks);
+          for (const disk of disks) await openPointInTime(process, disk, { hasChanges: false });
+          await removePointInTime(process);
+        } catch (error) {
+          expect(error).toBe(interruption);
+        }
+        await terminal.type('W', 'disk ');
+        await removePointInTime({ qmp, dir: vm.dir });
+        expect(await listLeftovers(qmp)).toEqual([]);
+      }
+    });
+    expect((await backUpAndCompare()).isIncremental).toBe(true);
+  });
+
+  it('fails the backup, but no write of the guest, when the temporary space runs out', EXTENDED, async ({ skip }) => {
+    const node = await openBackupNode();
+    const pool = mountSmallPool(node, '64m', skip);
+    const { vm, terminal, write, backUpAndCompare } = await boot(node, VERSION_2, 'small');
+    await write(2, 0, 16 * MIB);
+    await terminal.type('CW', 'disk 1');
+    const { repository } = await node.backUp(vm);
+    const failure = { code: 'QEMU_FAILED', message: expect.stringContaining('temporary space') };
+    await expect(node.backUp(vm, { during: () => write(3, 0, 16 * MIB) })).rejects.toMatchObject(failure);
+
+    const fillPool = async () => {
+      expect(() => writeFileSync(join(pool, 'filler'), Buffer.alloc(64 * MIB))).toThrow('ENOSPC');
+      await terminal.type('CW', 'disk 2');
+    };
+    await expect(node.backUp(vm, { during: fillPool })).rejects.toMatchObject(failure);
+    expect(await withSpareMonitor(vm.dir, listLeftovers)).toEqual([]);
+    expect((await node.call(repositoryCalls.snapshots, { repository })).snapshots).toHaveLength(1);
+
+    // The pool is still full, so this backup takes its temporary space from the local pool.
+    expect((await backUpAndCompare({ during: () => write(4, 0, MIB) })).isIncremental).toBe(true);
+    expect((await node.status(vm))?.state).toBe('running');
+  });
+
+  it('stores nothing when the backup is canceled or the VM is stopped by force', EXTENDED, async () => {
+    const node = await openBackupNode();
+    const { vm, write, backUpAndCompare } = await boot(node);
+    const { repository } = await node.backUp(vm);
+    await write(2, 0, MIB);
+    const cancel = new AbortController();
+    await expect(node.backUp(vm, { signal: cancel.signal, during: async () => cancel.abort() })).rejects.toThrow();
+    expect(await backUpAndCompare()).toMatchObject({ isIncremental: true, readBytes: MIB });
+
+    let stopped: Promise<unknown> = Promise.resolve();
+    const during = () => {
+      stopped = node.call(vmCalls.stop, { ...vm, isForced: true, waitMs: 0 });
+      return node.waitForState(vm, 'stopped');
+    };
+    await expect(node.backUp(vm, { during })).rejects.toThrow();
+    await stopped;
+    expect((await node.call(repositoryCalls.snapshots, { repository })).snapshots).toHaveLength(2);
+  });
+
+  it('creates no volume when a restore lacks space or the file has another size', EXTENDED, async ({ skip }) => {
+    const node = await openBackupNode();
+    const pool = mountSmallPool(node, '19m', skip);
+    const backup = await node.backUp((await boot(node)).vm);
+    const volume = testVolume('restored', 'qcow2', 'small');
+    await expect(node.restore(backup, 'disk1.raw', volume)).rejects.toMatchObject({ code: 'POOL_FULL' });
+    for (const sizeBytes of [MIB / 2, 2 * MIB])
+      await expect(
+        node.restore({ ...backup, files: [{ name: 'disk0.raw', sizeBytes }] }, 'disk0.raw', volume),
+      ).rejects.toMatchObject({ code: 'REPOSITORY_CORRUPT' });
+    expect(readdirSync(pool)).toEqual([]);
+  });
+
+  it('cancels the backup job that a 0.3.2 agent left running', EXTENDED, async () => {
+    const node = await openBackupNode();
+    const { vm } = await boot(node, {});
+    await withSpareMonitor(vm.dir, async (qmp) => {
+      await qmp.run('blockdev-add', { driver: 'null-co', 'node-name': 'backup1', size: DISK_BYTES });
+      const job = { 'job-id': 'backup1', device: 'disk1', target: 'backup1', 'auto-dismiss': false };
+      await qmp.run('blockdev-backup', { ...job, sync: 'full', speed: 1 });
+      await node.restart();
+      await expect.poll(() => listLeftovers(qmp)).toEqual([]);
+      expect(await qmp.run('query-jobs')).toEqual([]);
+    });
+  });
+});

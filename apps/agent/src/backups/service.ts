@@ -1,0 +1,55 @@
+/** Creates, restores and verifies VM backups on this node. The replicas decide where backups are stored. See DESIGN.md. */
+import { mkdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { backupCalls } from '@quorate/core/compute/backup-calls';
+import type { Progress } from '@quorate/core/compute/link';
+import { createMutex } from '@quorate/kit/mutex';
+import type { AgentContext, CallContext } from '../context';
+import { createBackup } from './create';
+import type { BackupContext, BackupDeps } from './deps';
+import { takeBackup } from './full-copy';
+import { restoreBackup } from './restore';
+import { removeBootTests, verifyBackup, verifyQcow2Backup } from './verify';
+
+/** Drops repeated progress reports, because there is a report for every chunk of a disk. */
+const limitProgress = ({ signal, progress }: CallContext): CallContext => {
+  let last: Progress | undefined;
+  return {
+    signal,
+    progress: (current) => {
+      if (current.percent !== last?.percent || current.words !== last.words) progress(current);
+      last = current;
+    },
+  };
+};
+
+/** Removes the boot tests that a previous agent left running, and registers the backup calls. */
+export const startBackupService = async (
+  { dir, handle, logger, searchPath }: Pick<AgentContext, 'dir' | 'handle' | 'logger' | 'searchPath'>,
+  deps: BackupDeps,
+): Promise<void> => {
+  const scratch = join(dir, 'backups');
+  const context: BackupContext = { ...deps, logger, searchPath, scratch, bootTestRoot: join(dir, 'proofs') };
+  await rm(scratch, { recursive: true, force: true });
+  await mkdir(scratch, { recursive: true, mode: 0o700 });
+  await removeBootTests(context);
+  handle(backupCalls.take, ({ id, ...targets }, { signal, progress }) =>
+    deps.vms.use({ id, fence: null }, signal, (vm, lockSignal) =>
+      takeBackup(context, { vm, ...targets }, { signal: lockSignal, progress }),
+    ),
+  );
+  handle(backupCalls.create, (input, call) => createBackup(context, input, limitProgress(call)));
+  handle(backupCalls.restore, async (input, call) => {
+    await restoreBackup(context, input, limitProgress(call));
+    return {};
+  });
+  // Boot tests run one at a time, because each uses memory that VM placement has not accounted for.
+  const withBootTestLock = createMutex();
+  handle(backupCalls.verify, (input, call) =>
+    withBootTestLock(() => verifyBackup(context, input, limitProgress(call)), call.signal),
+  );
+  handle(backupCalls.prove, async (input, call) => {
+    const { message, ...result } = await withBootTestLock(() => verifyQcow2Backup(context, input, call), call.signal);
+    return { ...result, isGood: result.outcome === 'passed', words: message };
+  });
+};

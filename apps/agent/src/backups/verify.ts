@@ -1,0 +1,186 @@
+/** Verifies a VM backup: checks all of its data, and then boots a temporary VM without a network from it. */
+import { createHash, randomUUID } from 'node:crypto';
+import { createReadStream } from 'node:fs';
+import { copyFile, mkdir, readdir, rm } from 'node:fs/promises';
+import { freemem } from 'node:os';
+import { join } from 'node:path';
+import {
+  BACKUP_FILES,
+  type backupCalls,
+  backupDiskFile,
+  MAX_BOOT_TEST_OUTPUT_CHARS,
+} from '@quorate/core/compute/backup-calls';
+import type { VmDisk, VmSpec, Volume } from '@quorate/core/compute/vm';
+import { getVmSettings } from '@quorate/core/compute/vm-settings';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
+import { type BootTestResult, bootTestRunName, runBootTest } from '@quorate/qemu/boot-test';
+import { stopSwtpm } from '@quorate/qemu/firmware/swtpm';
+import type { Qemu } from '@quorate/qemu/probe';
+import { findQemu } from '@quorate/qemu/process';
+import type { z } from 'zod';
+import type { CallContext } from '../context';
+import { findStandaloneProblem } from '../pools/streams';
+import type { BackupContext } from './deps';
+import { restoreFile } from './restore';
+
+type Input = z.output<typeof backupCalls.verify.input>;
+type Qcow2Input = z.output<typeof backupCalls.prove.input>;
+/** `getSourcePath` returns the standalone qcow2 file of a volume, which the test does not change. */
+type TestVm = Pick<Input, 'cpus' | 'memoryBytes' | 'settings'> &
+  Pick<VmSpec, 'disks' | 'firmwareVars' | 'tpmState'> & { readonly getSourcePath: (volume: Volume) => string };
+
+const MAX_MESSAGE_CHARS = 1_000;
+
+const failed = (message: string): BootTestResult => ({
+  outcome: 'failed',
+  message: message.slice(0, MAX_MESSAGE_CHARS),
+  consoleText: '',
+});
+
+/** Kills and removes the test VMs of an agent that died while they were running. */
+export const removeBootTests = async ({ bootTestRoot, launcher }: BackupContext): Promise<void> => {
+  for (const id of await readdir(bootTestRoot).catch(() => [])) {
+    const dir = join(bootTestRoot, id);
+    const leftover = await findQemu(dir);
+    if (leftover !== null) await launcher.kill({ name: bootTestRunName(id), pid: leftover.pid });
+    await stopSwtpm({ launcher, id, dir });
+    await rm(dir, { recursive: true, force: true });
+  }
+};
+
+/** Implements `backupCalls.verify`. restic checks the hash of every chunk that it restores. */
+export const verifyBackup = async (
+  context: BackupContext,
+  input: Input,
+  call: CallContext,
+): Promise<BootTestResult> => {
+  const { pools } = context;
+  const { pool, files } = input;
+  requireResources(context, input);
+  const findVolume = (name: string) => {
+    const file = files.find((entry) => entry.name === name);
+    return file && ({ sizeBytes: file.sizeBytes, volume: { pool, name, format: 'qcow2' } } as const);
+  };
+  const disks: VmDisk[] = [];
+  for (const disk of input.disks) {
+    const found = findVolume(backupDiskFile(disk.slot));
+    if (found === undefined) return failed(`the backup does not contain disk ${disk.slot}`);
+    disks.push({ ...disk, ...found, image: null });
+  }
+  return pools.getDriver(pool).withWorkspace(async ({ dir }) => {
+    const getSourcePath = ({ name }: { readonly name: string }): string => join(dir, `${name}.qcow2`);
+    for (const file of files) {
+      const target = { path: getSourcePath(file), format: 'qcow2' } as const;
+      await pools.tool.create({ ...target, sizeBytes: file.sizeBytes, base: null }, call.signal);
+      try {
+        await restoreFile(context, { ...input, file, target }, call);
+      } catch (error) {
+        // Other errors, such as an unreachable destination, say nothing about the backup.
+        if (!isAppError(error) || !['REPOSITORY_CORRUPT', 'NOT_FOUND'].includes(error.code)) throw error;
+        return failed(`${file.name} cannot be restored: ${error.message}`);
+      }
+    }
+    const firmwareVars = findVolume(BACKUP_FILES.firmwareVars)?.volume;
+    const tpmState = findVolume(BACKUP_FILES.tpmState)?.volume;
+    return bootTestVm(context, { ...input, disks, firmwareVars, tpmState, getSourcePath }, call);
+  });
+};
+
+/** Implements `backupCalls.prove`, for a backup of 0.3.2. */
+export const verifyQcow2Backup = async (
+  context: BackupContext,
+  input: Qcow2Input,
+  call: CallContext,
+): Promise<BootTestResult> => {
+  const { pools } = context;
+  call.progress({ percent: null, words: 'verifying disk checksums and integrity' });
+  const disks: VmDisk[] = [];
+  for (const [index, disk] of input.disks.entries()) {
+    const problem = await findVolumeProblem(context, disk, call.signal);
+    if (problem !== null) return failed(`disk ${index} ${problem}`);
+    const found = await pools.getDriver(disk.volume.pool).describe(disk.volume.name);
+    disks.push({ ...disk, sizeBytes: found?.virtualBytes ?? 0, image: null });
+  }
+  const { seed, firmwareVars, tpmState } = input;
+  const others = { 'cloud-init seed': seed, 'UEFI variable store': firmwareVars, 'TPM state': tpmState };
+  for (const [what, entry] of Object.entries(others)) {
+    const problem = entry === undefined ? null : await findVolumeProblem(context, entry, call.signal);
+    if (problem !== null) return failed(`the ${what} ${problem}`);
+  }
+  const firmware = { firmwareVars: firmwareVars?.volume, tpmState: tpmState?.volume };
+  return bootTestVm(context, { ...input, ...firmware, disks, getSourcePath: pools.getPath }, call);
+};
+
+/** Returns what is wrong with a backup volume, such as "is missing", or null if the volume is intact. */
+const findVolumeProblem = async (
+  { pools }: BackupContext,
+  { volume, sha256 }: Qcow2Input['disks'][number],
+  signal: AbortSignal,
+): Promise<string | null> => {
+  if ((await pools.getDriver(volume.pool).fileSize(volume.name)) === null) return 'is missing';
+  const hash = createHash('sha256');
+  for await (const chunk of createReadStream(pools.getPath(volume), { highWaterMark: 2 ** 20, signal }))
+    hash.update(chunk);
+  return hash.digest('hex') === sha256
+    ? findStandaloneProblem(pools.tool, pools.getPath(volume), signal)
+    : 'does not match its SHA-256 checksum';
+};
+
+const requireResources = ({ qemu }: BackupContext, { memoryBytes }: Pick<TestVm, 'memoryBytes'>): Qemu => {
+  if (qemu === null)
+    throw new AppError('QEMU_MISSING', {
+      message: 'cannot run the boot test because QEMU is not installed on this node',
+    });
+  if (freemem() < memoryBytes)
+    throw new AppError('NODE_UNSCHEDULABLE', {
+      message: `the boot test requires ${formatBytes(memoryBytes)} of memory, but this node has only ${formatBytes(freemem())} free`,
+    });
+  return qemu;
+};
+
+/** The seed is not attached, because cloud-init would wait for NICs that the test VM does not have. */
+const buildTestSpec = (id: string, { settings, cpus, memoryBytes, disks, firmwareVars, tpmState }: TestVm): VmSpec => ({
+  ...getVmSettings(settings ?? {}),
+  ...{ id, name: 'proof', cpus, memoryBytes, disks, firmwareVars, tpmState },
+  ...{ iso: null, seed: null, nics: [], ha: false, snapshots: [], createdAt: '', createdBy: '' },
+  // This node may have another CPU than the VM's node, and the test VM has only disks to boot from.
+  cpuModel: 'host',
+  bootOrder: ['disk'],
+});
+
+/** Boots a temporary VM from overlays on top of the verified files. */
+const bootTestVm = async (
+  context: BackupContext,
+  vm: TestVm,
+  { signal, progress }: CallContext,
+): Promise<BootTestResult> => {
+  const { launcher, pools, bootTestRoot } = context;
+  const qemu = requireResources(context, vm);
+  const spec = buildTestSpec(randomUUID(), vm);
+  const dir = join(bootTestRoot, spec.id);
+  // As with regular VMs, QEMU may run as another user, and no other user must be able to reach its directory.
+  await mkdir(bootTestRoot, { recursive: true, mode: 0o700 });
+  await mkdir(dir, { mode: 0o711 });
+  try {
+    const getPath = ({ name }: Volume): string => join(dir, name);
+    for (const { volume, sizeBytes } of vm.disks) {
+      const base = { name: vm.getSourcePath(volume), format: 'qcow2' };
+      await pools.tool.create({ path: getPath(volume), format: 'qcow2', sizeBytes, base }, signal);
+    }
+    for (const volume of [vm.firmwareVars, vm.tpmState])
+      if (volume !== undefined) await copyFile(vm.getSourcePath(volume), getPath(volume));
+    progress({ percent: null, words: 'running the boot test without a network' });
+    const { prepareRun, releaseTpm } = context.vms.firmware.forTemporaryVm(getPath);
+    const { outcome, message, consoleText } = await prepareRun({ spec, dir }, signal)
+      .then((firmware) => runBootTest({ qemu, launcher, spec, dir, getPath, firmware }, signal))
+      .finally(() => releaseTpm({ spec, dir }));
+    return {
+      outcome,
+      message: `the disks passed the checksum and integrity checks; ${message}`.slice(0, MAX_MESSAGE_CHARS),
+      consoleText: consoleText.slice(-MAX_BOOT_TEST_OUTPUT_CHARS),
+    };
+  } finally {
+    await rm(dir, { recursive: true, force: true });
+  }
+};

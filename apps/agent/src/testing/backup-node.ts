@@ -1,0 +1,88 @@
+/** A test node with the backup service, real QEMU processes and real restic repositories. */
+import { execFileSync } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { mkdirSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { type BackupFile, backupCalls } from '@quorate/core/compute/backup-calls';
+import { type RepositoryAccess, repositoryCalls } from '@quorate/core/compute/repository-calls';
+import type { VmSpec, Volume } from '@quorate/core/compute/vm';
+import { getAttachedSlots } from '@quorate/core/compute/vm-disks';
+import { DIRECT } from '@quorate/kit/proxy-settings';
+import { createTestLauncher, installedQemu } from '@quorate/qemu/testing/installed';
+import { startBackupService } from '../backups/service';
+import { createPoolService } from '../pools/service';
+import { createRepositoryService, type Repositories } from '../repositories/service';
+import { openTestNode } from './test-node';
+
+type BackupOptions = {
+  /** The name of the repository. */
+  readonly to?: string;
+  readonly isFull?: boolean;
+  /** Runs after the backup's point in time, and before any disk is read. */
+  readonly during?: () => Promise<unknown>;
+  readonly signal?: AbortSignal;
+};
+type Backup = { readonly repository: RepositoryAccess; readonly snapshotId: string; readonly files: BackupFile[] };
+
+/** Returns a volume in the pool `local`, or in another pool under the node's directory. */
+export const testVolume = (name: string, format: Volume['format'] = 'qcow2', pool = 'local'): Volume => ({
+  pool: { name: pool, type: 'dir', path: null },
+  name,
+  format,
+});
+
+/** Starts the node. If the tests run as root, QEMU changes its user. */
+export const openBackupNode = async () => {
+  const launcher = await createTestLauncher();
+  let beforeFirstDisk: BackupOptions['during'];
+  const node = await openTestNode({ launcher }, (context, vms) => {
+    const pools = createPoolService(context);
+    const service = createRepositoryService(context, { pools, proxySettings: DIRECT });
+    const write: Repositories['write'] = (access, signal, use) =>
+      service.write(access, signal, (writer) =>
+        use({
+          ...writer,
+          addDisk: async (disk) => {
+            if (disk.name === 'disk0.raw') await beforeFirstDisk?.();
+            return writer.addDisk(disk);
+          },
+        }),
+      );
+    const repositories = { ...service, write };
+    return startBackupService(context, { qemu: installedQemu, launcher, pools, vms, repositories });
+  });
+  // The test node keeps its pools directly in its directory, and the pool service expects them in `pools`.
+  symlinkSync('.', join(node.dir, 'pools'));
+  mkdirSync(join(node.dir, 'local'));
+  const getPath = ({ pool, name }: Volume): string => join(node.dir, pool.name, name);
+  const initialized = new Set<string>();
+
+  const backUp = async ({ spec }: { readonly spec: VmSpec }, options: BackupOptions = {}) => {
+    const { to: name = 'repository', isFull, during, signal } = options;
+    const repository = {
+      destination: { kind: 'pool', pool: testVolume(name).pool, name },
+      password: 'p'.repeat(43),
+    } as const;
+    if (!initialized.has(name)) await node.call(repositoryCalls.init, { repository, create: true });
+    initialized.add(name);
+    beforeFirstDisk = during;
+    const metadata = { manifest: '{}', timeMs: Date.now(), tags: [] };
+    const input = { ...metadata, id: spec.id, repository, slots: getAttachedSlots(spec), isFull };
+    return { ...(await node.call(backupCalls.create, input, signal)), repository };
+  };
+  /** Restores one file of a backup, and returns the path of the new volume. */
+  const restore = async (backup: Backup, name: string, volume = testVolume(randomUUID(), 'raw')): Promise<string> => {
+    const files = backup.files.flatMap((file) => (file.name === name ? { ...file, volume } : []));
+    await node.call(backupCalls.restore, { ...backup, files });
+    return getPath(volume);
+  };
+  /** Creates a VM with the tiny test guest and an empty second disk, whose path is `dataPath`. */
+  const createVmWithData = (sizeBytes: number, overrides: Partial<VmSpec> = {}, pool = 'local') => {
+    const vm = node.createVm(overrides, pool);
+    const volume = testVolume(`${vm.id}-data.qcow2`, 'qcow2', pool);
+    execFileSync('qemu-img', ['create', '-q', '-f', 'qcow2', getPath(volume), String(sizeBytes)]);
+    const spec: VmSpec = { ...vm.spec, disks: [...vm.spec.disks, { volume, sizeBytes, image: 'data' }] };
+    return { ...vm, spec, dataPath: getPath(volume) };
+  };
+  return { ...node, getPath, backUp, restore, createVmWithData };
+};
