@@ -21,6 +21,7 @@ import { startNetworkService } from './networks/service';
 import { createPoolService } from './pools/service';
 import { createRepositoryService } from './repositories/service';
 import { startSeedService } from './seeds';
+import { registerMigrationLimits } from './vms/migration-slots';
 import { startVmService } from './vms/service';
 
 /**
@@ -62,6 +63,7 @@ export const startServices = async (
   });
   const repositories = createRepositoryService(context, { pools, proxySettings });
   await startBackupService(context, { qemu, launcher, pools, repositories, vms });
+  registerMigrationLimits(context, config);
   const hasUnexpectedSharedUser = qemu !== null && launcher.users === null && !config.allow_shared_user;
   const getQemuCapabilities = watchQemuCapabilities(qemu);
   return () => ({

@@ -1,12 +1,15 @@
 /**
- * The QMP commands for the source and the target of a live migration. Each QEMU uses only Unix sockets in its own
- * directory, and the agents forward the data between the nodes.
+ * The QMP commands for the source and the target of a live migration. In a direct migration, QEMU runs TLS over TCP
+ * sockets that the agent has passed to it. In a relayed migration, QEMU uses Unix sockets in its own directory.
  */
+
 import { mustPauseToMigrate } from '@quorate/core/compute/guest-memory';
+import type { TransferState } from '@quorate/core/compute/transfer-progress';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { diskNode } from './arguments';
 import { finishJob, toDiskError } from './disks';
+import { MIGRATION_TLS_ID } from './migration-tls';
 import type { Qmp } from './qmp';
 
 /** The only directory in which QEMU can create a socket after it has changed its user. It contains the NBD socket. */
@@ -16,20 +19,35 @@ export const EXPORT_SOCKET = `${EXPORT_DIR}/nbd.sock`;
  * Returns the socket on which the agent accepts a disk's data from the source QEMU, or the memory if `disk` is null.
  */
 export const outgoingSocketName = (disk: number | null): string => `out-${disk ?? 'memory'}.sock`;
+/** Returns QEMU's name for the passed connection of a disk, or of the memory if `disk` is null. */
+export const passedSocketName = (disk: number | null): string => `migration-${disk ?? 'memory'}`;
+/** QEMU's name for the passed socket on which the target accepts the disks. */
+export const LISTENER_NAME = 'migration-listener';
 
+/** Replaces QEMU's default limit of 128 MiB/s. */
+const UNLIMITED_BYTES_PER_SECOND = 2 ** 37;
 const MIRROR_PREFIX = 'mirror';
 const POLL_INTERVAL_MS = 500;
 const MirrorsSchema = z.array(
-  z.object({ device: z.string(), status: z.string(), offset: z.number(), len: z.number() }),
+  z.object({ device: z.string(), status: z.string(), offset: z.number(), len: z.number(), speed: z.number() }),
 );
 const MigrationSchema = z.object({
   status: z.string().default('none'),
   'error-desc': z.string().optional(),
-  ram: z.object({ remaining: z.number(), total: z.number() }).optional(),
+  ram: z
+    .object({
+      remaining: z.number(),
+      total: z.number(),
+      mbps: z.number(),
+      'dirty-pages-rate': z.number(),
+      'page-size': z.number(),
+    })
+    .optional(),
 });
 const NodesSchema = z.array(z.object({ 'node-name': z.string() }));
 const VersionSchema = z.object({ qemu: z.object({ major: z.number(), minor: z.number(), micro: z.number() }) });
 const StatusSchema = z.object({ status: z.string() });
+const YankInstancesSchema = z.array(z.object({ type: z.string(), 'node-name': z.string().optional() }));
 const KvmSchema = z.object({ enabled: z.boolean() });
 /** Five announcements within about a second. These are the defaults of QEMU's migration parameters `announce-*`. */
 const ANNOUNCEMENTS = { rounds: 5, initial: 50, step: 100, max: 550 };
@@ -38,7 +56,11 @@ const FINAL_STATUSES = ['none', 'completed', 'failed', 'cancelled'];
 type MigrationOptions = {
   readonly disks: readonly number[];
   readonly signal: AbortSignal;
-  readonly onPercent: (percent: number) => void;
+  /** True if the sockets and the key were passed to this monitor. */
+  readonly isDirect: boolean;
+  /** The bandwidth limit, or 0 for no limit. */
+  readonly bytesPerSecond: number;
+  readonly onProgress: (state: TransferState) => void;
 };
 
 const enableCapabilities = (qmp: Qmp, ...names: string[]) =>
@@ -74,16 +96,28 @@ export const resumeGuest = async (qmp: Qmp, signal?: AbortSignal): Promise<void>
 };
 
 /** Prepares the target QEMU for a migration, and exports the given disks over NBD. */
-export const prepareIncomingMigration = async (qmp: Qmp, disks: readonly number[]): Promise<void> => {
+export const prepareIncomingMigration = async (
+  qmp: Qmp,
+  { disks, isDirect }: Pick<MigrationOptions, 'disks' | 'isDirect'>,
+): Promise<void> => {
   // Otherwise, the target would lock shared disks as soon as it has the memory, and the source could not resume.
   await enableCapabilities(qmp, 'late-block-activate');
-  if (disks.length > 0) await qmp.run('nbd-server-start', { addr: { type: 'unix', data: { path: EXPORT_SOCKET } } });
+  const server = isDirect
+    ? { addr: { type: 'fd', data: { str: LISTENER_NAME } }, 'tls-creds': MIGRATION_TLS_ID }
+    : { addr: { type: 'unix', data: { path: EXPORT_SOCKET } } };
+  if (disks.length > 0) await qmp.run('nbd-server-start', server);
   for (const node of disks.map(diskNode))
     await qmp.run('block-export-add', { type: 'nbd', id: node, 'node-name': node, writable: true });
+  if (!isDirect) return;
+  await qmp.run('migrate-set-parameters', { 'tls-creds': MIGRATION_TLS_ID });
+  await qmp.run('migrate-incoming', { uri: `fd:${passedSocketName(null)}` });
 };
 
 /** Waits on the target until the migration is complete. If the migration fails, the target QEMU exits. */
-export const receiveGuest = async (qmp: Qmp, { disks, signal }: Omit<MigrationOptions, 'onPercent'>): Promise<void> => {
+export const receiveGuest = async (
+  qmp: Qmp,
+  { disks, signal }: Pick<MigrationOptions, 'disks' | 'signal'>,
+): Promise<void> => {
   await qmp.until(async () => (await queryMigration(qmp, signal)).status === 'completed' || null, {
     signal,
     everyMs: 5,
@@ -95,22 +129,36 @@ export const receiveGuest = async (qmp: Qmp, { disks, signal }: Omit<MigrationOp
  * Mirrors the source's disks, without their backing files, and resolves when the mirrors are in sync with the guest's
  * writes.
  */
-export const mirrorDisks = async (qmp: Qmp, { disks, signal, onPercent }: MigrationOptions): Promise<void> => {
+export const mirrorDisks = async (qmp: Qmp, options: MigrationOptions): Promise<void> => {
+  const { disks, isDirect, bytesPerSecond, signal, onProgress } = options;
+  const startedAtMs = performance.now();
   for (const disk of disks) {
     const name = MIRROR_PREFIX + disk;
+    const connection = isDirect
+      ? { server: { type: 'fd', str: passedSocketName(disk) }, 'tls-creds': MIGRATION_TLS_ID }
+      : { server: { type: 'unix', path: outgoingSocketName(disk) } };
     await qmp.run(
       'blockdev-add',
       {
         'node-name': name,
         driver: 'nbd',
-        server: { type: 'unix', path: outgoingSocketName(disk) },
+        ...connection,
         export: diskNode(disk),
       },
       { signal },
     );
     await qmp.run(
       'blockdev-mirror',
-      { 'job-id': name, device: diskNode(disk), target: name, sync: 'top', 'auto-dismiss': false },
+      {
+        'job-id': name,
+        device: diskNode(disk),
+        target: name,
+        sync: 'top',
+        'auto-dismiss': false,
+        // Otherwise, the mirror would never catch up with a guest that writes faster than the network.
+        'copy-mode': 'write-blocking',
+        speed: Math.ceil(bytesPerSecond / disks.length),
+      },
       { signal },
     );
   }
@@ -119,8 +167,17 @@ export const mirrorDisks = async (qmp: Qmp, { disks, signal, onPercent }: Migrat
     const concluded = mirrors.find(({ status }) => status === 'concluded');
     if (concluded !== undefined) throw copyFailure(await finishJob(qmp, concluded.device));
     const sum = (key: 'offset' | 'len'): number => mirrors.reduce((bytes, mirror) => bytes + mirror[key], 0);
-    onPercent(Math.floor((100 * sum('offset')) / Math.max(1, sum('len'))));
-    return mirrors.every(({ status }) => status === 'ready') || null;
+    onProgress({
+      totalBytes: sum('len'),
+      remainingBytes: sum('len') - sum('offset'),
+      bytesPerSecond: (1_000 * sum('offset')) / (performance.now() - startedAtMs),
+    });
+    // The disks that are still being copied share the bandwidth.
+    const copying = mirrors.filter(({ status }) => status !== 'ready');
+    const share = Math.ceil(bytesPerSecond / copying.length);
+    for (const { device, speed } of copying)
+      if (speed !== share) await qmp.run('block-job-set-speed', { device, speed: share }, { signal });
+    return copying.length === 0 || null;
   };
   await qmp.until(pollMirrors, { signal, everyMs: POLL_INTERVAL_MS });
 };
@@ -132,7 +189,8 @@ const copyFailure = (reason: string | null): AppError =>
  * Sends the guest's memory from the source, and resolves when the guest is paused and the transfer is complete. After a
  * failure, the guest continues on the source.
  */
-export const sendGuest = async (qmp: Qmp, { disks, signal, onPercent }: MigrationOptions): Promise<void> => {
+export const sendGuest = async (qmp: Qmp, options: MigrationOptions): Promise<void> => {
+  const { disks, isDirect, bytesPerSecond, signal, onProgress } = options;
   const waitForStatus = (expectedStatus: string) =>
     qmp.until(
       async () => {
@@ -143,19 +201,30 @@ export const sendGuest = async (qmp: Qmp, { disks, signal, onPercent }: Migratio
             message: `failed to transfer the memory of the VM: ${reason ?? status}`,
           });
         if (ram !== undefined && ram.total > 0)
-          onPercent(Math.max(0, Math.floor(100 - (100 * ram.remaining) / ram.total)));
+          onProgress({
+            totalBytes: ram.total,
+            remainingBytes: ram.remaining,
+            bytesPerSecond: (ram.mbps * 1e6) / 8,
+            dirtyBytesPerSecond: ram['dirty-pages-rate'] * ram['page-size'],
+          });
         return null;
       },
       { signal, everyMs: POLL_INTERVAL_MS },
     );
   // Auto-converge throttles a guest that dirties memory faster than it can be sent.
   await enableCapabilities(qmp, 'events', 'auto-converge', 'pause-before-switchover');
-  await qmp.run('migrate-set-parameters', { 'max-bandwidth': 2 ** 30 });
+  await qmp.run('migrate-set-parameters', {
+    'max-bandwidth': bytesPerSecond || UNLIMITED_BYTES_PER_SECOND,
+    'tls-creds': isDirect ? MIGRATION_TLS_ID : '',
+  });
+  const uri = isDirect ? `fd:${passedSocketName(null)}` : `unix:${outgoingSocketName(null)}`;
   try {
-    await qmp.run('migrate', { uri: `unix:${outgoingSocketName(null)}` }, { signal });
+    await qmp.run('migrate', { uri }, { signal });
+    // Before this status, QEMU pauses the guest and flushes all block nodes, which include the mirrors' targets. If a
+    // flush fails, the migration fails.
     await waitForStatus('pre-switchover');
     for (const job of disks.map((disk) => MIRROR_PREFIX + disk)) {
-      // Canceling a mirror that is ready completes and flushes the copy, and keeps the source on its own disk.
+      // Canceling a mirror that is ready completes the copy, and keeps the source on its own disk.
       await qmp.run('block-job-cancel', { device: job }, { signal });
       const error = await finishJob(qmp, job, signal);
       if (error !== null) throw copyFailure(error);
@@ -168,8 +237,20 @@ export const sendGuest = async (qmp: Qmp, { disks, signal, onPercent }: Migratio
   }
 };
 
+/** Shuts down the connections of a migration and its mirrors, so that all requests that wait for them fail. */
+export const breakMigrationConnections = async (
+  qmp: Qmp,
+  options: { readonly isOutOfBand: boolean },
+): Promise<void> => {
+  for (const instance of YankInstancesSchema.parse(await qmp.run('query-yank', {}, options)))
+    if (instance.type === 'migration' || instance['node-name']?.startsWith(MIRROR_PREFIX))
+      // The connection may have closed in the meantime.
+      await qmp.run('yank', { instances: [instance] }, options).catch(() => undefined);
+};
+
 /** Cancels a migration on the source and removes its mirrors, including those that a previous agent started. */
 export const cancelOutgoingMigration = async (qmp: Qmp, signal: AbortSignal): Promise<void> => {
+  await breakMigrationConnections(qmp, { isOutOfBand: false });
   await qmp.run('migrate_cancel');
   await qmp.until(async () => FINAL_STATUSES.includes((await queryMigration(qmp, signal)).status) || null, {
     signal,

@@ -1,5 +1,5 @@
 /**
- * Gives an open file to a running QEMU process, which may no longer be able to open files itself.
+ * Gives an open file or socket to a running QEMU process, which may no longer be able to open it itself.
  *
  * QMP's `add-fd` takes a file descriptor that is sent over the monitor's socket with SCM_RIGHTS (see unix(7)). The
  * public API of Node.js sends only sockets, and only to child processes. This file therefore uses the two classes that
@@ -7,14 +7,14 @@
  */
 import { randomUUID } from 'node:crypto';
 import { closeSync, constants, existsSync, open } from 'node:fs';
-import { Socket, type SocketConstructorOpts } from 'node:net';
+import { type Server, Socket, type SocketConstructorOpts } from 'node:net';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isTimeout, withTimeout } from '@quorate/kit/abort';
 import { z } from 'zod';
 import { FILES } from './arguments';
-import type { Qmp } from './qmp';
+import { openQmp, type Qmp } from './qmp';
 import { connectSocket } from './sockets';
 
 const PASS_TIMEOUT_MS = 20_000;
@@ -26,7 +26,7 @@ const FdSetsSchema = z.array(
 /** A libuv pipe. The methods that return a number return 0 or a negative error number. */
 type Pipe = {
   readonly open: (fd: number) => number;
-  readonly writeUtf8String: (request: object, text: string, attachment: Pipe) => number;
+  readonly writeUtf8String: (request: object, text: string, attachment: object) => number;
   readonly close: () => void;
 };
 type Bindings = {
@@ -34,32 +34,95 @@ type Bindings = {
   binding(name: 'stream_wrap'): { WriteWrap: new () => { oncomplete?: (status: number) => void } };
 };
 
-/** Writes `text` to a Unix socket with `fd` attached, and closes `fd`. The caller closes the returned connection. */
-const sendWithDescriptor = async (socketPath: string, text: string, fd: number): Promise<Socket> => {
+/** Hardware version 1 has no monitor for files. */
+const chooseMonitor = (dir: string): string =>
+  existsSync(join(dir, FILES.fileMonitor)) ? FILES.fileMonitor : FILES.spareMonitor;
+
+const passError = (status: number): AppError =>
+  new AppError('QEMU_FAILED', { message: `failed to pass a file to QEMU (error number ${-status})` });
+
+/** Sends a QMP command with a libuv handle attached. The caller closes the returned connection. */
+const sendWithHandle = async (monitorPath: string, command: object, getHandle: () => object): Promise<Socket> => {
   const bindings = process as unknown as Bindings;
   const { Pipe, constants: pipeTypes } = bindings.binding('pipe_wrap');
   const { WriteWrap } = bindings.binding('stream_wrap');
-  const attachment = new Pipe(pipeTypes.SOCKET);
+  const text = `{"execute":"qmp_capabilities"}\n${JSON.stringify(command)}\n`;
   const channel = new Pipe(pipeTypes.IPC);
   // The connection is never read, so QEMU cannot send descriptors to the agent.
   const socket = new Socket({ handle: channel, manualStart: true } as SocketConstructorOpts).pause();
   try {
-    let status = attachment.open(fd);
-    if (status !== 0) closeSync(fd);
-    else {
-      await connectSocket(socketPath, socket);
-      status = await new Promise<number>((oncomplete) => {
-        const error = channel.writeUtf8String(Object.assign(new WriteWrap(), { oncomplete }), text, attachment);
-        if (error !== 0) oncomplete(error);
-      });
-    }
-    if (status === 0) return socket;
-    throw new AppError('QEMU_FAILED', { message: `failed to pass a file to QEMU (error number ${-status})` });
+    await connectSocket(monitorPath, socket);
+    const status = await new Promise<number>((oncomplete) => {
+      const error = channel.writeUtf8String(Object.assign(new WriteWrap(), { oncomplete }), text, getHandle());
+      if (error !== 0) oncomplete(error);
+    });
+    if (status !== 0) throw passError(status);
+    return socket;
   } catch (error) {
     socket.destroy();
     throw error;
+  }
+};
+
+/** Like `sendWithHandle`, but attaches `fd` and closes it. */
+const sendWithDescriptor = async (monitorPath: string, command: object, fd: number): Promise<Socket> => {
+  const { Pipe, constants: pipeTypes } = (process as unknown as Bindings).binding('pipe_wrap');
+  const attachment = new Pipe(pipeTypes.SOCKET);
+  try {
+    const status = attachment.open(fd);
+    if (status === 0) return await sendWithHandle(monitorPath, command, () => attachment);
+    closeSync(fd);
+    throw passError(status);
   } finally {
     attachment.close();
+  }
+};
+
+/**
+ * Passes TCP sockets to QEMU under the given names, and closes them in this process.
+ *
+ * @param dir - The VM's directory.
+ * @returns A client of the only monitor on which the names are valid. The client can run out-of-band commands.
+ * @throws AppError `QEMU_FAILED`, or `TIMEOUT` if another client is using the monitor.
+ */
+export const passSockets = async (
+  dir: string,
+  sockets: ReadonlyMap<string, Server | Socket>,
+  signal: AbortSignal,
+): Promise<Qmp> => {
+  const monitorPath = join(dir, chooseMonitor(dir));
+  let qmp = await waitForMonitor(monitorPath, signal);
+  for (const [fdname, socket] of sockets) {
+    qmp.close();
+    const getHandle = (): object => {
+      const { _handle: handle } = socket as unknown as { _handle: object | null };
+      if (handle === null) throw new AppError('NODE_UNREACHABLE', { message: 'the other node closed the connection' });
+      return handle;
+    };
+    const connection = await sendWithHandle(monitorPath, { execute: 'getfd', arguments: { fdname } }, getHandle);
+    if (socket instanceof Socket) socket.destroy();
+    else socket.close();
+    // QEMU accepts the next client only after it has run the command and read the end of this connection.
+    connection.end();
+    qmp = await waitForMonitor(monitorPath, signal).finally(() => connection.destroy());
+  }
+  return qmp;
+};
+
+const waitForMonitor = async (monitorPath: string, signal: AbortSignal): Promise<Qmp> => {
+  let qmp: Qmp | undefined;
+  try {
+    qmp = openQmp(await connectSocket(monitorPath), { allowsOutOfBand: true });
+    await qmp.run('query-status', {}, { signal });
+    return qmp;
+  } catch (cause) {
+    qmp?.close();
+    signal.throwIfAborted();
+    throw new AppError('TIMEOUT', {
+      message: `the QMP monitor ${monitorPath} is not responding`,
+      hint: 'Disconnect any other program from this monitor.',
+      cause,
+    });
   }
 };
 
@@ -83,13 +146,12 @@ export const withPassedFiles = async <T>(
   { qmp, dir, signal }: { readonly qmp: Qmp; readonly dir: string; readonly signal: AbortSignal },
   use: (pass: PassFile) => Promise<T>,
 ): Promise<T> => {
-  const monitor = existsSync(join(dir, FILES.fileMonitor)) ? FILES.fileMonitor : FILES.spareMonitor;
+  const monitor = chooseMonitor(dir);
   const pass: PassFile = async (path, { isWritable }) => {
     const opaque = LABEL_PREFIX + randomUUID();
-    const commands = [{ execute: 'qmp_capabilities' }, { execute: 'add-fd', arguments: { opaque } }];
-    const text = commands.map((command) => `${JSON.stringify(command)}\n`).join('');
+    const command = { execute: 'add-fd', arguments: { opaque } };
     const fd = await promisify(open)(path, (isWritable ? constants.O_RDWR : constants.O_RDONLY) | constants.O_NOFOLLOW);
-    const connection = await sendWithDescriptor(join(dir, monitor), text, fd);
+    const connection = await sendWithDescriptor(join(dir, monitor), command, fd);
     try {
       const findId = async () => (await findFdSets(qmp, opaque))[0] ?? null;
       return `/dev/fdset/${await qmp.until(findId, { signal: withTimeout(signal, PASS_TIMEOUT_MS), everyMs: 5 })}`;

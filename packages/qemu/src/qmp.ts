@@ -19,7 +19,12 @@ const MAX_LINE_LENGTH = 8 * 2 ** 20;
 const RESPONSE_TIMEOUT_MS = 20_000;
 
 /** `timeoutMs` defaults to 20 s. Use null for commands that can block QEMU indefinitely. */
-type CommandOptions = { readonly signal?: AbortSignal; readonly timeoutMs?: number | null };
+type CommandOptions = {
+  readonly signal?: AbortSignal;
+  readonly timeoutMs?: number | null;
+  /** Runs the command even while QEMU's main loop is blocked. The client must be opened with `allowsOutOfBand`. */
+  readonly isOutOfBand?: boolean;
+};
 
 export type Qmp = {
   /**
@@ -53,7 +58,7 @@ const exitedError = (): AppError => new AppError('QEMU_FAILED', { message: 'QEMU
  * is busy with another client would execute them at an arbitrary later time. A command that times out before the
  * greeting is therefore never sent, and the connection can safely wait for a frozen QEMU.
  */
-export const openQmp = (socket: Socket): Qmp => {
+export const openQmp = (socket: Socket, { allowsOutOfBand = false } = {}): Qmp => {
   const listeners = new Set<Listener>();
   const pending = new Map<number, { line: string; readonly settle: (response: Message | null) => void }>();
   let lastId = 0;
@@ -64,7 +69,8 @@ export const openQmp = (socket: Socket): Qmp => {
     else if (message.id !== undefined) pending.get(message.id)?.settle(message);
     else if (message.QMP !== undefined) {
       hasGreeting = true;
-      socket.write(['{"execute":"qmp_capabilities"}\n', ...[...pending.values()].map(({ line }) => line)].join(''));
+      const negotiation = { execute: 'qmp_capabilities', ...(allowsOutOfBand && { arguments: { enable: ['oob'] } }) };
+      socket.write([`${JSON.stringify(negotiation)}\n`, ...[...pending.values()].map(({ line }) => line)].join(''));
     }
   });
   const closed = new Promise<void>((resolve) =>
@@ -75,12 +81,12 @@ export const openQmp = (socket: Socket): Qmp => {
     }),
   );
 
-  const run: Qmp['run'] = async (command, args = {}, { signal, timeoutMs = RESPONSE_TIMEOUT_MS } = {}) => {
+  const run: Qmp['run'] = async (command, args = {}, { signal, timeoutMs = RESPONSE_TIMEOUT_MS, isOutOfBand } = {}) => {
     signal?.throwIfAborted();
     if (socket.destroyed) throw exitedError();
     lastId += 1;
     const id = lastId;
-    const line = `${JSON.stringify({ execute: command, arguments: args, id })}\n`;
+    const line = `${JSON.stringify({ [isOutOfBand ? 'exec-oob' : 'execute']: command, arguments: args, id })}\n`;
     let timer: NodeJS.Timeout | undefined;
     const responsePromise = new Promise<Message | null>((settle, reject) => {
       pending.set(id, { line, settle });

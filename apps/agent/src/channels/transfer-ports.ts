@@ -59,19 +59,18 @@ export const listenOnTransferPort = async (
 /**
  * Waits until a connecting socket emits `event`, and destroys the socket if it does not.
  *
- * @returns The arguments of the event.
  * @throws AppError `NODE_PEER_UNREACHABLE`.
  */
 export const waitForPeer = async (
   socket: Socket,
   { address, event }: { readonly address: TransferAddress; readonly event: string },
   signal: AbortSignal,
-): Promise<unknown[]> => {
+): Promise<void> => {
   const timeout = withTimeout(signal, CONNECT_TIMEOUT_MS);
   const onEnd = (): void => void socket.destroy(new Error('the connection was rejected'));
   socket.on('error', () => undefined).once('end', onEnd);
   try {
-    return await once(socket, event, { signal: timeout });
+    await once(socket, event, { signal: timeout });
   } catch (error) {
     socket.destroy();
     signal.throwIfAborted();

@@ -1,6 +1,8 @@
 /** The replica's side of a channel between two nodes. See ../channels/DESIGN.md. */
+
 import { channelCalls, channelStreams } from '@quorate/core/compute/channel-calls';
 import type { NodeStream } from '@quorate/core/compute/link';
+import { describeRelay } from '@quorate/core/compute/migration-report';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { randomHex } from '@quorate/kit/ids';
 import { joinStreams } from '@quorate/kit/wire-stream';
@@ -14,10 +16,18 @@ type ChannelGrant<I extends z.ZodType> = {
   readonly stream: NodeStream<I>;
   readonly input: z.input<I>;
 };
-/** `relayReason` says why the data passes through the replica. It is null if the nodes are connected directly. */
-type NodeChannel = { readonly id: string; readonly relayReason: string | null };
+type NodeChannel = {
+  readonly id: string;
+  /** Why the data passes through the replica, or null if the nodes are connected directly. */
+  readonly relayReason: string | null;
+  /** Returns false after this replica has lost either node. */
+  readonly isOpen: () => boolean;
+};
 /** `log` receives a message for the user if the data is relayed. */
 type ChannelOptions = { readonly signal: AbortSignal; readonly log?: (text: string, stream: 'note') => void };
+
+/** The reason comes from a node, and is stored in the VM's record. */
+const MAX_REASON_LENGTH = 200;
 
 /**
  * Keeps a channel open while `use` runs. Send the channel's ID to the client node, which can then open any number of
@@ -44,7 +54,7 @@ export const withNodeChannel = async <I extends z.ZodType, T>(
       await links.call({ node: client, call: channelCalls.dial }, { id, key, address }, { signal });
     });
     if (relayReason !== null) options.log?.(describeRelay(relayReason), 'note');
-    return await use({ id, relayReason });
+    return await use({ id, relayReason, isOpen: () => ends.every((end) => !end.destroyed) });
   } finally {
     finished.abort(new AppError('CANCELLED', { message: 'the transfer between the nodes has ended' }));
   }
@@ -60,13 +70,9 @@ export const tryDirectConnection = async (
     return null;
   } catch (error) {
     if (!isAppError(error, 'NODE_PEER_UNREACHABLE')) throw error;
-    return `node ${client} cannot connect to node ${server}: ${error.message}`;
+    return `node ${client} cannot connect to node ${server}: ${error.message.slice(0, MAX_REASON_LENGTH)}`;
   }
 };
-
-/** Returns the line for a job's log that reports the fallback. */
-export const describeRelay = (reason: string): string =>
-  `The data is relayed through a replica, which is slower, because ${reason}`;
 
 /** Returns false if the node is older than 0.4.0 and therefore has no channels. */
 export const supportsChannels = (links: NodeLinks, node: string, signal: AbortSignal): Promise<boolean> =>
@@ -74,3 +80,14 @@ export const supportsChannels = (links: NodeLinks, node: string, signal: AbortSi
     () => true,
     (error: unknown) => (isAppError(error, 'NODE_UNSCHEDULABLE') ? false : Promise.reject(error)),
   );
+
+/** Returns a reason if one of the nodes has no channels, and null otherwise. */
+export const findChannelBlocker = async (
+  links: NodeLinks,
+  nodes: readonly string[],
+  signal: AbortSignal,
+): Promise<string | null> => {
+  for (const node of nodes)
+    if (!(await supportsChannels(links, node, signal))) return `node ${node} runs a Quorate version before 0.4.0`;
+  return null;
+};

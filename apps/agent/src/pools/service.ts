@@ -27,7 +27,7 @@ import { createHealthProbe } from './health-probe';
 import { registerImageImport } from './image-import';
 import { createDuplex, registerVolumeStreams } from './streams';
 
-type PoolContext = Pick<AgentContext, 'clock' | 'dir' | 'handle' | 'searchPath' | 'serve'>;
+type PoolContext = Pick<AgentContext, 'channels' | 'clock' | 'dir' | 'handle' | 'searchPath' | 'serve'>;
 type Fill = (path: string) => Promise<void>;
 type PoolDeps = { readonly getDriver: (pool: PoolLocation) => PoolDriver; readonly tool: DiskTool };
 

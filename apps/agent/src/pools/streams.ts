@@ -7,7 +7,8 @@ import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { chmod, type FileHandle, open } from 'node:fs/promises';
 import { addAbortSignal, Duplex, PassThrough, pipeline } from 'node:stream';
-import { volumeStreams } from '@quorate/core/compute/pool-calls';
+import { volumeCalls, volumeStreams } from '@quorate/core/compute/pool-calls';
+import { toTransferProgress } from '@quorate/core/compute/transfer-progress';
 import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
@@ -23,9 +24,11 @@ type StreamsDeps = {
   readonly tool: DiskTool;
   readonly requireIdle: (volume: Volume, signal: AbortSignal) => Promise<void>;
 };
-type WriteInput = z.output<typeof volumeStreams.write.input>;
+/** `sha256` is the expected checksum. By default, the digest that follows the data is used. */
+type WriteInput = z.output<typeof volumeStreams.write.input> & { readonly sha256?: string | undefined };
 
 const CHUNK_BYTES = 256 * 1024;
+const PROGRESS_INTERVAL_MS = 500;
 const DIGEST_BYTES = 32;
 
 /**
@@ -42,7 +45,31 @@ export const createDuplex = () => {
  * Registers the streams that read and write volumes. The write stream responds with one JSON line that has an `error`
  * field.
  */
-export const registerVolumeStreams = ({ serve }: Pick<AgentContext, 'serve'>, deps: StreamsDeps): void => {
+export const registerVolumeStreams = (
+  { channels, clock, handle, serve }: Pick<AgentContext, 'channels' | 'clock' | 'handle' | 'serve'>,
+  deps: StreamsDeps,
+): void => {
+  handle(volumeCalls.pull, async (request, { signal, progress }) => {
+    const { channelId, sizeBytes: totalBytes } = request;
+    const receive = async function* (): AsyncGenerator<Buffer> {
+      const startedAtMs = clock.monotonic();
+      let reportedAtMs = startedAtMs;
+      let receivedBytes = 0;
+      for await (const chunk of await channels.connect(channelId, signal)) {
+        yield chunk;
+        receivedBytes = Math.min(totalBytes, receivedBytes + chunk.length);
+        const dueAtMs = startedAtMs + (1_000 * receivedBytes) / (request.bytesPerSecond || Number.POSITIVE_INFINITY);
+        if (dueAtMs > clock.monotonic()) await clock.sleep(dueAtMs - clock.monotonic(), signal);
+        if (clock.monotonic() - reportedAtMs < PROGRESS_INTERVAL_MS) continue;
+        reportedAtMs = clock.monotonic();
+        const bytesPerSecond = (1_000 * receivedBytes) / (reportedAtMs - startedAtMs);
+        const state = { totalBytes, remainingBytes: totalBytes - receivedBytes, bytesPerSecond };
+        progress(toTransferProgress(request.as === 'image' ? 'copying an image' : 'copying a disk', state));
+      }
+    };
+    await writeVolume(deps, { ...request, content: receive() }, signal);
+    return {};
+  });
   serve(volumeStreams.read, async ({ volume, sizeBytes }, signal) => {
     const driver = deps.getDriver(volume.pool);
     const length = await driver.fileSize(volume.name);
@@ -135,7 +162,7 @@ const writeVolume = async (
  */
 const receiveInto = async (
   file: FileHandle,
-  { volume, sizeBytes, content }: WriteInput & { readonly content: AsyncIterable<Buffer> },
+  { volume, sizeBytes, content, sha256 }: WriteInput & { readonly content: AsyncIterable<Buffer> },
 ): Promise<void> => {
   const hash = createHash('sha256');
   let offset = 0;
@@ -154,7 +181,7 @@ const receiveInto = async (
     throw new AppError('NODE_UNREACHABLE', {
       message: `the transfer of volume ${volume.name} was interrupted after ${formatBytes(offset)} of ${formatBytes(sizeBytes)}`,
     });
-  if (!digest.equals(hash.digest()))
+  if (hash.digest('hex') !== (sha256 ?? digest.toString('hex')))
     throw new AppError('FILE_CORRUPT', {
       message: `the received copy of volume ${volume.name} does not match its SHA-256 checksum`,
     });

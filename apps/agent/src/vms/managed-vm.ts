@@ -49,6 +49,8 @@ export class ManagedVm {
   transientState: 'starting' | 'unresponsive' | null = null;
   /** Aborted when the outcome of the current migration is decided. */
   migrationAbort = new AbortController();
+  /** When the guest resumed after its last migration, on the monotonic clock. */
+  migrationResumedAtMs: number | null = null;
   readonly dir: string;
   readonly serial: Serial;
   readonly context: VmContext;

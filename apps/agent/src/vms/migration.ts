@@ -5,46 +5,32 @@
  * During a migration, the VM's record has a migration mark (the field `move`). The node keeps the mark until it has
  * applied the cluster's verdict on where the VM belongs.
  */
-import { chmodSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+
+import { rmSync } from 'node:fs';
 import { cpus } from 'node:os';
 import { join } from 'node:path';
-import { Duplex, PassThrough } from 'node:stream';
 import {
   MIGRATION_PROTOCOL,
   type MigrationMark,
   type MigrationVerdict,
   migrationCalls,
   migrationRequests,
-  migrationStreams,
 } from '@quorate/core/compute/migration-calls';
 import { getOwnedVolumes, includesVolume, isPausedByDisk, type Volume } from '@quorate/core/compute/vm';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
-import { joinStreams } from '@quorate/kit/wire-stream';
-import { FILES } from '@quorate/qemu/arguments';
-import {
-  announceGuest,
-  cancelOutgoingMigration,
-  EXPORT_DIR,
-  EXPORT_SOCKET,
-  mirrorDisks,
-  mustPauseGuest,
-  outgoingSocketName,
-  prepareIncomingMigration,
-  receiveGuest,
-  sendGuest,
-} from '@quorate/qemu/migration';
+import { announceGuest, cancelOutgoingMigration, EXPORT_DIR, mustPauseGuest } from '@quorate/qemu/migration';
+import { deleteMigrationKeyFile } from '@quorate/qemu/migration-tls';
 import type { Qmp } from '@quorate/qemu/qmp';
-import { connectSocket, listenSocket } from '@quorate/qemu/sockets';
 import type { z } from 'zod';
-import type { AgentContext, CallContext } from '../context';
+import type { AgentContext } from '../context';
 import type { VmContext } from './deps';
 import { queryMachineType } from './disk-operations';
-import { releaseReservedSpace, reserveSpace, withPoolFullError } from './full-pool';
+import { releaseReservedSpace, reserveSpace } from './full-pool';
 import type { ManagedVm } from './managed-vm';
 import { acquireClaim, launch, requireQemu, stop } from './power';
 import type { LocalVmRecord } from './record';
-import { loadSavedMemory, openMemoryWriter } from './saved-memory';
+import { loadSavedMemory } from './saved-memory';
 import type { VmTable } from './table';
 
 const VERDICT_POLL_MS = 3_000;
@@ -52,39 +38,18 @@ const VERDICT_TIMEOUT_MS = 10_000;
 const CONSOLE_LOG_TRANSFER_BYTES = 32 * 1_024;
 
 type Mark = NonNullable<LocalVmRecord['move']>;
-type StepInput = { readonly id: string; readonly fence: string; readonly attempt: string };
-type HandlerRegistry = Pick<AgentContext, 'handle' | 'serve'>;
 
-const requireMigrationMonitor = (vm: ManagedVm): Qmp =>
+/** Returns the VM's QMP monitor, or throws if QEMU has exited. */
+export const requireMigrationMonitor = (vm: ManagedVm): Qmp =>
   vm.requireMonitor('the QEMU process exited during the migration');
 
-/** Registers the migration calls and streams. */
+/** Registers the calls that start and end a migration. `migration-transfer.ts` has the steps in between. */
 export const registerMigrationCalls = (
-  { handle, serve }: HandlerRegistry,
+  { handle }: Pick<AgentContext, 'handle'>,
   context: VmContext,
   table: VmTable,
 ): void => {
-  const { get, find, change } = table;
-  /**
-   * Runs one step of the VM's current migration under the VM's lock. The step is aborted when the migration's outcome
-   * is decided.
-   */
-  const runStep = (
-    input: StepInput,
-    call: CallContext,
-    work: (vm: ManagedVm, signal: AbortSignal) => Promise<void>,
-  ) => {
-    const vm = get(input.id);
-    return vm.withLock(input.fence, call.signal, async (signal) => {
-      await work(vm, AbortSignal.any([signal, requireActiveMigration(vm, input.attempt)]));
-      return {};
-    });
-  };
-  const progressReporter =
-    ({ progress }: CallContext, message: string) =>
-    (percent: number) =>
-      progress({ percent, words: message });
-
+  const { find, change } = table;
   handle(migrationCalls.host, async () => {
     const { accel, version } = requireQemu(context);
     return { accel, version, processor: cpus()[0]?.model ?? '', protocol: MIGRATION_PROTOCOL };
@@ -100,70 +65,11 @@ export const registerMigrationCalls = (
   handle(migrationCalls.leave, (input, call) =>
     change(input, call.signal, (vm, signal) => prepareSource(vm, input, signal)),
   );
-  handle(migrationCalls.prepare, (input, call) =>
-    runStep(input, call, async (vm, signal) => {
-      const { isRunning, isPaused, board, consoleLog } = input.luggage;
-      const { move, spec } = vm.record;
-      const { memoryBytes = spec.memoryBytes } = input;
-      await vm.save({ move: move && { ...move, isRunning, isPaused } });
-      writeFileSync(join(vm.dir, FILES.consoleLog), Buffer.from(consoleLog, 'base64'), { mode: 0o600 });
-      if (board === null || vm.activeRun !== null) return;
-      if (move?.savedMemory !== undefined)
-        return loadSavedMemory(vm, { volume: move.savedMemory, board, memoryBytes }, signal);
-      mkdirSync(join(vm.dir, EXPORT_DIR), { recursive: true });
-      chmodSync(join(vm.dir, EXPORT_DIR), 0o777);
-      await launch(vm, spec, {
-        signal,
-        board,
-        memoryBytes,
-        isIncoming: true,
-        onStarted: (qmp) => prepareIncomingMigration(qmp, input.disks),
-      });
-    }),
-  );
-  handle(migrationCalls.mirror, (input, call) =>
-    runStep(input, call, (vm, signal) =>
-      mirrorDisks(requireMigrationMonitor(vm), {
-        ...input,
-        signal,
-        onPercent: progressReporter(call, 'copying disks while the VM is running'),
-      }),
-    ),
-  );
-  handle(migrationCalls.send, (input, call) =>
-    runStep(input, call, async (vm, signal) => {
-      const qmp = requireMigrationMonitor(vm);
-      // If the migration fails, `resumeAfterMigration` resumes the guest, even after a restart of the agent.
-      if (await mustPauseGuest(qmp, vm.processMemoryBytes())) await qmp.run('stop', {}, { signal, timeoutMs: null });
-      const message =
-        (await vm.refreshState(signal)) === 'running'
-          ? 'transferring memory while the VM is running'
-          : 'transferring memory while the VM is paused';
-      await withPoolFullError(vm, () =>
-        sendGuest(qmp, { ...input, signal, onPercent: progressReporter(call, message) }),
-      );
-    }),
-  );
-  handle(migrationCalls.receive, (input, call) =>
-    runStep(input, call, (vm, signal) => receiveGuest(requireMigrationMonitor(vm), { ...input, signal })),
-  );
   handle(migrationCalls.settle, async ({ id }, { signal }) => {
     const vm = find(id);
     if (vm !== undefined) await settleMigration(vm, signal);
-    return { isSettled: (vm?.record.move ?? null) === null };
-  });
-
-  serve(migrationStreams.in, async ({ id, attempt, disk }) => {
-    const vm = get(id);
-    const signal = requireActiveMigration(vm, attempt);
-    const savedMemory = vm.record.move?.savedMemory;
-    if (savedMemory !== undefined) return destroyOnAbort(signal, openMemoryWriter(vm, savedMemory));
-    return destroyOnAbort(signal, await connectSocket(join(vm.dir, disk === null ? FILES.incoming : EXPORT_SOCKET)));
-  });
-  serve(migrationStreams.out, async ({ id, attempt, disk }) => {
-    const vm = get(id);
-    const signal = requireActiveMigration(vm, attempt);
-    return destroyOnAbort(signal, await listenForQemu(join(vm.dir, outgoingSocketName(disk))));
+    const resumedAgoMs = vm?.migrationResumedAtMs ? context.clock.monotonic() - vm.migrationResumedAtMs : null;
+    return { isSettled: (vm?.record.move ?? null) === null, resumedAgoMs };
   });
 };
 
@@ -214,31 +120,11 @@ const prepareSource = async (
   };
 };
 
-const destroyOnAbort = (signal: AbortSignal, stream: Duplex): Duplex => {
-  if (signal.aborted) stream.destroy();
-  signal.addEventListener('abort', () => stream.destroy(), { once: true });
-  return stream;
-};
-
-/** Listens on a socket for QEMU, and immediately returns a stream that is joined to the first connection. */
-const listenForQemu = async (path: string): Promise<Duplex> => {
-  const fromQemu = new PassThrough();
-  const toQemu = new PassThrough();
-  const replicaSide = Duplex.from({ writable: toQemu, readable: fromQemu });
-  const qemuSide = Duplex.from({ writable: fromQemu, readable: toQemu });
-  for (const stream of [fromQemu, toQemu, replicaSide, qemuSide]) stream.on('error', () => undefined);
-  const close = await listenSocket(path, (socket) => {
-    close();
-    joinStreams(socket, qemuSide);
-  });
-  return replicaSide.once('close', close);
-};
-
 /**
  * Returns a signal that aborts when the migration's outcome is decided. Throws `JOB_LEASE_LOST` if it is already
  * decided, or if the VM is not marked for this attempt.
  */
-const requireActiveMigration = (vm: ManagedVm, attempt: string): AbortSignal => {
+export const requireActiveMigration = (vm: ManagedVm, attempt: string): AbortSignal => {
   if (vm.record.move?.attempt !== attempt || vm.migrationAbort.signal.aborted)
     throw new AppError('JOB_LEASE_LOST', {
       message: `this migration attempt for VM ${vm.record.spec.name} is no longer active`,
@@ -248,6 +134,7 @@ const requireActiveMigration = (vm: ManagedVm, attempt: string): AbortSignal => 
 
 const setMigrationMark = async (vm: ManagedVm, move: Mark, changes: Partial<LocalVmRecord>): Promise<void> => {
   await vm.save({ ...changes, move });
+  vm.migrationResumedAtMs = null;
   vm.migrationAbort = new AbortController();
   pollMigrationVerdict(vm, VERDICT_POLL_MS);
 };
@@ -298,6 +185,7 @@ export const settleMigration = async (vm: ManagedVm, callerSignal: AbortSignal):
   await vm.withLock(null, agentSignal, async (signal) => {
     if (!isStillMarked()) return;
     rmSync(join(vm.dir, EXPORT_DIR), { recursive: true, force: true });
+    deleteMigrationKeyFile(vm.dir);
     if (verdict.is === 'here') return keepOnThisNode(vm, verdict, signal);
     await vm.terminate({ state: 'stopped' });
     if (verdict.is === 'promised') return;
@@ -395,6 +283,7 @@ const resumeAfterMigration = async (vm: ManagedVm, { role, isPaused }: Mark, sig
   if (!['paused', 'postmigrate', 'io-error', 'running'].includes(status)) return;
   // Even a guest that should stay paused needs `cont`, because only that command activates its disks.
   await qmp.run('cont');
+  if (status !== 'running') vm.migrationResumedAtMs = vm.context.clock.monotonic();
   await (isPaused ? qmp.run('stop') : announceGuest(qmp));
   await vm.refreshState(signal);
 };

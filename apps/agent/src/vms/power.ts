@@ -48,6 +48,8 @@ type LaunchOptions = {
   readonly memoryBytes?: number;
   /** True if the process receives its state from a migration. */
   readonly isIncoming?: boolean;
+  /** True if `onStarted` passes the connection for the incoming migration. */
+  readonly defersIncoming?: boolean;
   /** The ISO image to boot from. An incoming process uses the image that the migration mark names. */
   readonly bootIso?: VmIso | undefined;
   /** Runs after QEMU has started with the guest paused. By default, the guest is resumed. */
@@ -99,6 +101,7 @@ export const launch = async (
         firmware: await context.firmware.prepareRun({ spec, dir, isIncoming }, signal),
         board,
         isIncoming,
+        defersIncoming: options.defersIncoming,
         startsImmediately,
       }),
     ];

@@ -57,7 +57,7 @@ export const loadSavedMemory = (
     });
   };
   const load = async (qmp: Qmp): Promise<void> => {
-    await prepareIncomingMigration(qmp, []);
+    await prepareIncomingMigration(qmp, { disks: [], isDirect: false });
     await copyToQemu().catch((cause: unknown) => {
       signal.throwIfAborted();
       throw new AppError('QEMU_FAILED', {

@@ -26,6 +26,7 @@ import type { GuestAgent } from './guest-agent';
 import { tryApplyNics } from './live-nics';
 import { ManagedVm } from './managed-vm';
 import { pollMigrationVerdict, registerMigrationCalls, settleMigration } from './migration';
+import { registerTransferCalls } from './migration-transfer';
 import { restartAfterPanic } from './panic';
 import { interruptForForcedStop, pause, reset, resume, start, stop } from './power';
 import { reattach, restartAfterReboot } from './reattach';
@@ -36,7 +37,7 @@ import { createVmTable, type Fenced, type MaybeFenced, type VmTable } from './ta
 
 type ServiceContext = Pick<
   AgentContext,
-  'dir' | 'searchPath' | 'logger' | 'clock' | 'signal' | 'closer' | 'handle' | 'serve' | 'callReplica'
+  'channels' | 'dir' | 'searchPath' | 'logger' | 'clock' | 'signal' | 'closer' | 'handle' | 'serve' | 'callReplica'
 >;
 
 /**
@@ -115,6 +116,7 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
   agent.handle(vmCalls.converge, createConverger(context, table));
   agent.handle(vmCalls.list, async (input) => reporter.list(input));
   registerMigrationCalls(agent, context, table);
+  registerTransferCalls(agent, table);
   return {
     use: (target, callerSignal, work) =>
       table.change(target, callerSignal, ({ record: { spec }, activeRun, dir }, lockSignal) =>

@@ -5,6 +5,7 @@
 
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
+import { MigrationReportSchema } from '../compute/migration-report';
 import { MAX_SPREAD_VMS, PlacementRulesInputSchema, PlacementRulesSchema } from '../compute/placement-rules';
 import {
   CloudInitSummarySchema,
@@ -114,6 +115,7 @@ export const VmSchema = z.object({
   placement: PlacementRulesSchema.optional(),
   /** Present if the VM violates a required placement rule on its node, with a sentence that says which rule. */
   placementProblem: z.string().optional(),
+  lastMigration: MigrationReportSchema.optional(),
   snapshots: z.array(VmSnapshotSchema),
   /** The job that is currently operating on the VM. Until it finishes, only a forced stop is accepted. */
   task: z.object({ jobId: z.string(), kind: z.string() }).nullable(),
@@ -374,6 +376,7 @@ export const MigrateVmInputSchema = NamedVmSchema.extend({
     'Target storage pool. Default: the current pool. The disks are copied unless they stay in the same shared pool.',
   ),
   liveOnly: z.boolean().optional().describe('Fail instead of restarting a running VM that cannot be live-migrated.'),
+  bytesPerSecond: z.int().min(1_048_576).optional().describe('Bandwidth limit. A lower limit of either node applies.'),
 });
 export type MigrateVmInput = z.output<typeof MigrateVmInputSchema>;
 export const DeleteVmInputSchema = NamedVmSchema.extend({

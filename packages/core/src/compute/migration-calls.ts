@@ -3,7 +3,9 @@
  * a migration mark on the VM, and a marked VM does not start anywhere until its node has asked a replica for the
  * outcome. A single write to the VM's record decides the outcome.
  */
+
 import { z } from 'zod';
+import { ChannelIdSchema, TransferAddressSchema, TransferKeySchema } from './channel-calls';
 import { agentRequest, nodeCall, nodeStream } from './link';
 import { MachineTypeSchema, VmIdSchema, VmIsoSchema, VmSpecSchema, VolumeSchema } from './vm';
 import { FencedSchema } from './vm-calls';
@@ -61,11 +63,26 @@ const MemoryBytesSchema = z.number().int().positive().optional();
 
 const EmptySchema = z.object({});
 const AttemptInputSchema = FencedSchema.extend({ attempt: AttemptSchema });
-/** `disks` lists the slots of the disks that are copied while the VM runs. */
-const TransferInputSchema = AttemptInputSchema.extend({ disks: z.array(z.number().int().min(0)) });
+const TransferInputSchema = AttemptInputSchema.extend({
+  /** The slots of the disks that are copied while the VM runs. */
+  disks: z.array(z.number().int().min(0)),
+  /** True if `listen` and `dial` have connected the nodes. Otherwise, the streams `out` and `in` carry the data. */
+  isDirect: z.boolean().default(false),
+  /** The bandwidth limit, or 0 for no limit. */
+  bytesPerSecond: z.number().int().min(0).default(0),
+});
+
+/** Where the target accepts the memory and the disks. `disks` is null if no disk is copied. */
+const AddressesSchema = z.object({ memory: TransferAddressSchema, disks: TransferAddressSchema.nullable() });
+export type MigrationAddresses = z.infer<typeof AddressesSchema>;
+
+/** The age of an event in milliseconds, or null if it is unknown. An age needs no synchronized clocks. */
+const AgeSchema = z.number().min(0).nullable().default(null);
 
 /** The calls of a migration, in the order in which the job makes them. */
 export const migrationCalls = {
+  /** Returns whether all of the node's migration slots are taken, and its bandwidth limit (0 for none). */
+  limits: nodeCall('move.limits', EmptySchema, z.object({ isFull: z.boolean(), bytesPerSecond: z.int().min(0) })),
   host: nodeCall('move.host', EmptySchema, HostSchema),
   /** Makes the target store the VM's spec and the mark. */
   expect: nodeCall('move.expect', FencedSchema.extend({ spec: VmSpecSchema, mark: MigrationMarkSchema }), EmptySchema),
@@ -83,6 +100,16 @@ export const migrationCalls = {
       pausesGuest: z.boolean().default(false),
     }),
   ),
+  /** Makes the source write the memory to the target's `savedMemory`, over a channel to the stream `in`. */
+  saveMemory: nodeCall('move.save-memory', TransferInputSchema.extend({ channelId: ChannelIdSchema }), EmptySchema),
+  /** Makes the target open its ports for a direct migration. Throws `NODE_PEER_UNREACHABLE`. */
+  listen: nodeCall('move.listen', TransferInputSchema.extend({ key: TransferKeySchema }), AddressesSchema),
+  /** Makes the source connect to those ports, and to the stream `peer`. Throws `NODE_PEER_UNREACHABLE`. */
+  dial: nodeCall(
+    'move.dial',
+    TransferInputSchema.extend({ key: TransferKeySchema, addresses: AddressesSchema, channelId: ChannelIdSchema }),
+    EmptySchema,
+  ),
   /** Makes the target start the process that receives the memory, if memory is migrated. */
   prepare: nodeCall(
     'move.prepare',
@@ -92,22 +119,30 @@ export const migrationCalls = {
   /** Makes the source mirror the disks. Returns when the copies are in sync, and keeps them in sync. */
   mirror: nodeCall('move.mirror', TransferInputSchema, EmptySchema),
   /** Makes the source send the memory. Returns when the guest is paused and all of its state is sent. */
-  send: nodeCall('move.send', TransferInputSchema, EmptySchema),
+  send: nodeCall('move.send', TransferInputSchema, z.object({ pausedAgoMs: AgeSchema })),
   /** Returns when the target has received all state. The guest is still paused. */
   receive: nodeCall('move.receive', TransferInputSchema, EmptySchema),
   /** Makes either node request the outcome of the migration now and act on it. Nodes also do this periodically. */
-  settle: nodeCall('move.settle', z.object({ id: VmIdSchema }), z.object({ isSettled: z.boolean() })),
+  settle: nodeCall(
+    'move.settle',
+    z.object({ id: VmIdSchema }),
+    z.object({ isSettled: z.boolean(), resumedAgoMs: AgeSchema }),
+  ),
 };
 
-/** Identifies a transfer channel. `disk` is a slot, or null for the memory. */
-const ChannelSchema = z.object({ id: VmIdSchema, attempt: AttemptSchema, disk: z.number().int().min(0).nullable() });
-/**
- * The two ends of a channel, which a replica connects. A channel carries QEMU's migration stream or NBD. If the mark
- * names `savedMemory`, `in` writes to that volume.
- */
+/** Identifies one part of a transfer. `disk` is a slot, or null for the memory. */
+const PartSchema = z.object({ id: VmIdSchema, attempt: AttemptSchema, disk: z.number().int().min(0).nullable() });
+
+/** The streams of a migration. */
 export const migrationStreams = {
-  out: nodeStream('move.out', ChannelSchema),
-  in: nodeStream('move.in', ChannelSchema),
+  /** Opens when the node has a free migration slot, and holds the slot until it closes. It carries no data. */
+  slot: nodeStream('move.slot', EmptySchema),
+  /** Connects the two agents during a direct migration, so that each detects the loss of the other. It carries no data. */
+  peer: nodeStream('move.peer', PartSchema.omit({ disk: true })),
+  /** The source's end of QEMU's migration stream or NBD connection, for a replica that relays the data. */
+  out: nodeStream('move.out', PartSchema),
+  /** The target's end. If the mark names `savedMemory`, the stream writes to that volume. */
+  in: nodeStream('move.in', PartSchema),
 };
 
 const VerdictSchema = z.discriminatedUnion('is', [

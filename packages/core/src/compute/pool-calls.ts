@@ -5,6 +5,7 @@
 
 import { z } from 'zod';
 import { currentErrorCode } from '../versions/legacy-names';
+import { ChannelIdSchema } from './channel-calls';
 import { nodeCall, nodeStream } from './link';
 import { PoolLocationSchema, VolumeSchema } from './vm';
 
@@ -84,6 +85,21 @@ export const poolStreams = {
 
 /** The calls about a single volume. */
 export const volumeCalls = {
+  /**
+   * Copies a volume from another node, over a channel to that node's stream `volume.read`. The volume is validated and
+   * stored as with `volume.write`. `sha256` overrides the checksum that the other node sends. A rate of 0 is unlimited.
+   */
+  pull: nodeCall(
+    'volume.pull',
+    VolumeInputSchema.extend({
+      channelId: ChannelIdSchema,
+      sizeBytes: BytesSchema,
+      as: z.enum(['disk', 'image']),
+      sha256: z.string().length(64).optional(),
+      bytesPerSecond: BytesSchema,
+    }),
+    z.object({}),
+  ),
   /**
    * Creates an empty volume, and succeeds without a change if the volume exists. `base` is a volume in the same pool.
    * A 0.3.2 replica makes this call before it has copied the base. Throws POOL_FULL.

@@ -23,4 +23,17 @@ export const TRANSFER_KEYS = {
     .describe(
       'TCP ports on which this node listens during transfers between nodes. If the range is empty or unreachable, a replica relays the data.',
     ),
+  max_migrations: z
+    .number()
+    .int()
+    .min(1)
+    .max(32)
+    .default(2)
+    .describe('Maximum number of concurrent migrations from or to this node. Further migrations wait.'),
+  migration_bytes_per_second: z
+    .number()
+    .int()
+    .refine((rate) => rate === 0 || rate >= 2 ** 20, 'must be 0 or at least 1048576 (1 MiB)')
+    .default(0)
+    .describe('Bandwidth limit of each migration from or to this node, in bytes per second. 0 means no limit.'),
 };

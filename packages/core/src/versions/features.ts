@@ -37,6 +37,8 @@ export const features = {
   'placement-rules': '0.4.0',
   /** Migrations with `liveOnly`: an older replica would restart a VM that cannot be live-migrated. */
   'live-only-migration': '0.4.0',
+  /** Migrations with a bandwidth limit: an older replica would ignore the limit. */
+  'migration-bandwidth': '0.4.0',
   /** The health check RUNTIME_END_OF_LIFE: an older replica cannot read a status or an alert that has this code. */
   'runtime-health-check': '0.4.0',
   /** Stored VM statuses: an older replica rejects the announcements of agents, and its jobs store no status. */

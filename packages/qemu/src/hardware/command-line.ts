@@ -14,6 +14,8 @@ type QemuArgumentOptions = HardwareInput & {
   readonly firmware?: readonly string[];
   /** Makes QEMU wait for an incoming migration. */
   readonly isIncoming: boolean;
+  /** Makes an incoming QEMU wait for the command `migrate-incoming` instead of listening on a Unix socket. */
+  readonly defersIncoming?: boolean | undefined;
   /** Starts the guest immediately instead of paused. */
   readonly startsImmediately?: boolean;
 };
@@ -48,7 +50,7 @@ export const buildQemuArguments = (options: QemuArgumentOptions): string[] => {
     ...['-serial', 'chardev:serial', '-display', 'none', '-vnc', `unix:${FILES.vnc},share=force-shared`],
     ...(isVersion1 ? buildVersion1(options) : buildVersion2(options)),
     ...firmware,
-    ...(isIncoming ? ['-incoming', `unix:${FILES.incoming}`] : []),
+    ...(isIncoming ? ['-incoming', options.defersIncoming ? 'defer' : `unix:${FILES.incoming}`] : []),
     ...network,
   ];
 };

@@ -11,7 +11,7 @@ import { lookUpCopies } from './image-copies';
 import { chooseImportTarget, importOnNode, type NodePool } from './node-import';
 import { baseImageVolume, findReadyImage, type ReadyImage, readImageBytes } from './ready-image';
 import type { ImageRecord } from './store';
-import { type NodeVolume, readVolume, writeVolume } from './volume-transfer';
+import { type NodeVolume, transferVolume, writeVolume } from './volume-transfer';
 
 type Request = NodePool & { readonly image: ReadyImage; readonly record: ImageRecord };
 
@@ -45,10 +45,13 @@ export const createImageProvider = (deps: PoolsDeps) => {
       const mutex = mutexes.get(key) ?? createMutex();
       const copy = async (): Promise<void> => {
         if (await exists()) return;
-        if (record === null || isFileTheBaseImage(record))
-          return writeVolume(links, { node, volume, as: 'image', ...readImageBytes(deps, image, signal) }, run);
+        const sendFile = () =>
+          writeVolume(links, { node, volume, as: 'image', ...readImageBytes(deps, image, signal) }, run);
+        // This replica's own node gets the replicated file without using the network.
+        if (record === null || (isFileTheBaseImage(record) && node === deps.config.etcd.name)) return sendFile();
         const request = { image, record, node, pool };
-        if (!(await copyFromPool(deps, request, run))) await importAgain(deps, request, run);
+        if (await copyFromPool(deps, request, run)) return;
+        await (isFileTheBaseImage(record) ? sendFile() : importAgain(deps, request, run));
       };
       mutexes.set(key, mutex);
       await mutex(copy, signal).finally(() => mutexes.delete(key));
@@ -66,20 +69,16 @@ const copyBaseImage = async (
   { from, node, pool, sha256 }: NodePool & { readonly from: NodeVolume; readonly sha256: string | undefined },
   run: JobRun,
 ): Promise<void> => {
-  const bytes = await readVolume(links, from, run.signal);
-  const expected = () => sha256 ?? bytes.sha256();
-  await writeVolume(links, { node, volume: { ...from.volume, pool }, as: 'image', ...bytes, sha256: expected }, run);
+  await transferVolume(links, { from, to: { node, volume: { ...from.volume, pool } }, as: 'image', sha256 }, run);
 };
 
 /** Copies the base image from another pool, and verifies it against the record. Returns false if no copy is usable. */
 const copyFromPool = async (deps: PoolsDeps, { image, record, node, pool }: Request, run: JobRun): Promise<boolean> => {
+  const sha256 = isFileTheBaseImage(record) ? image.sha256 : record.baseSha256;
   let failures = 0;
   for await (const { copy: from } of lookUpCopies(deps, { image, isSelected: () => true }, run.signal)) {
     if (!from) continue;
-    const error = await copyBaseImage(deps, { from, node, pool, sha256: record.baseSha256 }, run).then(
-      () => null,
-      toAppError,
-    );
+    const error = await copyBaseImage(deps, { from, node, pool, sha256 }, run).then(() => null, toAppError);
     if (error === null) return true;
     if (run.signal.aborted || error.code === 'POOL_FULL') throw error;
     run.log(`the copy of image ${image.name} from node ${from.node} failed: ${error.message}`, 'note');

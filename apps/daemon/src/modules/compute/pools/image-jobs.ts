@@ -200,6 +200,7 @@ type NodeCheckDeps = Pick<PoolsDeps, 'links' | 'nodes'> & { readonly bytes: (sig
  * Has QEMU on a node check the image's metadata, so that a corrupt image is rejected during the import. Each node
  * repeats the check when it receives the image. Replicas are tried first, because they already have the file. A
  * rejection is cross-checked on a second node if one is available, and nodes that do not respond are skipped.
+ * The node keeps a valid image in its local pool, so that the image is not sent again for the first VM.
  *
  * @throws AppError `IMAGE_INVALID`.
  */
@@ -213,7 +214,7 @@ export const checkImageOnNodes = async (
   const rejections: { message: string; hint: string }[] = [];
   for (const { name: node } of ready.slice(0, NODE_CHECK.nodes)) {
     const signal = withTimeout(run.signal, NODE_CHECK.baseTimeoutMs + image.sizeBytes / NODE_CHECK.bytesPerMs);
-    const error = await writeVolume(links, { node, volume, as: 'sample', ...bytes(signal) }, { ...run, signal }).then(
+    const error = await writeVolume(links, { node, volume, as: 'image', ...bytes(signal) }, { ...run, signal }).then(
       () => null,
       toAppError,
     );

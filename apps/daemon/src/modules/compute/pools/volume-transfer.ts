@@ -1,10 +1,13 @@
 /**
- * Transfers the content of volumes to, from and between nodes. The data streams through this replica with backpressure,
- * followed by its SHA-256.
+ * Transfers the content of volumes to, from and between nodes. The data is followed by its SHA-256. A copy between
+ * nodes does not pass through this replica if the nodes can connect.
  */
+
 import { once } from 'node:events';
 import type { Duplex } from 'node:stream';
 import type { NodeLinks } from '@quorate/agent/client/links';
+import { findChannelBlocker, withNodeChannel } from '@quorate/agent/client/node-channel';
+import { describeRelay } from '@quorate/core/compute/migration-report';
 import { volumeCalls, volumeStreams, WriteResultSchema } from '@quorate/core/compute/pool-calls';
 import type { Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -14,7 +17,7 @@ import type { JobRun } from '../../jobs/job-kind';
 
 /** A volume on a specific node. */
 export type NodeVolume = { readonly node: string; readonly volume: Volume };
-type Run = Pick<JobRun, 'progress' | 'signal'>;
+type Run = Pick<JobRun, 'progress' | 'signal'> & Partial<Pick<JobRun, 'log'>>;
 /**
  * The content of a volume. `content` yields `sizeBytes` bytes. `sha256` returns their expected checksum, and is called
  * only after all bytes were read.
@@ -134,12 +137,47 @@ export const readVolume = async (
   return { sizeBytes, content: content(), sha256: () => digest.toString('hex', 0, DIGEST_BYTES) };
 };
 
+type VolumeCopy = {
+  readonly from: NodeVolume;
+  readonly to: NodeVolume;
+  /** How the target validates the volume. Default: `disk`. */
+  readonly as?: 'disk' | 'image';
+  /** The expected checksum. Default: the checksum that the sending node reports. */
+  readonly sha256?: string | undefined;
+  /** The bandwidth limit, which requires Quorate 0.4.0 on both nodes. Default: no limit. */
+  readonly bytesPerSecond?: number;
+};
+
 /**
  * Copies a volume byte for byte to another node or pool, including its snapshots and the name of its backing file.
- * Throws the errors of `readVolume` and `writeVolume`.
+ *
+ * @returns Why this replica relayed the data, or null if it did not.
+ * @throws The errors of `readVolume` and `writeVolume`.
  */
 export const transferVolume = async (
   links: NodeLinks,
-  { from, to }: { readonly from: NodeVolume; readonly to: NodeVolume },
+  { from, to, as = 'disk', sha256, bytesPerSecond = 0 }: VolumeCopy,
   run: Run,
-): Promise<void> => writeVolume(links, { ...to, as: 'disk', ...(await readVolume(links, from, run.signal)) }, run);
+): Promise<string | null> => {
+  const { signal } = run;
+  const bytes = await readVolume(links, from, signal);
+  const versionProblem = await findChannelBlocker(links, [from.node, to.node], signal);
+  if (versionProblem !== null) {
+    run.log?.(describeRelay(versionProblem), 'note');
+    await writeVolume(links, { ...to, ...bytes, as, sha256: () => sha256 ?? bytes.sha256() }, run);
+    return versionProblem;
+  }
+  const { sizeBytes } = bytes;
+  const grant = {
+    client: to.node,
+    server: from.node,
+    stream: volumeStreams.read,
+    input: { volume: from.volume, sizeBytes },
+  };
+  run.progress({ percent: 0, words: `copying ${to.volume.name} to node ${to.node}` });
+  return withNodeChannel(links, { ...run, ...grant }, async ({ id: channelId, relayReason }) => {
+    const input = { volume: to.volume, channelId, sizeBytes, as, sha256, bytesPerSecond };
+    await links.call({ node: to.node, call: volumeCalls.pull }, input, { signal, onProgress: run.progress });
+    return relayReason;
+  });
+};

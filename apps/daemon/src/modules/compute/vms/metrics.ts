@@ -71,5 +71,28 @@ export const renderVmMetrics = async (deps: VmsDeps): Promise<string> => {
     memory.set(labels, sample.memoryBytes);
     for (const [field, counter] of counters) counter.inc(labels, Math.max(0, sample[field]));
   }
+  addMigrationMetrics(deps, registry);
   return `\n${await registry.metrics()}`;
+};
+
+const addMigrationMetrics = ({ store }: VmsDeps, registry: Registry): void => {
+  const createGauge = (name: string, help: string) =>
+    new Gauge({ name, help, labelNames: ['vm', 'node'], registers: [registry] });
+  const duration = createGauge('quorate_vm_last_migration_duration_seconds', "Duration of the VM's last migration.");
+  const pause = createGauge(
+    'quorate_vm_last_migration_pause_seconds',
+    'How long the guest was paused in its last migration, if that migration was live.',
+  );
+  const relayed = createGauge(
+    'quorate_vm_last_migration_relayed',
+    "Whether a replica relayed the data of the VM's last migration (1).",
+  );
+  for (const { name, value } of store.cache.all()) {
+    if (value.lastMigration === undefined) continue;
+    const { durationMs, pauseMs, relayReason } = value.lastMigration;
+    const labels = { vm: name, node: value.node };
+    duration.set(labels, durationMs / 1_000);
+    if (pauseMs !== null) pause.set(labels, pauseMs / 1_000);
+    relayed.set(labels, Number(relayReason !== null));
+  }
 };

@@ -3,18 +3,21 @@
  * before it, the VM belongs to the source, and after it, to the target. Nodes never get the outcome from the job but
  * request it (`getMigrationVerdict`), so it is the same whether the job finishes, dies or is canceled. See DESIGN.md.
  */
+
 import type { MigrateVmInput, VmTask } from '@quorate/core/api/vms';
 import { migrationCalls } from '@quorate/core/compute/migration-calls';
 import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { ComputeNameSchema } from '@quorate/core/compute/vm';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { formatElapsed } from '@quorate/core/text/format';
 import { requireFeature } from '@quorate/core/versions/features';
 import { withTimeout } from '@quorate/kit/abort';
 import { randomHex } from '@quorate/kit/ids';
 import { z } from 'zod';
 import { commit } from '../../../platform/store/txn';
 import type { VmsDeps } from './deps';
+import { withMigrationSlots } from './migration-slots';
 import { type MigrationAttempt, resumeIfPausedByJob, type TransferResult, transferVm } from './migration-transfer';
 import { abandonMigration } from './migration-verdict';
 import { getRequirements, readPlacementState } from './placement-state';
@@ -46,6 +49,7 @@ const PAYLOAD_SHAPE = {
   to: z.string(),
   pool: ComputeNameSchema.nullable(),
   liveOnly: z.boolean().optional(),
+  bytesPerSecond: z.number().optional(),
 };
 type Route = z.output<z.ZodObject<typeof PAYLOAD_SHAPE>>;
 
@@ -53,10 +57,11 @@ type Route = z.output<z.ZodObject<typeof PAYLOAD_SHAPE>>;
 const planTask = async (
   deps: VmsDeps,
   { value: record, modRevision }: StoredVm,
-  { node, pool: name, liveOnly, signal }: Omit<MigrateVmInput, 'name'> & Pick<RequestContext, 'signal'>,
+  { node, pool: name, liveOnly, bytesPerSecond, signal }: Omit<MigrateVmInput, 'name'> & Pick<RequestContext, 'signal'>,
 ) => {
   const { spec, node: from, wanted } = record;
   if (liveOnly) requireFeature('live-only-migration', deps.observer.feed.get().members);
+  if (bytesPerSecond) requireFeature('migration-bandwidth', deps.observer.feed.get().members);
   const { inventory, place, pool } = await readPlacementState(deps, signal);
   const isNewPool = name !== undefined && getAllDisks(spec).some(({ volume }) => volume.pool.name !== name);
   if (node === from && !isNewPool)
@@ -82,7 +87,13 @@ const planTask = async (
     : wanted === 'running'
       ? placeOnOtherNode().catch(placeOnSameNode)
       : placeOnSameNode().catch(placeOnOtherNode));
-  const payload: Route = { from, to, pool: isNewPool ? name : null, ...(liveOnly && { liveOnly }) };
+  const payload: Route = {
+    from,
+    to,
+    pool: isNewPool ? name : null,
+    ...(liveOnly && { liveOnly }),
+    ...(bytesPerSecond && { bytesPerSecond }),
+  };
   return {
     records: [{ value: { ...record, move: { to, attempt: null } }, modRevision }],
     payload,
@@ -155,13 +166,21 @@ export const createMigrationHandler = (deps: VmsDeps) =>
         deps.links.call({ node, call: migrationCalls.settle }, { id }, { signal });
       const isCommitted =
         record.node === route.to && disks.every(({ volume }) => volume.pool.name === (route.pool ?? volume.pool.name));
+      let pausedAtMs: number | null = null;
       if (!isCommitted) {
         const attempt = randomHex(4);
         try {
           // After this write, no earlier attempt can commit.
           await updateTaskRecord(deps, { name, run }, (current) => ({ ...current, move: { to: route.to, attempt } }));
           for (const node of [route.to, route.from]) await settle(node, run.signal);
-          await commitMigration(deps, { ...route, attempt, run }, await transferVm(deps, { ...route, attempt }, task));
+          // The job waits only now, when a guest that an earlier attempt left paused is running again.
+          pausedAtMs = await withMigrationSlots(deps.links, { ...route, run }, async (bytesPerSecond) => {
+            const startedAtMs = deps.clock.monotonic();
+            const result = await transferVm(deps, { ...route, attempt, bytesPerSecond }, task);
+            const durationMs = Math.round(deps.clock.monotonic() - startedAtMs);
+            await commitMigration(deps, { ...route, attempt, run }, { ...result, durationMs });
+            return result.pausedAtMs;
+          });
         } catch (error) {
           const signal = withTimeout(deps.signal, ROLLBACK_TIMEOUT_MS);
           await abandonMigration(deps, { id, attempt }, signal).catch(() => undefined);
@@ -178,7 +197,7 @@ export const createMigrationHandler = (deps: VmsDeps) =>
       // A failure here is safe, because an unreachable source never resumes the guest on its own.
       await releaseSource();
       deps.failpoint('move.let-go');
-      await settle(route.to, run.signal).catch((error: unknown) => {
+      const { resumedAgoMs } = await settle(route.to, run.signal).catch((error: unknown) => {
         // The source may still hold the claim of an HA VM, so the job retries.
         const isTransient = record.spec.ha && isAppError(error) && error.code !== 'QEMU_FAILED';
         throw isTransient
@@ -187,8 +206,15 @@ export const createMigrationHandler = (deps: VmsDeps) =>
             })
           : error;
       });
+      const settledAtMs = deps.clock.monotonic();
       await releaseSource();
-      return undefined;
+      if (pausedAtMs === null || resumedAgoMs === null) return undefined;
+      const pauseMs = Math.max(0, Math.round(settledAtMs - resumedAgoMs - pausedAtMs));
+      run.log(`The guest was paused for ${formatElapsed(pauseMs)}.`, 'note');
+      return (current) => ({
+        ...current,
+        lastMigration: current.lastMigration && { ...current.lastMigration, pauseMs },
+      });
     },
   });
 
@@ -196,12 +222,13 @@ export const createMigrationHandler = (deps: VmsDeps) =>
 const commitMigration = async (
   deps: VmsDeps,
   { from, to, pool, attempt, run }: MigrationAttempt & Pick<TaskContext, 'run'>,
-  { spec, eventSuffix }: TransferResult,
+  { spec, eventSuffix, relayReason, durationMs }: TransferResult & { readonly durationMs: number },
 ): Promise<void> => {
   const { events, store } = deps;
   const { name } = spec;
   const detail = `VM ${name} was migrated ${from === to ? `on node ${to}` : `from ${from} to ${to}`}${pool === null ? '' : ` and now uses storage pool ${pool}`}${eventSuffix}`;
   const event = await events.toPut({ type: 'vm.migrated', subject: name, detail }, run.signal);
+  const finishedAt = new Date(deps.clock.now()).toISOString();
   deps.failpoint('move.brought');
   for (;;) {
     const found = await store.get(name, run.signal);
@@ -215,6 +242,7 @@ const commitMigration = async (
         move: undefined,
         pausedByJobId: undefined,
         movedBy: { jobId: run.id, attempt },
+        lastMigration: { jobId: run.id, from, to, finishedAt, durationMs, pauseMs: null, relayReason },
       }),
       event,
     ];

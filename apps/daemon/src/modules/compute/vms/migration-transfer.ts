@@ -3,9 +3,8 @@
  * `migrate.ts` then commits the migration. See DESIGN.md.
  */
 
-import type { Duplex } from 'node:stream';
-import { finished } from 'node:stream/promises';
 import type { NodeLinks } from '@quorate/agent/client/links';
+import { withNodeChannel } from '@quorate/agent/client/node-channel';
 import { FIRMWARE_VARS_SLOT } from '@quorate/core/compute/firmware';
 import { mustPauseToMigrate } from '@quorate/core/compute/guest-memory';
 import {
@@ -32,10 +31,10 @@ import {
 } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { findDisk, getAllDisks } from '@quorate/core/compute/vm-disks';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { joinStreams } from '@quorate/kit/wire-stream';
+import { AppError } from '@quorate/core/errors/app-error';
 import type { VmsDeps } from './deps';
 import { provideIso, withInsertedIsos } from './isos';
+import { type TransferMeasurements, transferLive } from './live-transfer';
 import { requireSameBases } from './migration-bases';
 import { readPlacementState } from './placement-state';
 import { type TaskContext, updateTaskRecord } from './tasks';
@@ -51,12 +50,14 @@ export type MigrationAttempt = {
   readonly attempt: string;
   /** Fails the migration instead of restarting the VM. */
   readonly liveOnly?: boolean | undefined;
+  /** The bandwidth limit. Default: no limit. */
+  readonly bytesPerSecond?: number | undefined;
 };
 /**
  * The result of a transfer. `spec` is the VM's spec on the target. `eventSuffix` ends the sentence of the event
  * `vm.migrated`.
  */
-export type TransferResult = { readonly spec: VmSpec; readonly eventSuffix: string };
+export type TransferResult = TransferMeasurements & { readonly spec: VmSpec; readonly eventSuffix: string };
 
 /**
  * The VM's process on the source node. `memoryBytes` is its actual memory size. `hosts` are the source and the target.
@@ -86,7 +87,7 @@ export const transferVm = async (
   task: TaskContext,
 ): Promise<TransferResult> => {
   const { links, pools } = deps;
-  const { from, to, pool: poolName, attempt } = migration;
+  const { from, to, pool: poolName, attempt, bytesPerSecond = 0 } = migration;
   const { record, run, fenced } = task;
   const { signal } = run;
   const source = createNodeCaller(links, from, run);
@@ -116,19 +117,30 @@ export const transferVm = async (
   );
   deps.failpoint('move.marked');
 
-  const endpoints = { from, to, id: spec.id, attempt, signal };
   const isLive = handover.board !== null && savedMemory === undefined;
   const disks = isLive ? plan.copies.flatMap(({ disk }) => disk ?? []) : [];
-  const step = { ...fenced, attempt, disks };
+  const step = { ...fenced, attempt, disks, bytesPerSecond };
+  let relayReason: string | null = null;
   // QEMU flushes and unlocks the disks when it has sent the memory, so they can then be copied like those of a stopped
   // VM.
-  if (handover.board !== null && savedMemory !== undefined)
-    await saveMemory(links, endpoints, () => source(migrationCalls.send, step));
+  if (handover.board !== null && savedMemory !== undefined) {
+    const grant = {
+      client: from,
+      server: to,
+      stream: migrationStreams.in,
+      input: { id: spec.id, attempt, disk: null },
+    };
+    relayReason = await withNodeChannel(links, { ...grant, signal, log: run.log }, async (channel) => {
+      await source(migrationCalls.saveMemory, { ...step, channelId: channel.id });
+      return channel.relayReason;
+    });
+  }
   for (const copy of plan.copies) {
     const { disk, to: volume } = copy;
-    if (!isLive || disk === null)
-      await pools.transferVolume({ from: { node: from, volume: copy.from }, to: { node: to, volume } }, run);
-    else if (disk === FIRMWARE_VARS_SLOT) {
+    if (!isLive || disk === null) {
+      const volumes = { from: { node: from, volume: copy.from }, to: { node: to, volume } };
+      relayReason = (await pools.transferVolume({ ...volumes, bytesPerSecond }, run)) ?? relayReason;
+    } else if (disk === FIRMWARE_VARS_SLOT) {
       const { virtualBytes = 0 } = await source(volumeCalls.inspect, { volume: copy.from });
       await target(volumeCalls.create, { volume, sizeBytes: virtualBytes, base: null });
     } else
@@ -138,20 +150,14 @@ export const transferVm = async (
         base: bases.get(disk) ?? null,
       });
   }
-  if (!isSameNode) await target(migrationCalls.prepare, { ...step, luggage: handover, memoryBytes });
+  const targetInput = { luggage: handover, memoryBytes };
+  if (isLive) {
+    const live = await transferLive(deps, { from, to, step, handover: targetInput, run });
+    return { spec, eventSuffix, pausedAtMs: live.pausedAtMs, relayReason: live.relayReason ?? relayReason };
+  }
+  if (!isSameNode) await target(migrationCalls.prepare, { ...step, ...targetInput });
   deps.failpoint('move.prepared');
-  if (!isLive) return { spec, eventSuffix };
-
-  await withChannels(links, endpoints, async (open) => {
-    const connect = async (disk: number | null) => joinStreams(...(await open(disk)));
-    for (const disk of disks) await connect(disk);
-    if (disks.length > 0) await source(migrationCalls.mirror, step);
-    deps.failpoint('move.mirrored');
-    await connect(null);
-    await source(migrationCalls.send, step);
-    await target(migrationCalls.receive, step);
-  });
-  return { spec, eventSuffix };
+  return { spec, eventSuffix, pausedAtMs: null, relayReason };
 };
 
 const createNodeCaller =
@@ -324,48 +330,4 @@ const provideImages = async (
     if (image !== null) bases.set(slot, await deps.pools.provideImage({ image, node, pool: volume.pool }, run));
   const images = { iso: spec.iso?.image, secondIso: spec.secondIso?.image };
   return { spec: await withInsertedIsos(deps, { record: { spec, node }, run }, images), bases };
-};
-
-type ChannelEndpoints = {
-  readonly from: string;
-  readonly to: string;
-  readonly id: string;
-  readonly attempt: string;
-  readonly signal: AbortSignal;
-};
-/** Opens the source's and the target's end of the channel for a disk, or for the memory if `disk` is null. */
-type OpenChannel = (disk: number | null) => Promise<readonly [fromSource: Duplex, toTarget: Duplex]>;
-
-/** Resolves when the memory that `send` makes the source send is on disk in the target's `savedMemory` volume. */
-const saveMemory = (links: NodeLinks, endpoints: ChannelEndpoints, send: () => Promise<unknown>): Promise<void> =>
-  withChannels(links, endpoints, async (open) => {
-    const [fromSource, toTarget] = await open(null);
-    // The streams are not joined, because the target's end must stay open until it has flushed the volume.
-    fromSource.pipe(toTarget).resume();
-    await Promise.all([finished(toTarget), finished(fromSource, { writable: false }), send()]);
-  });
-
-/** Keeps channels between the two nodes open through this replica, for as long as `use` runs. */
-const withChannels = async (
-  links: NodeLinks,
-  { from, to, signal, ...channel }: ChannelEndpoints,
-  use: (open: OpenChannel) => Promise<void>,
-): Promise<void> => {
-  const streams: Duplex[] = [];
-  const open = async (node: string, stream: typeof migrationStreams.in, disk: number | null): Promise<Duplex> => {
-    const opened = await links.open({ node, stream }, { ...channel, disk }, signal);
-    streams.push(opened.on('error', () => undefined));
-    return opened;
-  };
-  try {
-    await use(async (disk) => [
-      await open(from, migrationStreams.out, disk),
-      await open(to, migrationStreams.in, disk),
-    ]);
-  } catch (error) {
-    // Prefer the link's error, because QEMU reports only that its socket broke.
-    throw streams.find(({ errored }) => isAppError(errored, 'NODE_UNREACHABLE'))?.errored ?? error;
-  } finally {
-    for (const stream of streams) stream.destroy();
-  }
 };

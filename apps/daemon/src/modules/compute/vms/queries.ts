@@ -188,6 +188,7 @@ export const toVm = async (deps: VmsDeps, vm: VmResource, signal: AbortSignal): 
     node,
     ...toStatusFields(deps, vm),
     placementProblem: findPlacementProblem(deps, vm),
+    lastMigration: record.lastMigration,
     ...toStorageFields(spec, getReport(deps, vm)),
     cloudInit: spec.cloudInit,
     nics: spec.nics.map((nic, index) => ({

@@ -100,7 +100,12 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
   const schema = z.looseObject({ name: ComputeNameSchema });
   return {
     kinds: TASK_KINDS.map((kind) =>
-      defineVmJobKind({ schema, kind, run: (payload, run) => runTask(kind, payload, run) }),
+      defineVmJobKind({
+        schema,
+        kind,
+        ...getJobLimits(kind, context),
+        run: (payload, run) => runTask(kind, payload, run),
+      }),
     ),
     drain,
     metricsText: () => renderVmMetrics(deps),
@@ -132,6 +137,10 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
   };
 };
 export type VmsService = ReturnType<typeof startVmsService>;
+
+/** A waiting migration occupies a worker, so a large drain must leave workers for other jobs, such as failovers. */
+const getJobLimits = (kind: TaskKindName, { config }: VmsContext) =>
+  kind === 'vm.move' ? { concurrency: Math.ceil(config.workers.concurrency / 2) } : {};
 
 /** Registers the handlers for the requests that nodes send about their VMs. */
 const registerNodeHandlers = (deps: VmsDeps, reconcile: (node: string) => void): void => {

@@ -5,7 +5,9 @@
  * deleted only while no VM uses it. Such a change is planned on an `inventory` of all VMs and written with its
  * `allocationGuard`. The guard is an optimistic lock: one key that every such change compares and updates.
  */
+
 import { randomUUID } from 'node:crypto';
+import { MigrationReportSchema } from '@quorate/core/compute/migration-report';
 import {
   ChangeResultSchema,
   DesiredPowerSchema,
@@ -101,6 +103,7 @@ const VmRecordSchema = z.object({
   restoreVolumes: z.array(RestoreVolumesSchema).optional(),
   /** The last migration that was committed. */
   movedBy: z.object({ jobId: z.string(), attempt: z.string() }).optional(),
+  lastMigration: MigrationReportSchema.optional(),
   /** For an HA VM, the times of recent automatic restarts, in Unix milliseconds, oldest first. */
   restartsMs: z.array(z.number()).optional(),
   /** For an HA VM, true once its disks exist, even if the creating job does not finish. */
