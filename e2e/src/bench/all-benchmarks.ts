@@ -17,6 +17,7 @@ import { inputLatencyBenchmark } from './input-latency';
 import { joinBenchmark } from './join-time';
 import { labBenchmark } from './lab-startup';
 import { lighthouseBenchmark } from './lighthouse';
+import { migrationBenchmark } from './migration';
 import { pageLoadBenchmark, scriptSizeBenchmark } from './page-load';
 import { peersBenchmark } from './peers';
 import { readyBenchmark } from './ready-after-start';
@@ -60,6 +61,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   vmStartBenchmark,
   vmOperationsBenchmark,
   imagesBenchmark,
+  migrationBenchmark,
   largeDatabaseBenchmark,
   setupBenchmark,
   npmStartBenchmark,
