@@ -93,7 +93,11 @@ describe.skipIf(!hasQemu())('VM migration', () => {
     await expect.poll(() => runCli('vm logs web'), POLL).toContain('button');
     watched = watchForOverlaps();
     await expectVmIntact('quorate-1');
-    expect(await runCli('vm migrate web --node quorate-0')).toBe('Migrated VM web to node quorate-0.\n');
+    expect(await runCli('vm migrate web --node quorate-0')).toMatch(
+      /^Migrated VM web to node quorate-0\. The guest was paused for [\d.]+ m?s\.\n$/,
+    );
+    expect(await runCli('vm show web')).toMatch(/Last migration:? +quorate-1 to quorate-0 in .*, guest paused for/);
+    expect((await getVm()).lastMigration?.relayReason).toBeNull();
     await expectVmIntact('quorate-0');
   });
 

@@ -10,13 +10,16 @@ import {
   type Vm,
   VmSchema,
 } from '@quorate/core/api/vms';
+import { describeRelay } from '@quorate/core/compute/migration-report';
 import { type VmState, VmStateSchema } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatElapsed } from '@quorate/core/text/format';
 import { listVmDisks } from '@quorate/core/text/vm-disks';
 import { Option } from 'commander';
 import type { Session } from '../session';
 import { formatBytes } from '../view/format';
 import { formatSelected } from '../view/labels';
+import { sanitizeLine } from '../view/table';
 import { formatVm, formatVms } from '../view/vms';
 import {
   type CommandFactory,
@@ -142,7 +145,7 @@ const cloneCommand: CommandFactory = (run) =>
     );
 
 type MigrateOptions = TaskOptions &
-  Partial<Record<'node' | 'target' | 'to' | 'pool', string>> & { readonly liveOnly?: boolean };
+  Partial<Record<'node' | 'target' | 'to' | 'pool' | 'bandwidth', string>> & { readonly liveOnly?: boolean };
 
 /**
  * Returns the target node, which can be an argument (as in Proxmox's qm), `--target` (as in Incus), `--to` or `--node`.
@@ -173,19 +176,28 @@ const migrateCommand: CommandFactory = (run) =>
     .addOption(new Option('--target <node>').hideHelp())
     .addOption(new Option('--to <node>').hideHelp())
     .option('--pool <pool>', "target storage pool for the VM's disks (default: the current pool)")
+    .option('--bandwidth <size>', 'bandwidth limit per second, such as 100M (a lower limit of either node applies)')
     .option('--live-only', 'fail instead of restarting a running VM that cannot be live-migrated')
     .action(
       run((session, options: MigrateOptions, [name = '', node]) => {
-        const { wait, pool, liveOnly } = options;
+        const { wait, pool, liveOnly, bandwidth } = options;
+        const bytesPerSecond = bandwidth === undefined ? undefined : parseSize('--bandwidth', bandwidth);
         const input = validateInput(
           MigrateVmInputSchema,
-          { name, node: resolveTargetNode(options, node), pool, liveOnly },
+          { name, node: resolveTargetNode(options, node), pool, liveOnly, bytesPerSecond },
           'vm migrate',
         );
         return runTask(session, {
           wait,
           request: (api, callOptions) => api.vms.migrate.mutate(input, callOptions),
-          formatSuccess: (task) => `Migrated VM ${name} to node ${task.node}${pool ? `, storage pool ${pool}` : ''}.`,
+          formatSuccess: async (task, client) => {
+            const vm = await client.request(VmSchema, (api, callOptions) => api.vms.get.query({ name }, callOptions));
+            const report = vm.lastMigration?.jobId === task.jobId ? vm.lastMigration : undefined;
+            if (report?.relayReason)
+              session.terminal.err(`Warning: ${sanitizeLine(describeRelay(report.relayReason))}\n`);
+            const pause = report?.pauseMs ? ` The guest was paused for ${formatElapsed(report.pauseMs)}.` : '';
+            return `Migrated VM ${name} to node ${task.node}${pool ? `, storage pool ${pool}` : ''}.${pause}`;
+          },
         });
       }),
     );

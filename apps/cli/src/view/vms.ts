@@ -2,6 +2,7 @@
 
 import type { ListVmsInput, ListVmsOutput, Vm } from '@quorate/core/api/vms';
 import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
+import { describeMigration } from '@quorate/core/compute/migration-report';
 import { listPlacementRules } from '@quorate/core/compute/placement-rules';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import { findUnmetSpec } from '@quorate/core/compute/unmet-spec';
@@ -197,5 +198,7 @@ export const formatVm = (vm: Vm, nowMs: number): string =>
     ...VM_SETTING_ENTRIES.map(([name, { label }]) => [label, formatVmSetting(getVmSettings(vm)[name])] as const),
     ...(vm.placement ? listPlacementRules(vm.placement) : []),
     ['Violated rule', vm.placementProblem ?? null],
+    ['Last migration', vm.lastMigration ? describeMigration(vm.lastMigration) : null],
+    ['Relayed because', vm.lastMigration?.relayReason ?? null],
     ['Created', `${formatTimeAgo(vm.createdAt, nowMs)} by ${vm.createdBy}`],
   ]);

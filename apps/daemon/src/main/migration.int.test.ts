@@ -41,6 +41,7 @@ import {
   countDifferentPages,
   installMemoryWriter,
   MEMORY_WRITER_READY,
+  typeOnConsoleSync,
 } from '@quorate/qemu/testing/inspect-vm';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -113,7 +114,7 @@ const listVmFiles = (): string[] => {
   ];
 };
 
-const startH1 = async (searchPath = testPath()): Promise<void> => {
+const startH1 = async (searchPath = testPath(), settings: object = {}): Promise<void> => {
   const controller = new AbortController();
   const closer = createCloser();
   stopH1 = async () => {
@@ -131,14 +132,14 @@ const startH1 = async (searchPath = testPath()): Promise<void> => {
   };
   (
     await startAgent(agentContext, {
-      config: ConfigSchema.parse({ node: NODE }).node,
+      config: ConfigSchema.parse({ node: { ...NODE, ...settings } }).node,
       membership: createNodeMembership(agentContext, joined),
     })
   )(joined.replicaUrls);
 };
-const restartH1 = async (searchPath?: string): Promise<void> => {
+const restartH1 = async (searchPath?: string, settings?: object): Promise<void> => {
   await stopH1();
-  await startH1(searchPath);
+  await startH1(searchPath, settings);
 };
 /** Restarts the agent of h1 when the job reaches a failpoint, and fails that attempt of the job. */
 const restartH1At = (point: string): void =>
@@ -221,7 +222,11 @@ describe.skipIf(installedQemu === null)('VM migration', { timeout: 90_000 }, () 
     await typeAndExpect('CWC', 'count 2');
     await expect(runVmTask('migrate', { node: 'r0' })).rejects.toThrow('is already on node r0');
     expect(await waitForJob(await migrateWhileLabeling())).toBe('succeeded');
-    expect(await getVm()).toMatchObject({ node: 'h1', state: 'running' });
+    expect(await getVm()).toMatchObject({
+      node: 'h1',
+      state: 'running',
+      lastMigration: { from: 'r0', to: 'h1', pauseMs: expect.any(Number), relayReason: null },
+    });
     await typeAndExpect('DC', 'disk 1\r\ncount 3');
     expect([listVmFiles(), await getLastMigrationDetail()]).toEqual([
       ['kept by h1', 'volume on h1', 'volume on h1'],
@@ -292,6 +297,92 @@ describe.skipIf(installedQemu === null)('VM migration', { timeout: 90_000 }, () 
     await typeAndExpect('D', 'disk 4');
     await drain('h1');
     expect(await getVm()).toMatchObject({ node: 'h1', state: 'stopped' });
+  });
+});
+
+describe.skipIf(installedQemu === null)('the data of a live migration', { tags: ['extended'], timeout: 90_000 }, () => {
+  const DATA_BYTES = 40 * MIB;
+  beforeAll(async () => {
+    for (const name of ['r0', 'h1']) await replica.call('mutation', 'nodes.uncordon', { name });
+  });
+  const getDisk = (node: string): string => {
+    const pool = join(getDir(node), 'pools/local');
+    return join(pool, readdirSync(pool).find((name) => /^web-.*qcow2$/.test(name)) ?? '');
+  };
+  const bootWithData = async (spec: object = {}): Promise<void> => {
+    await recreate({ node: 'r0', diskBytes: DATA_BYTES + MIB, start: false, ...spec });
+    execFileSync('qemu-io', ['-f', 'qcow2', '-c', `write -P 7 1M ${DATA_BYTES}`, getDisk('r0')]);
+    await expectChangeApplied('vms.start', { name: 'web' });
+    await waitForBoot(1);
+  };
+  /** Migrates the VM, and returns the bytes that the replica and both agents have read. They all run in this thread. */
+  const migrateAndCountBytes = async (): Promise<number> => {
+    const readBytes = () => Number(/rchar: (\d+)/.exec(readFileSync('/proc/thread-self/io', 'utf8'))?.[1]);
+    const before = readBytes();
+    await expectTaskSucceeds('migrate');
+    return readBytes() - before;
+  };
+
+  it.each([1, 2])('bypasses the replica and the agents with hardware version %d', async (hardwareVersion) => {
+    await bootWithData({ hardwareVersion });
+    expect(await migrateAndCountBytes()).toBeLessThan(DATA_BYTES / 10);
+    execFileSync('qemu-io', ['-f', 'qcow2', '-Ur', '-c', `read -P 7 1M ${DATA_BYTES}`, getDisk('h1')]);
+    expect(existsSync(join(getVmDir('h1'), 'migration-tls'))).toBe(false);
+  });
+
+  it('is relayed if the target opens no port, also between two direct migrations', async () => {
+    await restartH1(undefined, { transfer_ports: '' });
+    onTestFinished(() => restartH1());
+    await expectTaskSucceeds('migrate');
+    expect(await migrateAndCountBytes()).toBeGreaterThan(DATA_BYTES);
+    expect((await getVm()).lastMigration?.relayReason).toMatch(/^node r0 cannot connect to node h1/);
+    await expectTaskSucceeds('migrate');
+    expect((await getVm()).lastMigration?.relayReason).toBeNull();
+    await typeAndExpect('CW', 'disk 1');
+  });
+
+  it("is flushed on the target before the commit, including the guest's last write", async () => {
+    await bootWithData();
+    let comparison = '';
+    failpointActions.set('move.mirrored', () => typeOnConsoleSync(getVmDir('r0'), 'CW', 'disk 1'));
+    // Without a flush, the metadata of the new cluster would exist only in the memory of the target's QEMU.
+    failpointActions.set('move.brought', () => {
+      comparison = spawnSync('qemu-img', ['compare', '-U', getDisk('r0'), getDisk('h1')]).stdout.toString();
+    });
+    await expectTaskSucceeds('migrate');
+    expect(comparison).toContain('Images are identical');
+  });
+
+  it.each([
+    ['disks', 'move.prepared'],
+    ['memory', 'move.mirrored'],
+  ])('is rejected if the key for the %s is wrong', async (_, point) => {
+    await bootWithData();
+    failpointActions.set(point, () =>
+      writeFileSync(join(getVmDir('h1'), 'migration-tls/keys.psk'), `qemu:${'0'.repeat(64)}\n`),
+    );
+    expect(await runVmTask('migrate')).toMatch(/^failed: .*(TLS|handshake)/);
+    expect(await getVm()).toMatchObject({ node: 'r0', state: 'running' });
+    await typeAndExpect('CW', 'disk 1');
+  });
+
+  it('reports the remaining time under a bandwidth limit, and can be canceled while the target is frozen', async () => {
+    await bootWithData();
+    const { pid } = await getVm();
+    const task = await replica.call('mutation', 'vms.migrate', { name: 'web', bytesPerSecond: MIB });
+    const { jobId: id } = VmTaskSchema.parse(task);
+    const getProgress = async () => JobSchema.parse(await replica.call('query', 'jobs.show', { id })).progress?.message;
+    await expect.poll(getProgress, POLL_OPTIONS).toMatch(/^copying disks: about .* left at .*iB\/s$/);
+    for (const target of findQemusUnder(getDir('h1'))) process.kill(target, 'SIGSTOP');
+    typeOnConsoleSync(getVmDir('r0'), 'CW', 'count 1');
+    await replica.call('mutation', 'jobs.cancel', { id });
+    await expect
+      .poll(() => readFileSync(join(getVmDir('r0'), 'console.log'), 'utf8'), POLL_OPTIONS)
+      .toContain('disk 1');
+    await expect.poll(listVmFiles, POLL_OPTIONS).toEqual(['kept by r0', 'volume on r0']);
+    await expect.poll(getVm, POLL_OPTIONS).toMatchObject({ node: 'r0', state: 'running', pid, task: null });
+    await expectTaskSucceeds('migrate');
+    await typeAndExpect('D', 'disk 1');
   });
 });
 

@@ -63,6 +63,7 @@ const createTwoNodes = () => {
     pools,
     node1Dir: node1.context.dir,
     node2Dir: node2.context.dir,
+    getLinkBytes: node2.getLinkBytes,
   };
 };
 
@@ -149,8 +150,8 @@ describe.skipIf(installedQemu === null)('volumes', () => {
     await expect.poll(listPoolFiles).toEqual([]);
   });
 
-  it('transfers a volume to another node unchanged, and stores zeros sparsely', async () => {
-    const { node2Dir, links, path, volume } = await createPool();
+  it('transfers a volume directly to another node unchanged, and stores zeros sparsely', async () => {
+    const { getLinkBytes, node2Dir, links, path, volume } = await createPool();
     const bytes = Buffer.concat([randomBytes(MIB + 5), Buffer.alloc(8 * MIB)]);
     writeFileSync(join(path, 'a.raw'), bytes);
     const to: Volume = { ...volume('a.raw'), pool: { name: 'local', type: 'dir', path: null } };
@@ -159,6 +160,16 @@ describe.skipIf(installedQemu === null)('volumes', () => {
     const targetFile = join(node2Dir, 'pools', 'local', 'a.raw');
     expect(readFileSync(targetFile).equals(bytes)).toBe(true);
     expect(statSync(targetFile).blocks * 512).toBeLessThan(4 * MIB);
+    expect(getLinkBytes()).toBeLessThan(16_384);
+  });
+
+  it("rejects another node's copy of an image if it does not have the recorded checksum", async () => {
+    const { links, listPoolFiles, path, volume } = await createPool();
+    writeFileSync(join(path, 'a.raw'), randomBytes(1_024));
+    const copy = { from: { node: 'n1', volume: volume('a.raw') }, to: { node: 'n2', volume: volume('b.raw') } };
+    const transfer = transferVolume(links, { ...copy, as: 'image', sha256: '0'.repeat(64) }, run);
+    await expect(transfer).rejects.toMatchObject({ code: 'FILE_CORRUPT' });
+    expect(listPoolFiles()).toEqual(['a.raw']);
   });
 
   it('rejects an image that references another file, is truncated or has the wrong checksum, and deletes it', async () => {

@@ -88,3 +88,13 @@ export const installMemoryWriter = (disk: string, scratchDir: string): void => {
   writeFileSync(join(scratchDir, 'boot-sector'), sector);
   execFileSync('qemu-io', ['-f', 'qcow2', '-c', 'write -s boot-sector 0 512', disk], { cwd: scratchDir });
 };
+
+const SERIAL_CLIENT = `
+const [, keys, expected] = process.argv;
+let output = '';
+const socket = require('node:net').connect('${FILES.serial}');
+socket.on('data', (chunk) => (output += chunk).includes(expected) && process.exit(0)).write(keys);`;
+
+/** Types on the serial console and blocks until the expected output appears, for use in a failpoint. */
+export const typeOnConsoleSync = (dir: string, keys: string, expectedOutput: string): void =>
+  void execFileSync(process.execPath, ['-e', SERIAL_CLIENT, keys, expectedOutput], { cwd: dir, timeout: 30_000 });

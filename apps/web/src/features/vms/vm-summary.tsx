@@ -2,6 +2,7 @@
 
 import type { Vm } from '@quorate/core/api/vms';
 import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
+import { describeMigration, describeRelay } from '@quorate/core/compute/migration-report';
 import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
 import { useNow } from '../../components/clock';
 import { Code, LINK_CLASSES, vmPagePath } from '../../components/compute-components';
@@ -100,6 +101,14 @@ const StatusFacts = ({ vm }: { readonly vm: Vm }) => {
         <RelativeTime at={vm.createdAt} /> <span className="text-soft">by {vm.createdBy}</span>
       </Fact>
       <Fact name="QEMU process ID">{vm.pid ?? '–'}</Fact>
+      {vm.lastMigration && (
+        <Fact name="Last migration" wide>
+          <RelativeTime at={vm.lastMigration.finishedAt} />: {describeMigration(vm.lastMigration)}
+          {vm.lastMigration.relayReason && (
+            <span className="block text-xs text-soft wrap-anywhere">{describeRelay(vm.lastMigration.relayReason)}</span>
+          )}
+        </Fact>
+      )}
       <Fact name="VM ID" wide>
         <span className="font-mono text-xs wrap-anywhere">{vm.id}</span>
       </Fact>
