@@ -90,7 +90,9 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
     expect(await getCliError(1, 'image delete guest --yes')).toContain('IN_USE');
     expect(await typeOnConsole('web1', 'CCCW')).toBe('disk 3');
     await runCli(2, 'schedule set nightly --every 5s --overlap skip --kind vm.backup --payload {"vm":"web1"}');
-    await expect.poll(async () => (await backups()).some(({ verification }) => verification?.passed), POLL).toBe(true);
+    await expect
+      .poll(async () => (await backups()).some(({ verification }) => verification?.outcome === 'passed'), POLL)
+      .toBe(true);
     await runCli(2, 'schedule delete nightly --yes');
     expect(await runCli(2, 'vm backup create web1 --node quorate-2')).toMatch(/Verification +passed/);
     expect((await backups()).map(({ place }) => place)).not.toContainEqual(

@@ -1,14 +1,16 @@
 // Implements `quorate vm backup`, which creates, verifies, restores and deletes copies of a VM's disks.
 
 import {
+  CopyVmBackupInputSchema,
   ListVmBackupsInputSchema,
   ListVmBackupsOutputSchema,
   OneVmBackupSchema,
   RestoreVmBackupInputSchema,
   ScanVmBackupsOutputSchema,
-  type TakeVmBackupInput,
   TakeVmBackupInputSchema,
   type VmBackup,
+  type VmBackupDestination,
+  VmBackupScanResultSchema,
   VmBackupSchema,
   VmBackupTaskSchema,
 } from '@quorate/core/api/vm-backups';
@@ -19,30 +21,33 @@ import type { Session } from '../session';
 import { formatBytes, formatTimeAgo } from '../view/format';
 import { formatKeyValues, formatTable, sanitizeLine } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { formatLocation, repositoryCommand } from './vm-backup-repository';
 import { createInPlaceOption, type InPlaceOptions, restoreInPlace } from './vm-restore-in-place';
 import { followTask, NO_WAIT_OPTION, runTask, type TaskOptions, VM_ARGUMENT, YES_OPTION } from './vm-task';
 
 type PlacementOptions = TaskOptions & { readonly node?: string; readonly pool?: string };
 
 const ID_ARGUMENT = ['<id>', 'ID of the VM backup (see "quorate vm backup list")'] as const;
-/**
- * The result of a scan job. `gone` counts the missing backups, and `unanswered` has one message for each location that
- * could not be scanned.
- */
-const ScanResultSchema = z.object({
-  found: z.number(),
-  unauthenticated: z.number().default(0),
-  gone: z.number(),
-  unanswered: z.array(z.string()),
-});
+const DeleteResultSchema = z.object({ isDataKept: z.boolean() });
+const OUTCOME_LABELS = { passed: 'passed', failed: 'FAILED', inconclusive: 'inconclusive' } as const;
 const UNAUTHENTICATED_HEADING =
   'Unauthenticated backups (these have no valid signature, are ignored by retention, and can be restored only by an administrator):';
 
 const withNoWaitOption = (command: Command): Command => command.option(...NO_WAIT_OPTION);
-const formatLocation = ({ place }: VmBackup): string =>
-  place.kind === 'node'
-    ? `node ${place.node}, pool ${place.pool}`
-    : `object store${place.isEncrypted ? ', encrypted' : ''}`;
+const withDestinationOptions = (command: Command): Command =>
+  withNoWaitOption(command)
+    .addOption(
+      new Option(
+        '--to <destination>',
+        'where to store the backup (default: the S3 object store used for cluster backups if one is configured, otherwise another node)',
+      ).choices(['node', 'object-store']),
+    )
+    .option(
+      '--node <node>',
+      'node to store the backup on (default: another node, preferably one that already has a repository)',
+    )
+    .option('--pool <pool>', 'directory pool to store the backup in, such as an NFS mount (default: "local")');
+const formatMode = ({ isIncremental }: VmBackup): string => (isIncremental ? 'incremental' : 'full');
 const getBackup = (client: QuorateClient, id: string) =>
   client.request(VmBackupSchema, (api, callOptions) => api.vmBackups.get.query({ id }, callOptions));
 
@@ -58,12 +63,16 @@ const formatBackup = (backup: VmBackup, { terminal }: Session): string => {
     ['Created', `${formatTimeAgo(takenAt, terminal.now())} by ${sanitizeLine(takenBy)}`],
     ['Location', formatLocation(backup)],
     ['Authenticated', backup.isAuthenticated ? 'yes' : 'NO (the manifest has no valid signature from this cluster)'],
-    ['Size', formatBytes(sizeBytes)],
+    ['Copy of', backup.copyOf],
+    ['Repository', backup.repository],
+    ['restic snapshot', backup.snapshotId?.slice(0, 8) ?? null],
+    ['Read', backup.readBytes === null ? null : `${formatBytes(backup.readBytes)} (${formatMode(backup)})`],
+    ['Stored', formatBytes(sizeBytes)],
     [
       'Verification',
       verification === null
         ? 'not verified'
-        : `${verification.passed ? 'passed' : 'FAILED'} ${formatTimeAgo(verification.at, terminal.now())}: ${sanitizeLine(verification.message)}`,
+        : `${OUTCOME_LABELS[verification.outcome]} ${formatTimeAgo(verification.at, terminal.now())}: ${sanitizeLine(verification.message)}`,
     ],
   ]);
 };
@@ -82,40 +91,38 @@ const runBackupJob = async (
   printResult(session, backup, () => formatBackup(backup, session));
 };
 
+type DestinationOptions = TaskOptions & VmBackupDestination;
+type CreateOptions = DestinationOptions & { readonly verify: boolean; readonly full?: boolean };
+
 const createCommand: CommandFactory = (run) =>
-  withNoWaitOption(
+  withDestinationOptions(
     defineCommand('create', 'Back up a running or stopped VM. The new backup is then verified with a boot test.', [
       'quorate vm backup create web1',
-      `quorate schedule set web1-nightly --cron '0 3 * * *' --kind vm.backup --payload '{"vm": "web1"}'`,
+      'quorate vm backup create web1 --pool nfs-backups --no-verify',
     ]),
   )
     .argument(...VM_ARGUMENT)
-    .addOption(
-      new Option(
-        '--to <destination>',
-        'where to store the backup (default: the S3 object store used for cluster backups if one is configured, otherwise another node)',
-      ).choices(['node', 'object-store']),
-    )
-    .option('--node <node>', 'node to store the backup on (default: the node with the most free space)')
-    .option('--pool <pool>', 'storage pool to store the backup in (default: "local")')
+    .option('--full', 'read all data instead of only the changed blocks')
     .option('--no-verify', 'skip the boot test')
     .action(
-      run(
-        async (
-          session,
-          {
-            wait,
-            to,
-            node,
-            pool,
-            verify,
-          }: PlacementOptions & Pick<TakeVmBackupInput, 'to'> & { readonly verify: boolean },
-          [vm = ''],
-        ) => {
-          const input = validateInput(TakeVmBackupInputSchema, { vm, to, node, pool, verify }, 'vm backup create');
-          await runBackupJob(session, wait, (api, callOptions) => api.vmBackups.create.mutate(input, callOptions));
-        },
-      ),
+      run(async (session, { wait, to, node, pool, verify, full }: CreateOptions, [vm = '']) => {
+        const input = validateInput(TakeVmBackupInputSchema, { vm, to, node, pool, verify, full }, 'vm backup create');
+        await runBackupJob(session, wait, (api, callOptions) => api.vmBackups.create.mutate(input, callOptions));
+      }),
+    );
+
+const copyCommand: CommandFactory = (run) =>
+  withDestinationOptions(
+    defineCommand('copy', 'Copy a VM backup to another destination. The copy is kept until you delete it.', [
+      'quorate vm backup copy "$ID" --to object-store',
+    ]),
+  )
+    .argument(...ID_ARGUMENT)
+    .action(
+      run(async (session, { wait, to, node, pool }: DestinationOptions, [id = '']) => {
+        const input = validateInput(CopyVmBackupInputSchema, { id, to, node, pool }, 'vm backup copy');
+        await runBackupJob(session, wait, (api, callOptions) => api.vmBackups.copy.mutate(input, callOptions));
+      }),
     );
 
 const listCommand: CommandFactory = (run) =>
@@ -135,13 +142,14 @@ const listCommand: CommandFactory = (run) =>
               { title: 'ID', cell: ({ id }) => id },
               { title: 'VM', cell: (backup) => backup.vm },
               { title: 'CREATED', cell: ({ takenAt }) => formatTimeAgo(takenAt, session.terminal.now()) },
-              { title: 'SIZE', cell: ({ sizeBytes }) => formatBytes(sizeBytes), align: 'right', extra: 1 },
+              { title: 'STORED', cell: ({ sizeBytes }) => formatBytes(sizeBytes), align: 'right', extra: 1 },
               { title: 'LOCATION', cell: formatLocation },
               {
                 title: 'VERIFICATION',
                 cell: ({ verification }) =>
-                  verification === null ? 'not verified' : verification.passed ? 'passed' : 'FAILED',
+                  verification === null ? 'not verified' : OUTCOME_LABELS[verification.outcome],
               },
+              { title: 'MODE', cell: formatMode, isWideOnly: true },
               { title: 'VM STATE', cell: ({ wasRunning }) => (wasRunning ? 'running' : 'stopped'), isWideOnly: true },
               { title: 'FROZEN', cell: ({ wasFrozen }) => (wasFrozen ? 'yes' : 'no'), isWideOnly: true },
               { title: 'CREATED BY', cell: ({ takenBy }) => takenBy, isWideOnly: true },
@@ -183,7 +191,7 @@ const verifyCommand: CommandFactory = (run) =>
   withNoWaitOption(
     defineCommand(
       'verify',
-      'Verify a VM backup. Quorate checks the stored data, then boots the backup in a temporary VM that has no network.',
+      'Verify a VM backup. Quorate restores the backup and boots it in a temporary VM that has no network.',
       ['quorate vm backup verify "$ID"'],
     ),
   )
@@ -279,17 +287,13 @@ const scanCommand: CommandFactory = (run) =>
       const { jobId } = await client.request(ScanVmBackupsOutputSchema, (api, callOptions) =>
         api.vmBackups.scan.mutate(undefined, callOptions),
       );
-      const result = ScanResultSchema.parse((await followTask(session, client, jobId)).result);
-      const warning =
-        result.unauthenticated === 0
-          ? ''
-          : `Backups without a valid signature: ${result.unauthenticated} (see "quorate vm backup list")\n`;
-      printResult(
-        session,
-        result,
-        () =>
-          `VM backups: ${result.found} found, ${result.gone} missing\n${warning}${result.unanswered.map((reason) => `Not scanned: ${sanitizeLine(reason)}\n`).join('')}`,
-      );
+      const result = VmBackupScanResultSchema.parse((await followTask(session, client, jobId)).result);
+      const lines = [`VM backups: ${result.found} found, ${result.gone} missing`];
+      if (result.unauthenticated > 0)
+        lines.push(`Backups without a valid signature: ${result.unauthenticated} (see "quorate vm backup list")`);
+      if (result.ignored > 0) lines.push(`Ignored restic snapshots without a valid manifest: ${result.ignored}`);
+      lines.push(...result.unanswered.map((reason) => `Not scanned: ${sanitizeLine(reason)}`));
+      printResult(session, result, () => `${lines.join('\n')}\n`);
     }),
   );
 
@@ -312,8 +316,13 @@ const deleteCommand: CommandFactory = (run) =>
         const task = await client.request(VmBackupTaskSchema, (api, callOptions) =>
           api.vmBackups.delete.mutate({ id, confirm: vm }, callOptions),
         );
-        if (wait) await followTask(session, client, task.jobId);
-        printResult(session, task, () => (wait ? `Deleted VM backup ${id}.\n` : `${task.jobId}\n`));
+        if (!wait) return printResult(session, task, () => `${task.jobId}\n`);
+        const { result } = await followTask(session, client, task.jobId);
+        printResult(session, task, () =>
+          DeleteResultSchema.safeParse(result).data?.isDataKept
+            ? `Removed VM backup ${id} from the list. Its data was not deleted, because its location is read-only or no longer part of the cluster.\n`
+            : `Deleted VM backup ${id}.\n`,
+        );
       }),
     );
 
@@ -321,5 +330,15 @@ const deleteCommand: CommandFactory = (run) =>
 export const vmBackupCommand = defineCommandGroup(
   'backup',
   "Manage VM backups. A VM backup is a copy of a VM's disks on another node or in the object store.",
-  [createCommand, listCommand, showCommand, verifyCommand, restoreCommand, scanCommand, deleteCommand],
+  [
+    createCommand,
+    listCommand,
+    showCommand,
+    verifyCommand,
+    restoreCommand,
+    copyCommand,
+    scanCommand,
+    deleteCommand,
+    repositoryCommand,
+  ],
 );

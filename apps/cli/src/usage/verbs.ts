@@ -21,10 +21,10 @@ export type Impact = (typeof IMPACTS)[number];
  * impact.
  */
 const VERBS: Readonly<Record<Impact, string>> = {
-  'read-only': `actions active browse bundle completion database diff download events explain export failover-safe find get hosts list logs metrics
+  'read-only': `actions active browse bundle check completion database diff download events explain export export-password failover-safe find get hosts list logs metrics
     plan reboot-safe report show simulate status verify version wait watch whoami`,
   changes: `add approve attach clone console copy cordon create enable enqueue fetch import label login logout mute password promote
-    put recovery-codes rename resize resume retry run scan set set-rules start test transfer uncordon unlock unmute upload use`,
+    prune put recovery-codes rename resize resume retry run scan set set-rules start test transfer uncordon unlock unmute upload use`,
   interrupts: `abort cancel defrag demote deny detach disable drain migrate pause rebalance reboot
     reset-password restart rotate shutdown stop take-over unlink`,
   forces: `poweroff reset`,

@@ -2,25 +2,36 @@
 // in order and share the VM web1. Its guest accepts serial commands: C increments a counter in memory, W writes the
 // counter to disk, and D prints the value on disk.
 
+import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
+import { promisify } from 'node:util';
 import { attachConsole, killQemusUnder, signal } from '@quorate/agent/testing/test-node';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import { EnqueuedSchema, JobSchema } from '@quorate/core/api/jobs';
 import { KeyRotationOutputSchema } from '@quorate/core/api/key-rotation';
-import { GetPoolOutputSchema } from '@quorate/core/api/pools';
-import { ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
+import {
+  BackupRepositoryPasswordSchema,
+  ListBackupRepositoriesOutputSchema,
+  ListVmBackupsOutputSchema,
+  VmBackupSchema,
+} from '@quorate/core/api/vm-backups';
 import { VmSchema } from '@quorate/core/api/vms';
+import { ORIGINAL_CLUSTER } from '@quorate/core/suspension/lineage';
+import { encryptChunks } from '@quorate/etcd/chunk-encryption';
 import { type ObjectStore, openObjectStore } from '@quorate/host/object-store';
 import { startTestStore, type TestStore } from '@quorate/host/testing/test-store';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
+import { parseClusterKey } from '@quorate/pki/cluster-key';
+import { createFileKey } from '@quorate/pki/snapshot-keys';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
+import { installedRestic } from '@quorate/restic/testing/installed';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { createWebSocketStream, WebSocket } from 'ws';
 import { z } from 'zod';
@@ -67,40 +78,63 @@ const putObject = (key: string, bytes: Buffer) =>
     { sizeBytes: bytes.length, content: Readable.from([bytes]) },
     { pace: async () => undefined, signal: createTestPass(signal) },
   );
-const findObjectKey = async (id: string, suffix: string): Promise<string> =>
-  (await listBucketKeys()).find((key) => key.includes(id) && key.endsWith(suffix)) ?? '';
 const unauthenticatedIds = async () =>
   (await query(ListVmBackupsOutputSchema, 'vmBackups.list')).unauthenticated.map(({ id }) => id);
-/**
- * Stores a backup as 0.3.2 or an attacker would: the unencrypted disk of the stopped VM web1, and a manifest without a
- * valid signature. The manifest is copied from the backup `templateId`.
- */
-const putUnsigned = async (
-  templateId: string,
-  overrides: { readonly id: string; readonly fence: string; readonly signature?: undefined },
-): Promise<void> => {
-  const manifestKey = await findObjectKey(templateId, 'manifest.json');
-  const manifest = JSON.parse((await readObject(manifestKey)).toString());
-  const disk = readFileSync(
-    join(getPoolDir(), readdirSync(getPoolDir()).find((name) => name.startsWith('web1-')) ?? ''),
+const getBackup = (id: string) => query(VmBackupSchema, 'vmBackups.get', { id });
+const listRepositories = async () =>
+  (await query(ListBackupRepositoriesOutputSchema, 'vmBackupRepositories.list')).repositories;
+const getRepository = async (kind: 'node' | 'object-store') => {
+  const id = (await listRepositories()).find(({ place }) => place.kind === kind)?.id;
+  return BackupRepositoryPasswordSchema.parse(await mutate('vmBackupRepositories.exportPassword', { id }));
+};
+const getDiskPath = (vm: string): string =>
+  join(
+    getPoolDir(),
+    readdirSync(getPoolDir()).find((name) => name.startsWith(`${vm}-`) && name.includes('disk0')) ?? '',
   );
-  const disks = [
-    {
-      ...manifest.disks[0],
-      sizeBytes: disk.length,
-      sha256: createHash('sha256').update(disk).digest('hex'),
-      key: null,
-    },
-  ];
-  const prefix = `${manifestKey.slice(0, manifestKey.lastIndexOf('/'))}/backup-${overrides.id}-${overrides.fence}`;
-  await putObject(`${prefix}-disk0.qcow2`, disk);
-  await putObject(
-    `${prefix}-manifest.json`,
-    Buffer.from(JSON.stringify({ ...manifest, ...overrides, disks, takenAtMs: Date.now() + 3_600_000 })),
-  );
+const deleteRecords = async (): Promise<void> => {
+  for (const kind of ['compute/vm-backups', 'compute/backup-repositories'] as const)
+    await runEtcdctl(replica, 'del', '--prefix', keysForKind(kind).prefix);
 };
 
-describe.skipIf(installedQemu === null)('VM backups', () => {
+/** Runs a shell script in which restic uses one of the repositories, and returns its output. */
+const runWithRestic = async (kind: 'node' | 'object-store', script: string): Promise<string> => {
+  const { url, password } = await getRepository(kind);
+  const env = {
+    PATH: `${dirname(installedRestic ?? '')}:/usr/bin:/bin`,
+    HOME: dirname(replica.dataDir),
+    RESTIC_REPOSITORY: kind === 'node' ? join(getPoolDir(), url) : url,
+    RESTIC_PASSWORD: password,
+    AWS_ACCESS_KEY_ID: store.accessKeyId,
+    AWS_SECRET_ACCESS_KEY: store.secretAccessKey,
+  };
+  return (await promisify(execFile)('sh', ['-ec', script], { env, cwd: env.HOME })).stdout;
+};
+
+/** Stores the disk of the stopped VM web1 in the object store, in the format of 0.3.2. */
+const putLegacyBackup = async (id: string): Promise<void> => {
+  const clusterKey = parseClusterKey(readFileSync(join(replica.dataDir, 'ca', 'cluster.key'), 'utf8'), 'a test');
+  const { fileKey, ...key } = createFileKey(clusterKey.key);
+  const disk = readFileSync(getDiskPath('web1'));
+  const vm = await query(VmSchema, 'vms.get', { name: 'web1' });
+  const sha256 = createHash('sha256').update(disk).digest('hex');
+  const manifest = {
+    v: 1,
+    id,
+    fence: '1',
+    vm: { id: vm.id, name: vm.name, cpus: 1, memoryBytes: vm.memoryBytes, networks: [], hasSeed: false },
+    takenAtMs: Date.now(),
+    takenBy: 'ada',
+    wasRunning: false,
+    disks: [{ sizeBytes: disk.length, virtualBytes: vm.disks[0]?.sizeBytes, sha256, key }],
+  };
+  const prefix = `${(await listBucketKeys())[0]?.split('/')[0]}/backup-${id}-1`;
+  const encrypted = await Readable.from(encryptChunks(fileKey, Readable.from([disk]))).toArray();
+  await putObject(`${prefix}-disk0.qcow2`, Buffer.concat(encrypted));
+  await putObject(`${prefix}-manifest.json`, Buffer.from(JSON.stringify(manifest)));
+};
+
+describe.skipIf(installedQemu === null || installedRestic === null)('VM backups', () => {
   beforeAll(async () => {
     store = await startTestStore({ address: ADDRESS, bucket: BUCKET });
     const { endpoint, accessKeyId, secretAccessKey } = store;
@@ -136,22 +170,24 @@ describe.skipIf(installedQemu === null)('VM backups', () => {
 
   it("are encrypted in the object store, are verified from there, and contain the guest's earlier writes", async () => {
     const terminal = await openConsole('web1');
-    await terminal.type('CCW', 'disk 2');
+    await terminal.type('CW', 'disk 1');
+    expect(await getBackup(await createBackup({ verify: false }))).toMatchObject({ isIncremental: false });
+    await terminal.type('CW', 'disk 2');
     const id = await createBackup({});
     await terminal.type('CW', 'disk 3');
     expect(await listBackups()).toMatchObject([
-      { id, wasRunning: true, place: { kind: 'object-store', isEncrypted: true }, verification: { passed: true } },
+      {
+        id,
+        wasRunning: true,
+        isIncremental: true,
+        place: { kind: 'object-store', isEncrypted: true },
+        verification: { outcome: 'passed' },
+      },
     ]);
-    const disk = Buffer.concat(
-      await Readable.from(
-        objects.get((await listBucketKeys()).find((key) => key.endsWith('.qcow2')) ?? '', signal),
-      ).toArray(),
-    );
-    expect([disk.includes('QFI\xfb', 0, 'latin1'), disk.includes(TINY_GREETING), listPoolBackupFiles()]).toEqual([
-      false,
-      false,
-      [],
-    ]);
+    const stored = Buffer.concat(await Promise.all((await listBucketKeys()).map(readObject)));
+    const { password } = await getRepository('object-store');
+    expect([TINY_GREETING, '"web1"', password].filter((text) => stored.includes(text))).toEqual([]);
+    expect(listPoolBackupFiles()).toEqual([]);
 
     await expectJobSucceeds('vmBackups.restore', { id, as: 'again', start: true });
     await (await openConsole('again')).type('D', 'disk 2');
@@ -255,10 +291,44 @@ describe.skipIf(installedQemu === null)('VM backups', () => {
       [verified, false],
       [offSite?.id, true],
     ]);
-    const { volumes } = await query(GetPoolOutputSchema, 'pools.get', { name: 'local' });
-    expect([listPoolBackupFiles().length, volumes.filter(({ owner }) => owner?.kind === 'backup').length]).toEqual([
-      4, 4,
-    ]);
+    expect(JSON.parse(await runWithRestic('node', 'restic snapshots --json'))).toHaveLength(2);
+  });
+
+  it('can be restored with only restic and qemu-img, as the guide describes', { tags: ['extended'] }, async () => {
+    const guide = readFileSync(new URL('../../../../docs/guides/vm-backup-repositories.md', import.meta.url), 'utf8');
+    const [script = 'false'] = /^restic snapshots[^`]+/m.exec(guide) ?? [];
+    await runWithRestic('node', `${script}qemu-img compare web1.qcow2 ${getDiskPath('web1')}`);
+    await runWithRestic('object-store', `${script}restic check --read-data --no-lock`);
+  });
+
+  it('are copied to another destination once', { tags: ['extended'] }, async () => {
+    const id = (await listBackups()).at(-1)?.id;
+    const copy = z.object({ id: z.string() }).parse(await expectJobSucceeds('vmBackups.copy', { id, node: 'n1' }));
+    expect(await getBackup(copy.id)).toMatchObject({ copyOf: id, place: { node: 'n1' } });
+    await expect(mutate('vmBackups.copy', { id, node: 'n1' })).rejects.toThrow('already contains this backup');
+    await expect(mutate('vmBackups.copy', { ...copy, to: 'object-store' })).rejects.toThrow('already contains');
+    await expectJobSucceeds('vmBackups.verify', copy);
+    await expectJobSucceeds('vmBackups.delete', { ...copy, confirm: 'web1' });
+  });
+
+  it('cannot be expired by a job that claims to belong to a policy', { tags: ['extended'] }, async () => {
+    for (const fields of [{ policy: 'nightly' }, { retention: { newest: 1 } }]) {
+      const job = { kind: 'vm.backup', payload: { vm: 'web1', ...fields } };
+      const { id } = EnqueuedSchema.parse(await mutate('jobs.enqueue', job)).job;
+      await expect
+        .poll(() => query(JobSchema, 'jobs.show', { id }), POLL_OPTIONS)
+        .toMatchObject({ phase: 'failed', error: { code: 'INVALID_INPUT' } });
+    }
+  });
+
+  it('fail if their repository has disappeared, and stay listed', { tags: ['extended'] }, async () => {
+    const path = join(getPoolDir(), (await getRepository('node')).url);
+    renameSync(path, `${path}.moved`);
+    onTestFinished(() => renameSync(`${path}.moved`, path));
+    expect((await runJob('vmBackups.create', { vm: 'web1', node: 'n1' })).error).toMatchObject({
+      code: 'REPOSITORY_MISSING',
+    });
+    expect(await expectJobSucceeds('vmBackups.scan', {})).toMatchObject({ gone: 0, unanswered: [expect.any(String)] });
   });
 
   it('that were taken manually are not pruned by a schedule', { tags: ['extended'] }, async () => {
@@ -281,83 +351,119 @@ describe.skipIf(installedQemu === null)('VM backups', () => {
     await expectJobSucceeds('vmBackups.delete', { id: newest, confirm: 'web1' });
   });
 
-  it('fail verification if one byte has changed, and then cannot be restored', { tags: ['extended'] }, async () => {
+  it('fail their verification and the repository check if the data is corrupt', { tags: ['extended'] }, async () => {
     const { id = '' } = (await listBackups())[0] ?? {};
-    const path = join(
-      getPoolDir(),
-      listPoolBackupFiles().find((name) => name.includes(id) && name.endsWith('.qcow2')) ?? '',
-    );
-    const bytes = readFileSync(path);
-    writeFileSync(path, bytes.fill(0x58, bytes.indexOf(TINY_GREETING), bytes.indexOf(TINY_GREETING) + 1));
-    expect((await runJob('vmBackups.verify', { id })).error).toMatchObject({
-      code: 'BACKUP_VERIFICATION_FAILED',
-      message: expect.stringContaining('SHA-256'),
-    });
-    expect((await runJob('vmBackups.restore', { id, as: 'bad' })).error).toMatchObject({ code: 'FILE_CORRUPT' });
+    const repository = await getRepository('node');
+    const dataDir = join(getPoolDir(), repository.url, 'data');
+    const packs = readdirSync(dataDir, { recursive: true, encoding: 'utf8' })
+      .map((name) => join(dataDir, name))
+      .filter((path) => statSync(path).isFile());
+    const flipBits = (): void => {
+      for (const path of packs)
+        writeFileSync(
+          path,
+          readFileSync(path).map((byte, index) => (index === 20 ? byte ^ 1 : byte)),
+        );
+    };
+    flipBits();
+    expect((await runJob('vmBackups.verify', { id })).error).toMatchObject({ code: 'BACKUP_VERIFICATION_FAILED' });
+    expect((await runJob('vmBackups.restore', { id, as: 'bad' })).error).toMatchObject({ code: 'REPOSITORY_CORRUPT' });
     await expect
       .poll(async () => JSON.stringify(await replica.call('query', 'vms.list')), POLL_OPTIONS)
       .not.toContain('"bad"');
+    const check = await runJob('vmBackupRepositories.check', { id: repository.id, readData: true });
+    expect(check.error).toMatchObject({ code: 'REPOSITORY_CORRUPT' });
+    const readStatus = async () => JSON.stringify(await replica.call('query', 'cluster.status'));
+    await expect.poll(readStatus, POLL_OPTIONS).toContain('VM_BACKUP_REPOSITORY_CORRUPT');
+
+    flipBits();
+    expect(await expectJobSucceeds('vmBackupRepositories.check', { id: repository.id })).toMatchObject({
+      readData: true,
+    });
+    await expect.poll(readStatus, POLL_OPTIONS).not.toContain('VM_BACKUP_REPOSITORY_CORRUPT');
   });
 
-  it('are kept if their record still shows them as in progress, as after a cluster restore', {
+  it('survive a prune if their record still shows them as in progress, as after a cluster restore', {
     tags: ['extended'],
   }, async () => {
     const before = await listBackups();
     const key = keysForKind('compute/vm-backups').getKey(before[1]?.id ?? '');
     const record = JSON.parse((await runEtcdctl(replica, 'get', '--print-value-only', key)).stdout);
-    const disks = [{ ...record.disks[0], sizeBytes: 0, sha256: '' }];
-    await runEtcdctl(
-      replica,
-      'put',
-      key,
-      JSON.stringify({ ...record, phase: 'taking', disks, work: { jobId: record.id, scratch: null } }),
-    );
+    const outdated = { ...record, phase: 'taking', content: null, work: { jobId: record.id, scratch: null } };
+    await runEtcdctl(replica, 'put', key, JSON.stringify(outdated));
+    await expectJobSucceeds('vmBackupRepositories.prune', { id: record.repository });
     await expectJobSucceeds('vmBackups.scan', {});
-    expect(await listBackups()).toEqual(before);
+    expect(await listBackups()).toMatchObject(before.map(({ id, snapshotId }) => ({ id, snapshotId })));
   });
 
-  it('are found again without their records, remain after their VM is deleted, and can be deleted', {
+  it('are found with only the cluster key after a rotation, unlike forged snapshots, and can be deleted', {
     tags: ['extended'],
   }, async () => {
     const ids = (await listBackups()).map(({ id }) => id);
+    // Someone with the password adds a snapshot with the tag of a real backup, and gives it that backup's manifest.
+    await runWithRestic(
+      'node',
+      `echo forged | restic backup --stdin --stdin-filename disk0.raw --host web1 --tag quorate-backup=${ids[0]}
+       cd "$RESTIC_REPOSITORY"
+       cp quorate/manifest-${(await listBackups())[0]?.snapshotId} quorate/manifest-$(ls -t snapshots | head -1)`,
+    );
     await expectJobSucceeds('vms.delete', { name: 'web1', confirm: 'web1' });
-    await runEtcdctl(replica, 'del', '--prefix', keysForKind('compute/vm-backups').prefix);
+    await replica.call('mutation', 'clusterKey.start');
+    await expect
+      .poll(async () => (await query(KeyRotationOutputSchema, 'clusterKey.rotation')).rotation?.phase, POLL_OPTIONS)
+      .toBe('done');
+    await deleteRecords();
     expect(await expectJobSucceeds('vmBackups.scan', {})).toEqual({
       found: 3,
       unauthenticated: 0,
+      ignored: 1,
       gone: 0,
       unanswered: [],
     });
     await expectJobSucceeds('vmBackups.restore', { id: ids[2], as: 'web1' });
+
+    await runWithRestic('node', `restic forget ${(await listBackups())[1]?.snapshotId}`);
+    expect(await expectJobSucceeds('vmBackups.scan', {})).toMatchObject({ found: 0, gone: 1 });
     await expect(mutate('vmBackups.delete', { id: ids[0] })).rejects.toThrow(/CONFIRMATION_REQUIRED/);
-    for (const id of ids) await expectJobSucceeds('vmBackups.delete', { id, confirm: 'web1' });
-    expect([await listBackups(), await listBucketKeys(), listPoolBackupFiles()]).toEqual([[], [], []]);
+    for (const { id } of await listBackups()) await expectJobSucceeds('vmBackups.delete', { id, confirm: 'web1' });
+    for (const { id } of await listRepositories()) await expectJobSucceeds('vmBackupRepositories.prune', { id });
+    expect((await listBucketKeys()).filter((key) => /\/(data|snapshots)\/|manifest/.test(key))).toEqual([]);
+    // A prune does not remove a snapshot that someone else has added.
+    expect(JSON.parse(await runWithRestic('node', 'restic snapshots --json'))).toHaveLength(1);
   });
 
-  it('with an unsigned or forged manifest are listed separately, ignored for retention, and restored only on request', {
+  it('have one pending automatic prune for each repository', { tags: ['extended'] }, async () => {
+    const filter = { kind: 'vm.backup-prune', phase: 'scheduled' };
+    const { jobs } = await query(z.object({ jobs: z.array(z.unknown()) }), 'jobs.list', filter);
+    expect(jobs).toHaveLength(2);
+  });
+
+  it('of 0.3.2 that a scan finds are unauthenticated, hide no other backup, and are restored only on request', {
     tags: ['extended'],
   }, async () => {
+    const id = 'unsigned0001';
     const real = await createBackup({ verify: false });
-    await putUnsigned(real, { id: 'unsigned0001', fence: '1', signature: undefined });
-    await putUnsigned(real, { id: 'forged000001', fence: '1' });
-    expect(await expectJobSucceeds('vmBackups.scan', {})).toMatchObject({ found: 0, unauthenticated: 2 });
+    await putLegacyBackup(id);
+    await putLegacyBackup(real);
+    await deleteRecords();
+    expect(await expectJobSucceeds('vmBackups.scan', {})).toMatchObject({ found: 1, unauthenticated: 1 });
     const newer = await createBackup({ verify: false });
-    expect([(await listBackups()).map(({ id }) => id), await unauthenticatedIds()]).toEqual([
-      [newer],
-      ['forged000001', 'unsigned0001'],
-    ]);
+    expect([await listBackups(), await unauthenticatedIds()]).toMatchObject([[{ id: newer }], [id]]);
 
-    await expect(mutate('vmBackups.restore', { id: 'unsigned0001', as: 'old' })).rejects.toThrow(
-      /BACKUP_UNAUTHENTICATED/,
-    );
-    await expectJobSucceeds('vmBackups.restore', {
-      id: 'unsigned0001',
-      as: 'old',
-      start: true,
-      allowUnauthenticated: true,
-    });
+    await expectJobSucceeds('vmBackups.verify', { id });
+    await expect(mutate('vmBackups.restore', { id, as: 'old' })).rejects.toThrow(/BACKUP_UNAUTHENTICATED/);
+    await expectJobSucceeds('vmBackups.restore', { id, as: 'old', start: true, allowUnauthenticated: true });
     await (await openConsole('old')).type('D', 'disk 2');
-    for (const id of await unauthenticatedIds()) await expectJobSucceeds('vmBackups.delete', { id, confirm: 'web1' });
+    await expectJobSucceeds('vmBackups.delete', { id, confirm: 'web1' });
+    expect([...(await listBucketKeys()), ...listPoolBackupFiles()].filter((name) => name.includes(id))).toEqual([]);
+  });
+
+  it('have a password whose export is audited, and that is not stored in plain text', async () => {
+    const { password } = await getRepository('object-store');
+    const { stdout: database } = await runEtcdctl(replica, 'get', '--prefix', '/quorate');
+    expect(database.includes('vmBackupRepositories.exportPassword')).toBe(true);
+    expect(database.includes(password)).toBe(false);
+    expect((await getRepository('node')).password).toBe(password);
   });
 
   it('that are unauthenticated cannot be restored by an operator', async () => {
@@ -370,57 +476,6 @@ describe.skipIf(installedQemu === null)('VM backups', () => {
       body: JSON.stringify({ as: 'refused', allowUnauthenticated: true }),
     });
     expect([response.status, await response.text()]).toEqual([403, expect.stringContaining('requires the admin role')]);
-  });
-
-  it('are not hidden by a forged manifest with the same ID, and stay authenticated after a key rotation', {
-    tags: ['extended'],
-  }, async () => {
-    const { id = '' } = (await listBackups())[0] ?? {};
-    // The scan reads this forged manifest first.
-    await putUnsigned(id, { id, fence: '0' });
-    await replica.call('mutation', 'clusterKey.start');
-    await expect
-      .poll(async () => (await query(KeyRotationOutputSchema, 'clusterKey.rotation')).rotation?.phase, POLL_OPTIONS)
-      .toBe('done');
-    await runEtcdctl(replica, 'del', '--prefix', keysForKind('compute/vm-backups').prefix);
-    await expectJobSucceeds('vmBackups.scan', {});
-    expect([await listBackups(), await unauthenticatedIds()]).toMatchObject([
-      [{ id, isAuthenticated: true, place: { isEncrypted: true } }],
-      [],
-    ]);
-    await expectJobSucceeds('vmBackups.verify', { id });
-    for (const part of ['manifest.json', 'disk0.qcow2'])
-      await objects.remove(await findObjectKey(`${id}-0-`, part), createTestPass(signal));
-  });
-
-  it("are not restored from another backup's disk or from an unencrypted disk", { tags: ['extended'] }, async () => {
-    const { id: other = '' } = (await listBackups())[0] ?? {};
-    const id = await createBackup({ verify: false });
-    const plain = readFileSync(
-      join(getPoolDir(), readdirSync(getPoolDir()).find((name) => name.startsWith('web1-')) ?? ''),
-    );
-    for (const [as, bytes] of Object.entries({
-      swapped: await readObject(await findObjectKey(other, '.qcow2')),
-      plain,
-    })) {
-      await putObject(await findObjectKey(id, '.qcow2'), bytes);
-      expect((await runJob('vmBackups.restore', { id, as })).error).toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
-    }
-  });
-
-  it('do not trust a forged manifest that completes an unfinished record', { tags: ['extended'] }, async () => {
-    const { id = '' } = (await listBackups())[0] ?? {};
-    const key = keysForKind('compute/vm-backups').getKey(id);
-    const record = JSON.parse((await runEtcdctl(replica, 'get', '--print-value-only', key)).stdout);
-    await putUnsigned(id, { id, fence: record.fence });
-    await runEtcdctl(
-      replica,
-      'put',
-      key,
-      JSON.stringify({ ...record, phase: 'taking', work: { jobId: id, scratch: null } }),
-    );
-    await expectJobSucceeds('vmBackups.scan', {});
-    expect(await unauthenticatedIds()).toEqual([id]);
   });
 
   it('include the cloud-init seed, so that restored and cloned VMs keep the user and get their own NICs', {
@@ -444,7 +499,7 @@ describe.skipIf(installedQemu === null)('VM backups', () => {
     const id = await createBackup({ vm: 'seeded' });
     expect((await listBackups()).find((item) => item.id === id)).toMatchObject({
       disks: [{}],
-      verification: { passed: true },
+      verification: { outcome: 'passed' },
     });
     await expectJobSucceeds('vms.delete', { name: 'seeded', confirm: 'seeded' });
 
@@ -461,5 +516,28 @@ describe.skipIf(installedQemu === null)('VM backups', () => {
     await createBackup({ vm: 'cloned', verify: false });
     await expectJobSucceeds('vms.delete', { name: 'cloned', confirm: 'cloned' });
     expect(readdirSync(getPoolDir()).filter((name) => name.startsWith('cloned-'))).toEqual([]);
+  });
+
+  it('of an earlier lineage are found and restored, but their data is never deleted', {
+    tags: ['extended'],
+  }, async () => {
+    const earlier = [await createBackup({ verify: false }), await createBackup({ node: 'n1', verify: false })];
+    const restored = { ...ORIGINAL_CLUSTER, lineage: 'g2-abcdef', former: [''] };
+    await runEtcdctl(replica, 'put', '/quorate/v1/outward/state', JSON.stringify(restored));
+    await expect.poll(listRepositories, POLL_OPTIONS).toMatchObject([{ isReadOnly: true }, { isReadOnly: true }]);
+    await deleteRecords();
+    // The new lineage creates its own password before it learns the earlier password.
+    await createBackup({ verify: false });
+    await expectJobSucceeds('vmBackups.scan', {});
+    await createBackup({ verify: false });
+    await createBackup({ node: 'n1', verify: false });
+    for (const id of earlier) {
+      await expect(mutate('vmBackupRepositories.prune', { id: (await getBackup(id)).repository })).rejects.toThrow(
+        'read-only',
+      );
+      expect(await expectJobSucceeds('vmBackups.delete', { id, confirm: 'web1' })).toMatchObject({ isDataKept: true });
+    }
+    expect(await expectJobSucceeds('vmBackups.scan', {})).toMatchObject({ found: 2 });
+    await expectJobSucceeds('vmBackups.restore', { id: earlier[0], as: 'inherited' });
   });
 });

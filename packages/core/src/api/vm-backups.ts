@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
+import { VerificationOutcomeSchema } from '../compute/backup-calls';
 import { ComputeNameSchema } from '../compute/vm';
 import { JobIdSchema } from './jobs';
 import { NicRequestSchema } from './vms';
@@ -23,11 +24,19 @@ export const VmBackupIdSchema = JobIdSchema;
  */
 const VerificationSchema = z.object({
   at: z.string(),
-  passed: z.boolean(),
+  outcome: VerificationOutcomeSchema.describe(
+    '`inconclusive` means that the data was restored, but that the guest showed no activity in the boot test.',
+  ),
   /** What the test observed, or why it failed. */
   message: z.string(),
   consoleText: z.string().describe('The last console output of the boot test. Empty for users with the viewer role.'),
 });
+
+/** A storage pool on a node, or the object store for cluster backups. Every node of a shared pool has access. */
+const LocationSchema = z.discriminatedUnion('kind', [
+  z.object({ kind: z.literal('node'), node: z.string(), pool: z.string() }),
+  z.object({ kind: z.literal('object-store'), isEncrypted: z.boolean() }),
+]);
 
 export const VmBackupSchema = z.object({
   id: z.string(),
@@ -35,24 +44,29 @@ export const VmBackupSchema = z.object({
   vm: z.string(),
   takenAt: z.string(),
   takenBy: z.string(),
+  policy: z.string().nullable().default(null).describe('The backup policy that created the backup.'),
+  copyOf: z.string().nullable().default(null).describe('The ID of the backup from which this backup was copied.'),
   /** True if the VM was running. The disks are then only crash-consistent, unless `wasFrozen` is true. */
   wasRunning: z.boolean(),
   /** True if the QEMU guest agent froze the guest's file systems for the backup. */
   wasFrozen: z.boolean().default(false),
-  /** The backup's location: a storage pool on a node, or the object store for cluster backups. */
-  place: z.discriminatedUnion('kind', [
-    z.object({ kind: z.literal('node'), node: z.string(), pool: z.string() }),
-    z.object({ kind: z.literal('object-store'), isEncrypted: z.boolean() }),
-  ]),
-  /**
-   * False if a scan found the backup and its manifest has no valid signature of this cluster, so that it could be
-   * forged.
-   */
+  place: LocationSchema,
+  repository: z.string().nullable().default(null).describe('The ID of the repository. Null for a backup of 0.3.2.'),
+  snapshotId: z
+    .string()
+    .nullable()
+    .default(null)
+    .describe('The ID of the restic snapshot. Null for a backup of 0.3.2.'),
+  isIncremental: z.boolean().default(false).describe('True if only the changed blocks were read.'),
+  readBytes: z.number().nullable().default(null).describe('Bytes read from the disks. Null for a backup of 0.3.2.'),
+  /** False for a backup of 0.3.2 that a scan found. Its manifest has no signature, so it could be forged. */
   isAuthenticated: z.boolean().default(true),
-  sizeBytes: z.number(),
+  sizeBytes: z
+    .number()
+    .describe('Bytes that the backup added to its destination, after deduplication and compression.'),
   cpus: z.number().int(),
   memoryBytes: z.number(),
-  disks: z.array(z.object({ sizeBytes: z.number(), virtualBytes: z.number(), sha256: z.string() })),
+  disks: z.array(z.object({ virtualBytes: z.number() })),
   /** The result of the boot test, or null if the backup was never tested. */
   verification: VerificationSchema.nullable(),
 });
@@ -68,8 +82,11 @@ export const ListVmBackupsOutputSchema = z.object({
 });
 export type ListVmBackupsOutput = z.infer<typeof ListVmBackupsOutputSchema>;
 
-export const TakeVmBackupInputSchema = z.object({
-  vm: ComputeNameSchema,
+/**
+ * Where to store backups. A directory, such as an NFS mount, is specified as a storage pool. Only administrators can
+ * create pools, so an operator cannot make a node write to an arbitrary path.
+ */
+export const VmBackupDestinationSchema = z.object({
   to: z
     .enum(['node', 'object-store'])
     .optional()
@@ -77,9 +94,29 @@ export const TakeVmBackupInputSchema = z.object({
       'Backup destination. By default, the object store for cluster backups is used. If no object store is configured, or if you specify a node or pool, the backup is stored on a node.',
     ),
   node: MemberNameSchema.optional().describe(
-    "Node that stores the backup. Default: the node with the most free space, other than the VM's own node.",
+    "Node that stores the backup. Default: a node other than the VM's own, preferably a node that already has a repository. Not needed for a shared pool.",
   ),
-  pool: ComputeNameSchema.optional().describe('Storage pool on the destination node. Default: `local`.'),
+  pool: ComputeNameSchema.optional().describe('Directory pool that stores the backup. Default: `local`.'),
+});
+export type VmBackupDestination = z.output<typeof VmBackupDestinationSchema>;
+
+const RetentionCountSchema = z.number().int().min(0).max(1_000);
+/** Which backups of each VM to keep. Periods use UTC, and periods without a backup are not counted. */
+export const VmBackupRetentionSchema = z.object({
+  newest: RetentionCountSchema.min(1).default(1).describe('Number of newest backups to keep.'),
+  hourly: RetentionCountSchema.default(0).describe('Number of hours for which to keep the newest backup.'),
+  daily: RetentionCountSchema.default(0).describe('Number of days for which to keep the newest backup.'),
+  weekly: RetentionCountSchema.default(0).describe('Number of weeks for which to keep the newest backup.'),
+  monthly: RetentionCountSchema.default(0).describe('Number of months for which to keep the newest backup.'),
+});
+
+export const TakeVmBackupInputSchema = z.object({
+  vm: ComputeNameSchema,
+  ...VmBackupDestinationSchema.shape,
+  full: z
+    .boolean()
+    .optional()
+    .describe('Read all data instead of only the changed blocks. The data is still deduplicated.'),
   verify: z
     .boolean()
     .default(true)
@@ -91,7 +128,12 @@ export type TakeVmBackupInput = z.output<typeof TakeVmBackupInputSchema>;
 export const VmBackupPayloadSchema = TakeVmBackupInputSchema.extend({
   verify: z.boolean().optional(),
   prove: z.boolean().default(true),
+  /** Accepted only in a job that was created by `policy:NAME`. */
+  policy: ComputeNameSchema.optional(),
+  /** Accepted only in a job of a policy or a schedule. The default is the retention of cluster backups. */
+  retention: VmBackupRetentionSchema.optional(),
 });
+export type VmBackupPayload = z.output<typeof VmBackupPayloadSchema>;
 
 export const OneVmBackupSchema = z.object({ id: VmBackupIdSchema });
 /** The 202 response: the job will carry out the request. */
@@ -136,11 +178,48 @@ export const DeleteVmBackupInputSchema = OneVmBackupSchema.extend({
 });
 export type DeleteVmBackupInput = z.output<typeof DeleteVmBackupInputSchema>;
 
-/**
- * The 202 response to a scan request. The job's result reports how many backups were `found`, how many more are
- * `unauthenticated`, and how many are `gone`.
- */
+export const CopyVmBackupInputSchema = OneVmBackupSchema.extend(VmBackupDestinationSchema.shape);
+export type CopyVmBackupInput = z.output<typeof CopyVmBackupInputSchema>;
+
+/** The 202 response to a scan request. The job's result has the schema `VmBackupScanResultSchema`. */
 export const ScanVmBackupsOutputSchema = z.object({ jobId: JobIdSchema });
+export const VmBackupScanResultSchema = z.object({
+  found: z.number(),
+  /** The number of backups of 0.3.2 that were added, in addition to `found`. */
+  unauthenticated: z.number().default(0),
+  /** The number of restic snapshots without a valid manifest. They are not listed as backups. */
+  ignored: z.number().default(0),
+  /** The number of listed backups that no longer exist. */
+  gone: z.number(),
+  /** One message for each location that could not be scanned. */
+  unanswered: z.array(z.string()),
+});
+export type VmBackupScanResult = z.output<typeof VmBackupScanResultSchema>;
+
+/** A restic repository, which holds the backups of one project at one destination. */
+export const BackupRepositorySchema = z.object({
+  id: z.string(),
+  project: z.string(),
+  place: LocationSchema,
+  url: z.string().describe("The value for restic's `--repo` option. A relative path starts at the pool's directory."),
+  isReadOnly: z.boolean().describe('True if the repository was created before the cluster was restored or recovered.'),
+  createdAt: z.string(),
+  backupCount: z.number().int(),
+  sizeBytes: z.number().describe('The size after the last prune, plus the size of the backups since then.'),
+  prunedAt: z.string().nullable(),
+  lastCheck: z.object({ at: z.string(), isIntact: z.boolean(), readData: z.boolean(), output: z.string() }).nullable(),
+});
+export type BackupRepository = z.infer<typeof BackupRepositorySchema>;
+export const ListBackupRepositoriesOutputSchema = z.object({ repositories: z.array(BackupRepositorySchema) });
+
+export const OneBackupRepositorySchema = z.object({
+  id: z.string().regex(/^[0-9a-f]{12}$/, 'must be a repository ID of 12 hexadecimal digits'),
+});
+export const CheckBackupRepositoryInputSchema = OneBackupRepositorySchema.extend({
+  readData: z.boolean().default(false).describe('Read and verify all data, in addition to the structure.'),
+});
+export type CheckBackupRepositoryInput = z.output<typeof CheckBackupRepositoryInputSchema>;
+export const BackupRepositoryPasswordSchema = z.object({ id: z.string(), url: z.string(), password: z.string() });
 
 /**
  * Returns the backups that become inaccessible without this node, because they are in one of its unshared pools.

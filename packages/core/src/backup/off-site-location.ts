@@ -36,5 +36,8 @@ export const getLineageFolder = (
 /** Returns whether a catalog location is an object store rather than a replica. */
 export const isOffSite = (location: string): boolean => location.startsWith(SCHEME);
 
+/** Returns the lineage in a location name from `formatBucketLocation`. */
+export const getLocationLineage = (location: string): string => /#([a-z0-9-]+)$/.exec(location)?.[1] ?? '';
+
 /** Returns whether two locations differ at most in their lineage, so that access to one implies access to the other. */
 export const isSameBucket = (a: string, b: string): boolean => a.split('#')[0] === b.split('#')[0];

@@ -143,6 +143,10 @@ const KINDS = {
     refusal: 'describes the current contents of a storage pool or bucket; use "quorate vm backup scan" instead',
     secrets: ['disks'],
   },
+  'compute/backup-repositories': {
+    refusal: 'describes the current contents of a storage pool or bucket; use "quorate vm backup scan" instead',
+    secrets: ['password'],
+  },
   'compute/ssh-keys': { refusal: CREDENTIAL_REASON },
   'compute/scans': { is: 'own' },
   'compute/images': {

@@ -30,6 +30,7 @@ export type ComputeFacts = {
     readonly isFull: boolean;
   })[];
   POOL_UNUSABLE: readonly { readonly pool: string; readonly node: string; readonly reason: string }[];
+  VM_BACKUP_REPOSITORY_CORRUPT: readonly { readonly id: string; readonly location: string }[];
   VM_BACKUP_FAILED: readonly { readonly vm: string; readonly reason: string }[];
   /** `dueAtMs` is the first time of the schedule since which the VM has not been backed up. */
   VM_BACKUP_OVERDUE: readonly { readonly vm: string; readonly schedule: string; readonly dueAtMs: number }[];
@@ -117,6 +118,15 @@ export const computeMessages = {
     evidence: describeFirst(directories, (entry) => `${describeDirectory(entry)}: ${shorten(entry.reason)}`),
     remedy:
       "On the node, check that the pool's file system is mounted and responds, and that Quorate can access the directory. The pool then becomes usable automatically.",
+    subject: null,
+  }),
+  VM_BACKUP_REPOSITORY_CORRUPT: (repositories) => ({
+    severity: 'warning',
+    title: 'A repository of VM backups failed its check.',
+    why: 'Existing backups in the repository may not be restorable, and new backups can refer to the corrupt data.',
+    evidence: describeFirst(repositories, ({ id, location }) => `repository ${id} in ${location}`),
+    remedy:
+      'Back up the VMs to another destination. Repair the repository with restic, and then run "quorate vm backup repository check ID".',
     subject: null,
   }),
   VM_BACKUP_FAILED: (vms) => ({

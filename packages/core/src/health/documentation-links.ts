@@ -42,6 +42,7 @@ export const healthCheckDocumentationLinks = {
   NODE_WATCHDOG_FAILED: 'guides/vm-high-availability#use-a-watchdog-device',
   POOL_NEARLY_FULL: 'guides/storage-and-images#health-checks',
   POOL_UNUSABLE: 'guides/storage-and-images#health-checks',
+  VM_BACKUP_REPOSITORY_CORRUPT: 'guides/vm-backup-repositories#check-a-repository',
   VM_BACKUP_FAILED: 'guides/vm-backups#health-checks',
   VM_BACKUP_OVERDUE: 'guides/vm-backups#health-checks',
   FILES_UNDER_REPLICATED: 'guides/replicated-files#troubleshooting',

@@ -68,6 +68,9 @@ export const BUILT_IN_KINDS = {
   'vm.backup': COMPUTE,
   'vm.backup-prove': COMPUTE,
   'vm.backup-scan': COMPUTE,
+  'vm.backup-check': COMPUTE,
+  'vm.backup-prune': COMPUTE,
+  'vm.backup-copy': { ...COMPUTE, command: 'quorate vm backup copy' },
   'vm.backup-delete': { ...COMPUTE, command: 'quorate vm backup delete', isDestructive: true },
 } as const satisfies Record<string, KindRule>;
 export type BuiltInKind = keyof typeof BUILT_IN_KINDS;

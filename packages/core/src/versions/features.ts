@@ -8,8 +8,8 @@ import { AppError } from '../errors/app-error';
 
 /** The Quorate version that introduced each feature. */
 export const features = {
-  /** VM backups include the cloud-init seed: an older replica would restore the seed as a second disk. */
-  'seed-in-vm-backups': '0.4.0',
+  /** VM backups in restic repositories: an older replica cannot read their records or restore them. */
+  'restic-vm-backups': '0.4.0',
   /**
    * Allow and deny rules for networks: an older replica would not send them to nodes, and would keep them when it
    * deletes a network.

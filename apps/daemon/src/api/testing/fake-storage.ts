@@ -6,6 +6,7 @@ import type { VmBackup } from '@quorate/core/api/vm-backups';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ApiServices } from '../../platform/rpc/services';
 
+const REPOSITORY_ID = '3fa85f645717';
 const GIB = 1024 ** 3;
 const NODES = ['quorate-0', 'quorate-1', 'quorate-2'];
 
@@ -176,7 +177,7 @@ export const fakeVmBackups = (hasSampleData = false, job = defaultJob): ApiServi
   const backups = new Map<string, VmBackup>();
   const verification = (passed: boolean, message: string) => ({
     at: new Date().toISOString(),
-    passed,
+    outcome: passed ? ('passed' as const) : ('failed' as const),
     message,
     consoleText: passed ? 'web1 login: ' : '',
   });
@@ -187,12 +188,18 @@ export const fakeVmBackups = (hasSampleData = false, job = defaultJob): ApiServi
     );
   const addBackup = (vm: string, overrides: Partial<VmBackup> = {}): string => {
     const id = `backup${String(backups.size).padStart(6, '0')}`;
-    const disks = [{ sizeBytes: GIB / 2, virtualBytes: 8 * GIB, sha256: '5f1c2d3e4a5b6c7d'.repeat(4) }];
+    const disks = [{ virtualBytes: 8 * GIB }];
     const defaults = {
       takenAt: new Date().toISOString(),
       takenBy: 'ada',
       wasRunning: true,
       wasFrozen: false,
+      policy: null,
+      copyOf: null,
+      repository: REPOSITORY_ID,
+      snapshotId: '5f1c2d3e4a5b6c7d'.repeat(4),
+      isIncremental: false,
+      readBytes: GIB,
       sizeBytes: GIB / 2,
       cpus: 1,
       memoryBytes: GIB / 4,
@@ -217,6 +224,9 @@ export const fakeVmBackups = (hasSampleData = false, job = defaultJob): ApiServi
       place: { kind: 'object-store', isEncrypted: false },
       verification: null,
       isAuthenticated: false,
+      repository: null,
+      snapshotId: null,
+      readBytes: null,
     });
   }
   return {
@@ -236,6 +246,10 @@ export const fakeVmBackups = (hasSampleData = false, job = defaultJob): ApiServi
       backups.set(id, { ...find(backups, id), verification: passedVerification() });
       return { id, jobId: await job('vm.backup-prove', { id }) };
     },
+    copy: async ({ id }) => ({
+      id: addBackup(find(backups, id).vm, { copyOf: id, verification: null }),
+      jobId: await job('vm.backup-copy', { id }),
+    }),
     scan: async () => ({ jobId: await job('vm.backup-scan', {}) }),
     remove: async ({ id, confirm }) => {
       if (confirm !== find(backups, id).vm)
@@ -248,5 +262,35 @@ export const fakeVmBackups = (hasSampleData = false, job = defaultJob): ApiServi
   };
 };
 
+/** Creates a fake service for backup repositories. */
+export const fakeBackupRepositories = (
+  hasSampleData = false,
+  job = defaultJob,
+): ApiServices['vmBackupRepositories'] => {
+  const repository = {
+    id: REPOSITORY_ID,
+    project: 'default',
+    place: { kind: 'node', node: 'quorate-1', pool: 'local' },
+    url: 'restic/default.example',
+    isReadOnly: false,
+    createdAt: new Date().toISOString(),
+    backupCount: 2,
+    sizeBytes: GIB,
+    prunedAt: null,
+    lastCheck: null,
+  } as const;
+  return {
+    list: async () => ({ repositories: hasSampleData ? [repository] : [] }),
+    check: async ({ id }) => ({ id, jobId: await job('vm.backup-check', { id }) }),
+    prune: async (id) => ({ id, jobId: await job('vm.backup-prune', { id }) }),
+    exportPassword: async (id) => ({ id, url: repository.url, password: '0123456789abcdef'.repeat(4) }),
+  };
+};
+
 /** Creates the three storage services without sample data. */
-export const fakeStorage = () => ({ images: fakeImages(), pools: fakePools(), vmBackups: fakeVmBackups() });
+export const fakeStorage = () => ({
+  images: fakeImages(),
+  pools: fakePools(),
+  vmBackups: fakeVmBackups(),
+  vmBackupRepositories: fakeBackupRepositories(),
+});

@@ -105,7 +105,8 @@ export const startComputeModule = (
   return {
     nodeApi: nodes.endpoints,
     // A cluster that is known to have no nodes has no VMs, and does not need to load the VM cache.
-    metricsText: async () => (nodes.last()?.length === 0 ? '' : vms.metricsText()),
+    metricsText: async () =>
+      nodes.last()?.length === 0 ? '' : (await Promise.all([vms.metricsText(), backups.metricsText()])).join(''),
     jobKinds: withDirectoryScans([directoryScan, ...pools.kinds, ...catalogs.kinds, ...backups.kinds, ...vms.kinds]),
     services: {
       consoles: createConsolesService(context, links),
@@ -116,6 +117,7 @@ export const startComputeModule = (
       pools: pools.pools,
       resources: createResourceRegistry(context, store),
       sshKeys,
+      vmBackupRepositories: backups.repositoriesApi,
       vmBackups: backups.api,
       vms: vms.vms,
     },

@@ -1,5 +1,5 @@
 import type { RecordDecoders } from '../../platform/store/record-decoders';
-import { vmBackupCodec } from './backups/store';
+import { repositoryCodec, vmBackupCodec } from './backups/store';
 import { catalogCodec } from './catalogs/store';
 import { networkRulesCodec } from './networks/rules-store';
 import { networkCodec } from './networks/store';
@@ -14,6 +14,7 @@ export const computeRecords = {
   'compute/network-rules': networkRulesCodec.decode,
   'compute/pools': poolCodec.decode,
   'compute/vm-backups': vmBackupCodec.decode,
+  'compute/backup-repositories': repositoryCodec.decode,
   'compute/catalogs': catalogCodec.decode,
   'compute/images': imageCodec.decode,
   'compute/nodes': nodeCodec.decode,

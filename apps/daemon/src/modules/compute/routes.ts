@@ -1,5 +1,5 @@
 import { t } from '../../platform/rpc/init';
-import { vmBackupsRouter } from './backups/router';
+import { vmBackupRepositoriesRouter, vmBackupsRouter } from './backups/router';
 import { imageCatalogsRouter } from './catalogs/router';
 import { networksRouter } from './networks/router';
 import { nodesRouter } from './nodes/router';
@@ -17,6 +17,7 @@ export const computeRoutes = {
   imageCatalogs: imageCatalogsRouter,
   vms: vmsRouter,
   vmBackups: t.mergeRouters(vmBackupsRouter, restoreInPlaceRouter),
+  vmBackupRepositories: vmBackupRepositoriesRouter,
   nodes: nodesRouter,
   networks: networksRouter,
   sshKeys: sshKeysRouter,

@@ -27,7 +27,7 @@ export const isRetryableVmJobError = ({ code, data }: AppError): boolean =>
   typeof data.isFinal === 'boolean'
     ? !data.isFinal
     : getErrorDefinition(code).http === 503 ||
-      ['TIMEOUT', 'HOST_UNREACHABLE', 'FILE_UNAVAILABLE', 'CLONE_SUSPENDED'].includes(code);
+      ['TIMEOUT', 'HOST_UNREACHABLE', 'FILE_UNAVAILABLE', 'CLONE_SUSPENDED', 'REPOSITORY_LOCKED'].includes(code);
 
 /** Declares a job kind with the default retry policy. Errors that are not transient are marked as final. */
 export const defineVmJobKind = <S extends z.ZodType>({ run, ...kind }: JobKind<S, BuiltInKind>): DeclaredJobKind =>

@@ -254,7 +254,7 @@ const BackupRow = ({ backup, showVmName, onAction }: RowProps) => {
 /** Shows the result of a backup's boot test. */
 export const VerificationMark = ({ backup: { verification } }: { readonly backup: VmBackup }) => {
   if (verification === null) return <StatusLabel tone="neutral">not verified</StatusLabel>;
-  return verification.passed ? (
+  return verification.outcome === 'passed' ? (
     <StatusLabel tone="ok">verified</StatusLabel>
   ) : (
     <StatusLabel tone="critical">verification failed</StatusLabel>

@@ -17,7 +17,7 @@ import { fakeDiagnostics, fakeKv } from '../fake-kv-diagnostics';
 import { fakeNetworks } from '../fake-networks';
 import { fakeNodes } from '../fake-nodes';
 import { fakeServices } from '../fake-services';
-import { fakeImages, fakePools, fakeVmBackups } from '../fake-storage';
+import { fakeBackupRepositories, fakeImages, fakePools, fakeVmBackups } from '../fake-storage';
 import { upgradeStatus } from '../fake-upgrade';
 import { fakeVms } from '../fake-vms';
 import { createFakeBackups } from './backups';
@@ -118,6 +118,7 @@ export const startFakeReplica = async (options: FakeReplicaOptions): Promise<Fak
     networks: fakeNetworks(hasSampleData),
     images: fakeImages(hasSampleData),
     pools: fakePools(hasSampleData),
+    vmBackupRepositories: fakeBackupRepositories(hasSampleData),
     vmBackups: fakeVmBackups(hasSampleData),
     vms: fakeVms(hasSampleData),
     nodes: fakeNodes(hasSampleData),

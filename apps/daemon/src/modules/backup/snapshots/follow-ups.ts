@@ -255,6 +255,8 @@ export const createVmBackupSettings = (context: SnapshotContext) => {
         current: toVmLocation(current),
         former: former.map(toVmLocation),
         open: () => connectToBucket(context, s3),
+        /** Returns the address and the credentials with which a node accesses the bucket. */
+        readSettings: () => readBucketSettings(context, s3),
         claim,
       };
     },
@@ -294,24 +296,26 @@ const getBucketLocations = async (
 
 /** Connects to the object store. The credentials are read on every call, because they may have been rotated. */
 export const connectToBucket = async (
-  { clusterKey, proxySettings }: Pick<SnapshotContext, 'clusterKey' | 'proxySettings'>,
+  context: Pick<SnapshotContext, 'clusterKey' | 'proxySettings'>,
   s3: S3Config,
-): Promise<ObjectStore> => {
+): Promise<ObjectStore> =>
+  openObjectStore({ ...(await readBucketSettings(context, s3)), proxySettings: context.proxySettings });
+
+const readBucketSettings = async ({ clusterKey }: Pick<SnapshotContext, 'clusterKey'>, s3: S3Config) => {
   const { secret_access_key: inlineSecret, secret_access_key_path: path = '' } = s3;
   const secret =
     inlineSecret === undefined
       ? (await readConfiguredFile('secret_access_key_path', path)).trim()
       : decryptPolicySecret(clusterKey, inlineSecret, 's3');
-  return openObjectStore({
+  return {
     endpoint: s3.endpoint,
     bucket: s3.bucket,
     region: s3.region,
     accessKeyId: s3.access_key_id,
     secretAccessKey: secret,
     pathStyle: s3.path_style,
-    proxySettings,
     caPem: s3.ca_file === undefined ? null : await readConfiguredFile('ca_file', s3.ca_file),
-  });
+  };
 };
 
 const readConfiguredFile = (key: keyof S3Config, path: string): Promise<string> =>

@@ -1,163 +1,173 @@
-/**
- * The operations on VM backups. The API calls most of them, and the VM service calls `getVmTemplate` and `restoreDisks`
- * to restore a backup.
- */
+/** The API operations on VM backups and their repositories. An operation that takes time enqueues a job. */
+import type { EnqueueJob } from '@quorate/core/api/jobs';
 import {
+  type BackupRepository,
+  type CheckBackupRepositoryInput,
+  type CopyVmBackupInput,
   type DeleteVmBackupInput,
   type ListVmBackupsInput,
   type ListVmBackupsOutput,
-  type RestoreSource,
   type TakeVmBackupInput,
   VM_BACKUP_KIND,
   type VmBackup,
   type VmBackupTask,
 } from '@quorate/core/api/vm-backups';
-import type { Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { requireFeature } from '@quorate/core/versions/features';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
-import type { JobRun } from '../../jobs/job-kind';
 import { buildVmJob } from '../vm-job';
-import { chooseLocation, vmNotFoundError } from './backup-jobs';
+import { planBackup, planCopy } from './backup-jobs';
 import type { BackupsDeps } from './deps';
-import { backupNotFoundError, findCompleteBackup, releaseBackup, updateBackupRecord } from './maintenance';
-import { copyDisksToNode } from './storage';
-import { selectDiskEntries, type VmBackupRecord } from './store';
+import { backupNotFoundError, findCompleteBackup } from './maintenance';
+import { getPassword, getRepository, isWritable } from './repositories';
+import { listDisks } from './restore';
+import { type BackupLocation, getVerification, isAuthenticated, type VmBackupRecord } from './store';
 
-/** Creates the VM backup operations. Those that change a backup enqueue a job and return its ID. */
-export const createVmBackups = (deps: BackupsDeps) => {
-  const enqueue = async (
-    job: ReturnType<typeof buildVmJob>,
-    { actor, idempotency, signal }: AuditedMutationContext,
-  ): Promise<string> => {
-    return (
-      await deps.queue.jobFactory.enqueue(job, {
-        by: actor.name,
-        idempotencyKey: idempotency.seed(job.kind).toString('hex'),
-        signal,
-      })
-    ).job.id;
-  };
-  return {
-    list: async ({ vm }: ListVmBackupsInput, signal: AbortSignal): Promise<ListVmBackupsOutput> => {
-      const found =
-        vm === undefined
-          ? (await deps.store.all(signal)).map(({ value }) => value)
-          : await deps.index.readByVmName(vm, signal);
-      const records = found.filter(({ phase }) => phase === 'kept');
-      const all = records.sort((a, b) => b.takenAtMs - a.takenAtMs).map(toApiBackup);
-      return {
-        backups: all.filter((backup) => backup.isAuthenticated),
-        unauthenticated: all.filter((backup) => !backup.isAuthenticated),
-      };
-    },
-    /** Returns a complete backup. Throws `NOT_FOUND`. */
-    get: async (id: string, signal: AbortSignal): Promise<VmBackup> =>
-      toApiBackup(await findCompleteBackup(deps, id, signal)),
-    /** Enqueues a backup job. Throws `NOT_FOUND` and the errors of `chooseLocation`. */
-    create: async (request: TakeVmBackupInput, mutation: AuditedMutationContext): Promise<VmBackupTask> => {
-      const vm = (await deps.vms.get(request.vm, mutation.signal))?.value;
-      if (vm === undefined) throw vmNotFoundError(request.vm);
-      await chooseLocation(deps, { request, vm }, mutation.signal);
-      mutation.audit.change({ target: request.vm });
-      // A replica that runs 0.3.2 may execute the job, and it rejects the field `verify`.
-      const { verify: prove, ...destination } = request;
-      const jobId = await enqueue(
-        buildVmJob(VM_BACKUP_KIND, JSON.parse(JSON.stringify({ ...destination, prove }))),
-        mutation,
-      );
-      return { id: jobId, jobId };
-    },
-    /** Enqueues a verification job. Throws `NOT_FOUND`. */
-    verify: async (id: string, mutation: AuditedMutationContext): Promise<VmBackupTask> => {
-      await findCompleteBackup(deps, id, mutation.signal);
-      mutation.audit.change({ target: id });
-      return { id, jobId: await enqueue({ ...buildVmJob('vm.backup-prove', { id }), uniqueKey: id }, mutation) };
-    },
-    /** Enqueues a scan for backups. Throws `CONFLICT` while a replica runs a version that trusts every manifest. */
-    scan: async (mutation: AuditedMutationContext) => {
-      requireFeature('authenticated-vm-backups', deps.observer.feed.get().members);
-      return { jobId: await enqueue(buildVmJob('vm.backup-scan', {}), mutation) };
-    },
-    /** Enqueues a deletion job. Throws `NOT_FOUND`, `CONFIRMATION_REQUIRED` or `IN_USE`. */
-    remove: (input: DeleteVmBackupInput, mutation: AuditedMutationContext): Promise<VmBackupTask> =>
-      remove(deps, input, mutation),
-    /**
-     * Returns the configuration for a VM that is restored from the backup. Throws `NOT_FOUND` or
-     * `BACKUP_UNAUTHENTICATED`.
-     */
-    getVmTemplate: async (source: RestoreSource, signal: AbortSignal) => {
-      const record = await findRestorable(deps, source, signal);
-      return {
-        ...record.vm,
-        isAuthenticated: !record.isUnauthenticated,
-        disks: selectDiskEntries(record, record.disks),
-      };
-    },
-    /** Writes the backup's disks to these volumes, followed by its seed if it includes one. */
-    restoreDisks: async (
-      { node, volumes, ...source }: RestoreSource & { readonly node: string; readonly volumes: readonly Volume[] },
-      run: JobRun,
-    ): Promise<void> => {
-      const backup = await findRestorable(deps, source, run.signal);
-      // Mark the backup as in use, so that it is neither pruned nor deleted, even between two attempts.
-      const mutation = (current: VmBackupRecord) =>
-        current.work === null ? { ...current, work: { jobId: run.id, scratch: null } } : undefined;
-      const record = (await updateBackupRecord(deps, { record: backup, change: mutation }, run.signal)) ?? backup;
-      await copyDisksToNode(deps, { record, node, volumes }, run);
-      if (record.work?.jobId === run.id) await releaseBackup(deps, record, run.signal);
-    },
-  };
+const enqueueJob = async (
+  { queue }: BackupsDeps,
+  job: EnqueueJob,
+  { actor, idempotency, signal }: AuditedMutationContext,
+): Promise<string> => {
+  const idempotencyKey = idempotency.seed(job.kind).toString('hex');
+  return (await queue.jobFactory.enqueue(job, { by: actor.name, idempotencyKey, signal })).job.id;
 };
 
-const findRestorable = async (
-  deps: BackupsDeps,
-  { id, allowUnauthenticated }: RestoreSource,
-  signal: AbortSignal,
-): Promise<VmBackupRecord> => {
-  const record = await findCompleteBackup(deps, id, signal);
-  if (!record.isUnauthenticated || allowUnauthenticated === true) return record;
-  throw new AppError('BACKUP_UNAUTHENTICATED', {
-    message: `the manifest of VM backup ${id} does not have a valid signature from this cluster`,
-    data: { id },
-  });
-};
-
-const toApiBackup = ({
-  id,
-  vm,
-  takenAtMs,
-  takenBy,
-  wasRunning,
-  wasFrozen = false,
-  place,
-  disks,
-  proof,
-  isUnauthenticated,
-}: VmBackupRecord): VmBackup => ({
-  ...{
-    id,
-    vm: vm.name,
-    takenAt: new Date(takenAtMs).toISOString(),
-    takenBy,
-    wasRunning,
-    wasFrozen,
-    cpus: vm.cpus,
-    memoryBytes: vm.memoryBytes,
+/** Creates the operations on backups. */
+export const createVmBackups = (deps: BackupsDeps) => ({
+  list: async ({ vm }: ListVmBackupsInput, signal: AbortSignal): Promise<ListVmBackupsOutput> => {
+    const found =
+      vm === undefined
+        ? (await deps.store.all(signal)).map(({ value }) => value)
+        : await deps.index.readByVmName(vm, signal);
+    const records = found.filter(({ phase }) => phase === 'kept');
+    const all = records.sort((a, b) => b.takenAtMs - a.takenAtMs).map(toApiBackup);
+    return {
+      backups: all.filter((backup) => backup.isAuthenticated),
+      unauthenticated: all.filter((backup) => !backup.isAuthenticated),
+    };
   },
-  verification: proof && { at: proof.at, passed: proof.isGood, message: proof.words, consoleText: proof.consoleText },
-  place:
-    place.kind === 'node'
-      ? { ...place, pool: place.pool.name }
-      : { kind: place.kind, isEncrypted: disks.every(({ key }) => key !== null) },
-  isAuthenticated: !isUnauthenticated,
-  sizeBytes: disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
-  disks: selectDiskEntries({ vm }, disks).map(({ sizeBytes, virtualBytes, sha256 }) => ({
-    sizeBytes,
-    virtualBytes,
-    sha256,
-  })),
+  /** Returns a complete backup. Throws `NOT_FOUND`. */
+  get: async (id: string, signal: AbortSignal): Promise<VmBackup> =>
+    toApiBackup(await findCompleteBackup(deps, id, signal)),
+  /** Enqueues a backup job. Throws the errors of `planBackup`. */
+  create: async (request: TakeVmBackupInput, mutation: AuditedMutationContext): Promise<VmBackupTask> => {
+    await planBackup(deps, request, mutation.signal);
+    mutation.audit.change({ target: request.vm });
+    const jobId = await enqueueJob(deps, buildVmJob(VM_BACKUP_KIND, JSON.parse(JSON.stringify(request))), mutation);
+    return { id: jobId, jobId };
+  },
+  /** Enqueues a copy job, and returns the ID of the copy. Throws the errors of `planCopy`. */
+  copy: async (request: CopyVmBackupInput, mutation: AuditedMutationContext): Promise<VmBackupTask> => {
+    const { target, copyOf } = await planCopy(deps, request, mutation.signal);
+    const { place } = target;
+    const destination: Record<string, string> =
+      place.kind === 'node' ? { node: place.node, pool: place.pool.name } : { to: place.kind };
+    mutation.audit.change({ target: request.id, after: destination });
+    const job = buildVmJob('vm.backup-copy', { id: request.id, ...destination });
+    const jobId = await enqueueJob(deps, { ...job, uniqueKey: `${copyOf}/${target.id}` }, mutation);
+    return { id: jobId, jobId };
+  },
+  /** Enqueues a verification job. Throws `NOT_FOUND`. */
+  verify: async (id: string, mutation: AuditedMutationContext): Promise<VmBackupTask> => {
+    await findCompleteBackup(deps, id, mutation.signal);
+    mutation.audit.change({ target: id });
+    return { id, jobId: await enqueueJob(deps, { ...buildVmJob('vm.backup-prove', { id }), uniqueKey: id }, mutation) };
+  },
+  /** Enqueues a scan for backups. Throws `CONFLICT` while a replica runs a version that trusts every manifest. */
+  scan: async (mutation: AuditedMutationContext) => {
+    requireFeature('authenticated-vm-backups', deps.observer.feed.get().members);
+    return { jobId: await enqueueJob(deps, buildVmJob('vm.backup-scan', {}), mutation) };
+  },
+  /** Enqueues a deletion job. Throws `NOT_FOUND`, `CONFIRMATION_REQUIRED` or `IN_USE`. */
+  remove: (input: DeleteVmBackupInput, mutation: AuditedMutationContext): Promise<VmBackupTask> =>
+    remove(deps, input, mutation),
 });
+
+/** Creates the operations on repositories. Those with an ID throw `NOT_FOUND`. */
+export const createRepositoriesApi = (deps: BackupsDeps) => ({
+  /** Lists the repositories, oldest first. An empty repository is omitted if the cluster can no longer write to it. */
+  list: async (signal: AbortSignal): Promise<{ repositories: BackupRepository[] }> => {
+    const repositories: BackupRepository[] = [];
+    for (const { value } of await deps.repositories.all(signal)) {
+      const { id, project, url, createdAt, sizeBytes, prunedAt, lastCheck } = value;
+      const backupCount = (await deps.index.listInRepository(id, signal)).filter(
+        ({ phase }) => phase === 'kept',
+      ).length;
+      const isReadOnly = !(await isWritable(deps, value, signal));
+      if (backupCount === 0 && isReadOnly) continue;
+      const place = toApiLocation(value.place, true);
+      repositories.push({
+        id,
+        project,
+        place,
+        url,
+        isReadOnly,
+        createdAt,
+        backupCount,
+        sizeBytes,
+        prunedAt,
+        lastCheck,
+      });
+    }
+    return { repositories: repositories.sort((a, b) => a.createdAt.localeCompare(b.createdAt)) };
+  },
+  check: async (
+    { id, readData }: CheckBackupRepositoryInput,
+    mutation: AuditedMutationContext,
+  ): Promise<VmBackupTask> => {
+    await getRepository(deps, id, mutation.signal);
+    mutation.audit.change({ target: id });
+    const job = { ...buildVmJob('vm.backup-check', { id, readData }), uniqueKey: `${id}/${readData}` };
+    return { id, jobId: await enqueueJob(deps, job, mutation) };
+  },
+  /** Throws `CONFLICT` for a read-only repository. */
+  prune: async (id: string, mutation: AuditedMutationContext): Promise<VmBackupTask> => {
+    if (!(await isWritable(deps, await getRepository(deps, id, mutation.signal), mutation.signal)))
+      throw new AppError('CONFLICT', {
+        message: `backup repository ${id} is read-only, because it predates a cluster restore or its location was removed`,
+        hint: "When no cluster needs its backups anymore, delete the repository's directory or bucket prefix.",
+      });
+    mutation.audit.change({ target: id });
+    return { id, jobId: await enqueueJob(deps, { ...buildVmJob('vm.backup-prune', { id }), uniqueKey: id }, mutation) };
+  },
+  exportPassword: async (id: string, { audit, signal }: AuditedMutationContext) => {
+    const record = await getRepository(deps, id, signal);
+    audit.change({ target: id });
+    return { id, url: record.url, password: getPassword(deps, record) };
+  },
+});
+
+const toApiLocation = (place: BackupLocation, isEncrypted: boolean): VmBackup['place'] =>
+  place.kind === 'node'
+    ? { kind: place.kind, node: place.node, pool: place.pool.name }
+    : { kind: place.kind, isEncrypted };
+
+const toApiBackup = (record: VmBackupRecord): VmBackup => {
+  const restic = record.v === 2 ? record : undefined;
+  const content = restic?.content;
+  const disks = listDisks(record);
+  return {
+    id: record.id,
+    vm: record.vm.name,
+    takenAt: new Date(record.takenAtMs).toISOString(),
+    takenBy: record.takenBy,
+    policy: restic?.policy ?? null,
+    copyOf: restic?.copyOf ?? null,
+    wasRunning: record.wasRunning,
+    wasFrozen: content?.wasFrozen ?? false,
+    place: toApiLocation(record.place, record.v === 2 || record.disks.every(({ key }) => key !== null)),
+    repository: restic?.repository ?? null,
+    snapshotId: content?.snapshotId ?? null,
+    isIncremental: content?.isIncremental ?? false,
+    readBytes: content?.readBytes ?? null,
+    isAuthenticated: isAuthenticated(record),
+    sizeBytes: content?.storedBytes ?? disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
+    cpus: record.vm.cpus,
+    memoryBytes: record.vm.memoryBytes,
+    disks: disks.map(({ virtualBytes }) => ({ virtualBytes })),
+    verification: getVerification(record),
+  };
+};
 
 const remove = async (
   { queue, store }: BackupsDeps,
@@ -173,7 +183,7 @@ const remove = async (
       throw new AppError('CONFIRMATION_REQUIRED', {
         message: `to delete this backup, enter the name of its VM (${record.vm.name}) as confirmation`,
       });
-    audit.change({ target: id, before: toApiBackup({ ...record, proof: null }) });
+    audit.change({ target: id, before: { ...toApiBackup(record), verification: null } });
     if (record.work !== null && !(await jobFactory.isOver(record.work.jobId, signal))) {
       if (record.phase === 'deleting') return { id, jobId: record.work.jobId };
       throw new AppError('IN_USE', {

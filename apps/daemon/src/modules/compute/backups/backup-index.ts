@@ -8,7 +8,7 @@ import { createIndexedCopy } from '../../../platform/resources/indexed-copy';
 import type { Resources } from '../../../platform/resources/resource-store';
 import { keysForKind } from '../../../platform/store/keys';
 import { tryDecode } from '../../../platform/store/records';
-import { createVmBackupsStore, type VmBackupRecord, vmBackupCodec } from './store';
+import { createVmBackupsStore, isAuthenticated, type VmBackupRecord, vmBackupCodec } from './store';
 
 const RECORDS_PER_BATCH = 50;
 
@@ -22,12 +22,15 @@ const toEntry = (kv: KeyValue, name: string) => {
     vmName: record.vm.name,
     takenAtMs: record.takenAtMs,
     phase: record.phase,
-    isAuthenticated: !record.isUnauthenticated,
+    isAuthenticated: isAuthenticated(record),
+    policy: record.v === 2 ? (record.policy ?? null) : null,
+    repository: record.v === 2 ? record.repository : null,
+    snapshotId: record.v === 2 ? (record.content?.snapshotId ?? null) : null,
     isInUse: record.work !== null,
   };
 };
 type Entry = NonNullable<ReturnType<typeof toEntry>>;
-type IndexName = 'vmId' | 'vmName' | 'flag';
+type IndexName = 'vmId' | 'vmName' | 'repository' | 'flag';
 
 /** Returns the index of a replica. The index is loaded by the first read. */
 export const getVmBackupIndex = memoizeByObject((resources: Resources) => {
@@ -38,10 +41,8 @@ export const getVmBackupIndex = memoizeByObject((resources: Resources) => {
     indexes: {
       vmId: ({ vmId }) => [vmId],
       vmName: ({ vmName }) => [vmName],
-      flag: ({ isInUse, isAuthenticated }) => [
-        ...(isInUse ? ['in-use'] : []),
-        ...(isAuthenticated ? [] : ['unsigned']),
-      ],
+      repository: ({ repository }) => (repository === null ? [] : [repository]),
+      flag: (entry) => [...(entry.isInUse ? ['in-use'] : []), ...(entry.isAuthenticated ? [] : ['unsigned'])],
     },
     onChange: () => undefined,
   });
@@ -61,6 +62,7 @@ export const getVmBackupIndex = memoizeByObject((resources: Resources) => {
   return {
     /** Returns the indexed fields of all backups. `name` is the backup's ID. */
     list: (signal: AbortSignal): Promise<readonly Entry[]> => sync(signal).then(copy.all),
+    listInRepository: (id: string, signal: AbortSignal) => sync(signal).then(() => copy.find('repository', id)),
     countAuthenticated: async (signal: AbortSignal): Promise<number> => {
       await sync(signal);
       return copy.all().length - copy.find('flag', 'unsigned').length;

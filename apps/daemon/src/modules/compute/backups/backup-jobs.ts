@@ -1,290 +1,300 @@
-/**
- * The jobs that create (`vm.backup`) and verify (`vm.backup-prove`) a VM backup. An attempt never resumes the work of
- * an earlier attempt. It deletes the partial files and copies the disks again.
- */
+/** The jobs that create (`vm.backup`), copy (`vm.backup-copy`) and verify (`vm.backup-prove`) a VM backup. */
 
-import { createHash } from 'node:crypto';
-import { Readable } from 'node:stream';
-import { LOCAL_POOL } from '@quorate/core/api/pools';
-import type { TakeVmBackupInput } from '@quorate/core/api/vm-backups';
+import type { CopyVmBackupInput, VmBackupDestination, VmBackupPayload } from '@quorate/core/api/vm-backups';
 import { backupCalls } from '@quorate/core/compute/backup-calls';
 import { listFirmwareKinds } from '@quorate/core/compute/firmware';
-import { volumeCalls } from '@quorate/core/compute/pool-calls';
-import { SEED_BYTES } from '@quorate/core/compute/seed-calls';
-import { getOwnedVolumes, type Volume } from '@quorate/core/compute/vm';
+import { repositoryCalls } from '@quorate/core/compute/repository-calls';
+import { getSlot } from '@quorate/core/compute/vm';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
-import { AppError } from '@quorate/core/errors/app-error';
-import { getLabelFields } from '@quorate/core/resources/metadata';
-import { findMembersWithoutFeature } from '@quorate/core/versions/features';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
+import { requireFeature } from '@quorate/core/versions/features';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import type { VmRecord } from '../vms/store';
 import type { BackupsDeps } from './deps';
 import { toBackupDevices } from './devices';
+import { chooseLocation, describeLocation, locationExists, noAccessError, requireUpgradedNode } from './locations';
 import {
+  applyRetention,
   backupNotFoundError,
+  CLEANUP_TIMEOUT_MS,
   cleanUpBackups,
-  completeFromManifest,
-  discardBackup,
+  completeBackup,
   findCompleteBackup,
-  releaseBackup,
+  recoverBackup,
+  rollBackBackup,
+  supersededError,
   updateBackupRecord,
+  withBackupInUse,
 } from './maintenance';
-import { requireClusterKey, writeManifest } from './manifest';
 import { reportBackupOutcome, reportFinalFailure } from './report-outcome';
-import { type BackupLocation, describeLocation, getBackupStorage, putDisk } from './storage';
 import {
-  backupFileName,
-  manifestFileName,
-  selectDiskEntries,
-  selectFirmwareEntries,
-  type VmBackupRecord,
-} from './store';
-import { CLEANUP_TIMEOUT_MS, listNodesByFreeSpace, verifyBackup } from './verification';
+  getRepository,
+  locateRepository,
+  type OpenRepository,
+  openRepository,
+  prepareRepository,
+  withNodeAccess,
+} from './repositories';
+import { getOwnerTag } from './repository-jobs';
+import { sortBackupFiles } from './restore';
+import type { Manifest, ResticBackupRecord, VmBackupRecord } from './store';
+import { verifyBackup } from './verification';
 
-/** The limit on the number of VM backups grows with the cluster, so that the default retention always fits. */
-const BACKUP_LIMIT = { atLeast: 5_000, perVm: 10 };
+/** The limit on the number of VM backups grows with the cluster, so that a typical retention always fits. */
+const BACKUP_LIMIT = { atLeast: 5_000, perVm: 50 };
 
-/**
- * Chooses where a backup is stored. The default is the object store if one is configured, and otherwise the pool of
- * another node.
- *
- * @throws AppError `INVALID_INPUT`, `NOT_FOUND`, `CONFLICT` or `NODE_UNSCHEDULABLE`.
- */
-export const chooseLocation = async (
-  deps: BackupsDeps,
-  { request, vm }: { readonly request: TakeVmBackupInput; readonly vm: VmRecord },
-  signal: AbortSignal,
-): Promise<BackupLocation> => {
-  const isNamed = request.node !== undefined || request.pool !== undefined;
-  if (request.to === 'object-store' && isNamed)
-    throw new AppError('INVALID_INPUT', {
-      message: 'a VM backup can be stored either in the object store or on a node, but not both',
-    });
-  const bucket = isNamed || request.to === 'node' ? null : await deps.policy.bucket(signal);
-  if (bucket !== null) return { kind: 'object-store', bucket: bucket.current.place };
-  if (request.to === 'object-store')
-    throw new AppError('CONFLICT', {
-      message: 'no object store is configured for this cluster',
-      hint: 'Configure an object store with "quorate backup policy set".',
-    });
-  const { pool, ready } = await listNodesByFreeSpace(deps, request.pool ?? LOCAL_POOL, signal);
-  const node =
-    request.node === undefined
-      ? ready.find(({ name }) => name !== vm.node)?.name
-      : pool.nodes.find((entry) => entry.node === request.node)?.node;
-  if (node !== undefined) return { kind: 'node', node, pool: pool.place };
-  throw new AppError('NODE_UNSCHEDULABLE', {
-    message: `${request.node === undefined ? `no ready node other than ${vm.node} has` : `node ${request.node} does not exist or does not have`} storage pool ${pool.place.name}`,
-    hint: `Add a node or configure an object store. You can use --node ${vm.node} to store the backup on the VM's own node, but the backup is then lost if that node fails.`,
-  });
-};
-
-/** Builds the `NOT_FOUND` error for a VM. */
-export const vmNotFoundError = (name: string): AppError =>
-  new AppError('NOT_FOUND', {
+const getVm = async ({ vms }: BackupsDeps, name: string, signal: AbortSignal): Promise<VmRecord> => {
+  const found = await vms.get(name, signal);
+  if (found !== null) return found.value;
+  throw new AppError('NOT_FOUND', {
     message: `VM ${name} does not exist`,
     hint: 'Run "quorate vm list" to list the VMs.',
     data: { name },
   });
+};
 
-/** Records which files will be written and where, so that they can be cleaned up after any crash. */
-const recordNewBackup = async (deps: BackupsDeps, request: TakeVmBackupInput, { id, fence, signal }: JobRun) => {
+/** Finds the VM and the location of a backup. Throws `NOT_FOUND`, `CONFLICT` and the errors of `chooseLocation`. */
+export const planBackup = async (
+  deps: BackupsDeps,
+  request: VmBackupDestination & { readonly vm: string },
+  signal: AbortSignal,
+) => {
+  requireFeature('restic-vm-backups', deps.observer.feed.get().members);
+  const vm = await getVm(deps, request.vm, signal);
+  await requireUpgradedNode(deps, vm.node, signal);
+  return { vm, place: await chooseLocation(deps, { destination: request, sourceNode: vm.node }, signal) };
+};
+
+const describeVm = ({ spec, metadata }: VmRecord): Manifest['vm'] => ({
+  id: spec.id,
+  name: spec.name,
+  cpus: spec.cpus,
+  memoryBytes: spec.memoryBytes,
+  placement: spec.placement,
+  settings: getVmSettings(spec),
+  ...getLabelFields(metadata),
+  networks: spec.nics.map(({ network }) => network.name),
+  devices: toBackupDevices(spec),
+  hasSeed: spec.seed !== null,
+  includesSeed: spec.seed !== null,
+  firmwareVolumes: listFirmwareKinds(spec),
+});
+
+/** Writes the first record of a backup. The allocation guard prevents a concurrent deletion of the destination pool. */
+const insertRecord = async (deps: BackupsDeps, record: ResticBackupRecord, signal: AbortSignal): Promise<void> => {
   const { store } = deps;
-  const [{ createdBy }, backupCount, vmCache] = await Promise.all([
-    deps.queue.jobs.show(id, signal),
-    deps.index.countAuthenticated(signal),
-    deps.vms.read(signal),
-  ]);
-  const limit = Math.max(BACKUP_LIMIT.atLeast, BACKUP_LIMIT.perVm * vmCache.all().length);
-  if (backupCount >= limit)
-    throw new AppError('QUOTA_EXCEEDED', {
-      message: `the limit of ${limit} VM backups has been reached`,
-      hint: 'Delete old backups with "quorate vm backup delete".',
-    });
   for (;;) {
     const { vms, allocationGuard } = await deps.vms.inventory(signal);
-    const vm = vms.find(({ value }) => value.spec.name === request.vm)?.value;
-    if (vm === undefined) throw vmNotFoundError(request.vm);
-    const { spec, node } = vm;
-    const versions = deps.observer.feed.get().members.map(({ quorateVersion }) => ({ version: quorateVersion }));
-    const seed =
-      findMembersWithoutFeature(
-        'seed-in-vm-backups',
-        versions.filter(({ version }) => version !== null),
-      ).length === 0
-        ? spec.seed
-        : null;
-    // The sizes of the volumes that are not disks are replaced when the copies exist.
-    const sources = getOwnedVolumes({ ...spec, seed, unusedDisks: [] }).map((volume, index) => ({
-      volume,
-      sizeBytes: spec.disks[index]?.sizeBytes ?? SEED_BYTES,
-    }));
-    const volumes = sources.map(
-      ({ volume }, index): Volume => ({
-        ...volume,
-        name: backupFileName({ id, fence }, `taken${index}.qcow2`),
-        format: 'qcow2',
-      }),
-    );
-    const { cpus, memoryBytes, name, placement } = spec;
-    const record: VmBackupRecord = {
-      ...{
-        v: 1,
-        id,
-        fence,
-        phase: 'taking',
-        takenAtMs: Math.round(deps.clock.now()),
-        takenBy: createdBy,
-        wasRunning: false,
-        proof: null,
-      },
-      vm: {
-        id: spec.id,
-        name,
-        cpus,
-        memoryBytes,
-        placement,
-        settings: getVmSettings(spec),
-        ...getLabelFields(vm.metadata),
-        networks: spec.nics.map(({ network }) => network.name),
-        devices: toBackupDevices(spec),
-        hasSeed: spec.seed !== null,
-        ...(seed !== null && { includesSeed: true }),
-        firmwareVolumes: listFirmwareKinds(spec),
-      },
-      disks: sources.map(({ sizeBytes }) => ({ sizeBytes: 0, virtualBytes: sizeBytes, sha256: '', key: null })),
-      place: await chooseLocation(deps, { request, vm }, signal),
-      work: { jobId: id, scratch: { node, volumes } },
-    };
-    const txn = {
-      compares: [store.unchanged(id, 0n), ...allocationGuard.compares],
-      then: [store.put(id, record), ...allocationGuard.then],
-    };
-    if ((await commit(deps, txn, { signal })).ok) return { record, node, volumes, seed };
-    if ((await store.get(id, signal)) !== null) throw supersededError();
+    const limit = Math.max(BACKUP_LIMIT.atLeast, BACKUP_LIMIT.perVm * vms.length);
+    if ((await deps.index.countAuthenticated(signal)) >= limit)
+      throw new AppError('QUOTA_EXCEEDED', {
+        message: `the limit of ${limit} VM backups has been reached`,
+        hint: 'Delete old backups with "quorate vm backup delete".',
+      });
+    if (!(await locationExists(deps, record.place, signal))) throw noAccessError(record.place);
+    const compares = [store.unchanged(record.id, 0n), ...allocationGuard.compares];
+    const then = [store.put(record.id, record), ...allocationGuard.then];
+    if ((await commit(deps, { compares, then }, { signal })).ok) return;
+    if ((await store.get(record.id, signal)) !== null) throw supersededError();
   }
 };
 
-const supersededError = (): AppError =>
-  new AppError('JOB_LEASE_LOST', { message: 'another job attempt has taken over this VM backup' });
+type NewBackup = {
+  readonly description: Pick<Manifest, 'copyOf' | 'policy' | 'takenAtMs' | 'takenBy' | 'vm'>;
+  readonly repository: OpenRepository;
+  readonly writeSnapshot: () => Promise<Pick<Manifest, 'content' | 'wasRunning'>>;
+};
 
-/**
- * Copies the disks to the backup location. The backup counts as complete once its record has the phase `kept`, and all
- * of its files are on disk by then.
- */
-const createBackup = async (deps: BackupsDeps, request: TakeVmBackupInput, run: JobRun): Promise<VmBackupRecord> => {
-  const { signal, progress: onProgress } = run;
-  const { record, node, volumes, seed } = await recordNewBackup(deps, request, run);
+/** Runs the steps that DESIGN.md lists, and rolls the backup back if a step fails. */
+const storeBackup = async (
+  deps: BackupsDeps,
+  { description, repository, writeSnapshot }: NewBackup,
+  { id, fence, signal }: JobRun,
+) => {
+  const record: ResticBackupRecord = {
+    ...description,
+    v: 2,
+    id,
+    fence,
+    phase: 'taking',
+    place: repository.place,
+    repository: repository.id,
+    wasRunning: false,
+    content: null,
+    verification: null,
+    work: { jobId: id, scratch: null },
+  };
+  await insertRecord(deps, record, signal);
+  deps.failpoint('vm-backup.recorded');
   try {
-    const { wasRunning, wasFrozen, virtualBytes } = await deps.links.call(
-      { node, call: backupCalls.take },
-      {
-        id: record.vm.id,
-        volumes: [...selectDiskEntries(record, volumes)],
-        firmware: selectFirmwareEntries(record, volumes),
-      },
-      { signal, onProgress },
-    );
-    const seedCopy = volumes.at(-1);
-    if (seed !== null && seedCopy !== undefined)
-      await deps.links.call({ node, call: volumeCalls.copy }, { from: seed, to: seedCopy }, { signal });
-    const disks: VmBackupRecord['disks'] = [];
-    for (const [index, volume] of volumes.entries()) {
-      const bytes = await deps.pools.readVolume({ node, volume }, signal);
-      const key = await putDisk(deps, { record, index, bytes }, run);
-      disks.push({
-        sizeBytes: bytes.sizeBytes,
-        virtualBytes: virtualBytes[index] ?? SEED_BYTES,
-        sha256: bytes.sha256(),
-        key,
-      });
-    }
-    const manifest = Buffer.from(
-      writeManifest({ ...record, wasRunning, wasFrozen, disks }, { key: requireClusterKey(deps), place: record.place }),
-    );
-    const sha256 = () => createHash('sha256').update(manifest).digest('hex');
-    await getBackupStorage(deps, record.place).put(
-      manifestFileName(record),
-      { sizeBytes: manifest.length, content: Readable.from([manifest]), sha256 },
-      run,
-    );
-    const change = (current: VmBackupRecord) =>
-      current.phase === 'taking' ? ({ ...current, phase: 'kept', wasRunning, wasFrozen, disks } as const) : undefined;
-    const completed = await updateBackupRecord(deps, { record, change }, signal);
-    if (completed === undefined) throw supersededError();
-    deps.events.record({
-      type: 'vm.backed-up',
-      subject: record.vm.name,
-      detail: `Created VM backup ${record.id} in ${describeLocation(record.place)}`,
-    });
-    return completed;
+    const stored = { ...record, ...(await writeSnapshot()) };
+    deps.failpoint('vm-backup.snapshot-stored');
+    const change = (current: VmBackupRecord) => (current.phase === 'taking' ? stored : undefined);
+    if ((await updateBackupRecord(deps, { record, change }, signal)) === undefined) throw supersededError();
+    deps.failpoint('vm-backup.snapshot-recorded');
+    return await completeBackup(deps, { record: stored, repository }, signal);
   } catch (error) {
-    // Roll back, unless the backup was completed by a write whose response was lost.
-    const cleanupSignal = AbortSignal.timeout(CLEANUP_TIMEOUT_MS);
-    await updateBackupRecord(
-      deps,
-      {
-        record,
-        change: (current) => (current.phase === 'kept' ? undefined : ({ ...current, phase: 'deleting' } as const)),
-      },
-      cleanupSignal,
-    )
-      .then((marked) => marked && discardBackup(deps, marked, cleanupSignal))
-      .catch(() => undefined);
+    await rollBackBackup(deps, record, AbortSignal.timeout(CLEANUP_TIMEOUT_MS)).catch(() => undefined);
     throw error;
   }
 };
 
-/**
- * Runs the job `vm.backup`. A backup that fails verification is kept. Throws `POOL_FULL`, and the errors of
- * `chooseLocation` and `runVerifyJob`.
- */
-export const runBackupJob = (deps: BackupsDeps, request: TakeVmBackupInput, run: JobRun) =>
-  reportBackupOutcome(deps, { vm: request.vm, run }, async () => {
-    const { id, signal } = run;
-    const found = (await deps.store.get(id, signal))?.value;
-    const before = found && (await completeFromManifest(deps, found, signal));
-    if (before !== undefined && before.phase !== 'kept') {
-      if (BigInt(before.fence) > BigInt(run.fence)) throw supersededError();
-      if (before.work?.jobId !== id) throw backupNotFoundError(id);
-      const marked = await updateBackupRecord(
-        deps,
-        {
-          record: before,
-          change: (current) => (current.phase === 'kept' ? undefined : ({ ...current, phase: 'deleting' } as const)),
-        },
-        signal,
-      );
-      if (marked === undefined)
-        throw new AppError('CONFLICT', {
-          message: 'the previous attempt to create this VM backup had not finished',
-          data: { isFinal: false },
-        });
-      await discardBackup(deps, marked, signal);
-    }
-    const record = before?.phase === 'kept' ? before : await createBackup(deps, request, run);
-    if (record.work?.jobId === id) await releaseBackup(deps, record, signal);
-    if (record.isUnauthenticated)
-      throw new AppError('BACKUP_UNAUTHENTICATED', {
-        message: `a previous attempt created VM backup ${id}, but its manifest does not have a valid signature`,
-        hint: `Create a new backup with "quorate vm backup create ${request.vm}".`,
-      });
+/** Returns the backup that an earlier attempt of the job stored, or null after removing what that attempt left. */
+const resumeEarlierAttempt = async (deps: BackupsDeps, { id, fence, signal }: JobRun) => {
+  const record = (await deps.store.get(id, signal))?.value;
+  if (record === undefined) return null;
+  if (record.phase === 'kept') return record;
+  if (BigInt(record.fence) > BigInt(fence)) throw supersededError();
+  if (record.work?.jobId !== id) throw backupNotFoundError(id);
+  return recoverBackup(deps, record, signal);
+};
+
+/** A backup that failed verification must not be the base of an incremental backup. */
+const hasLatestBackupFailed = async ({ index }: BackupsDeps, vmId: string, signal: AbortSignal): Promise<boolean> => {
+  const [latest] = (await index.readByVmId(vmId, signal)).sort((a, b) => b.takenAtMs - a.takenAtMs);
+  return latest?.v === 2 && latest.verification?.outcome === 'failed';
+};
+
+const createBackup = async (
+  deps: BackupsDeps,
+  request: VmBackupPayload & { readonly takenBy: string },
+  run: JobRun,
+) => {
+  const { signal, progress: onProgress } = run;
+  const { vm, place } = await planBackup(deps, request, signal);
+  const { node, spec } = vm;
+  const project = vm.metadata?.project ?? DEFAULT_PROJECT;
+  const repository = await prepareRepository(deps, { project, place, preferredNode: node }, signal);
+  const { policy, takenBy } = request;
+  const description = { vm: describeVm(vm), takenAtMs: Math.round(deps.clock.now()), takenBy, policy };
+  const input = {
+    id: spec.id,
+    slots: spec.disks.map(getSlot),
+    manifest: `${JSON.stringify({ id: run.id, ...description }, null, 2)}\n`,
+    timeMs: description.takenAtMs,
+    tags: [`quorate-backup=${run.id}`, getOwnerTag(repository.id)],
+    isFull: request.full || (await hasLatestBackupFailed(deps, spec.id, signal)),
+  };
+  const writeSnapshot = async () => {
+    const { wasRunning, ...content } = await withNodeAccess(
+      deps,
+      { repository, node, permission: 'append', run },
+      (access) =>
+        deps.links.call({ node, call: backupCalls.create }, { ...input, repository: access }, { signal, onProgress }),
+    );
+    return { wasRunning, content: { ...content, files: sortBackupFiles(description.vm, content.files) } };
+  };
+  return storeBackup(deps, { description, repository, writeSnapshot }, run).catch(async (thrown: unknown) => {
+    const { code, message, hint } = toAppError(thrown);
+    // The VM was being created, changed or migrated. The next attempt reads its record again.
+    if (code === 'CONFLICT' || code === 'NOT_FOUND')
+      throw new AppError(code, { message, hint, data: { isFinal: false } });
+    throw thrown;
+  });
+};
+
+/** Prevents a job that a user enqueued from deleting the backups of a policy, or the manual backups of other users. */
+const requireRetentionOwner = ({ policy, retention }: VmBackupPayload, createdBy: string): void => {
+  if (policy !== undefined && createdBy !== `policy:${policy}`)
+    throw new AppError('INVALID_INPUT', { message: 'only the jobs of a backup policy can have the field "policy"' });
+  if (policy === undefined && retention !== undefined && !createdBy.startsWith('schedule:'))
+    throw new AppError('INVALID_INPUT', {
+      message: 'only the jobs of a backup policy or a schedule can have the field "retention"',
+    });
+};
+
+/** Runs the job `vm.backup`. A backup that fails verification is kept. */
+export const runBackupJob = async (deps: BackupsDeps, request: VmBackupPayload, run: JobRun) => {
+  const { id, signal } = run;
+  const { createdBy: takenBy } = await deps.queue.jobs.show(id, signal);
+  requireRetentionOwner(request, takenBy);
+  return reportBackupOutcome(deps, { vm: request.vm, run }, async () => {
+    const createInTurn = async () => {
+      const { node } = await getVm(deps, request.vm, signal);
+      return deps.backupQueue(node, run, () => createBackup(deps, { ...request, takenBy }, run));
+    };
+    const latest = (await resumeEarlierAttempt(deps, run)) ?? (await createInTurn());
+    const shouldVerify = request.verify ?? request.prove;
+    const cleanUp = async (): Promise<void> => {
+      await cleanUpBackups(deps, run);
+      const retention = request.retention ?? (await deps.policy.rules(signal)).retention;
+      await applyRetention(deps, { latest, retention }, run);
+    };
     try {
-      return { id, proof: request.verify ? await verifyBackup(deps, id, run) : null };
+      return { id, verification: shouldVerify ? await verifyBackup(deps, id, run) : null };
     } finally {
-      if (!signal.aborted) await cleanUpBackups(deps, record, run);
+      if (!signal.aborted) await cleanUp();
     }
   });
+};
 
-/**
- * Runs the job `vm.backup-prove`.
- *
- * @throws AppError `NOT_FOUND`, `BACKUP_VERIFICATION_FAILED`, or `QEMU_MISSING` or `NODE_UNSCHEDULABLE` if no node can
- *   run the boot test.
- */
+/** Runs the job `vm.backup-prove`. Throws the errors of `verifyBackup`. */
 export const runVerifyJob = async (deps: BackupsDeps, id: string, run: JobRun) =>
   reportFinalFailure(deps, { vm: (await findCompleteBackup(deps, id, run.signal)).vm.name, run }, async () => ({
     id,
-    proof: await verifyBackup(deps, id, run),
+    verification: await verifyBackup(deps, id, run),
   }));
+
+/**
+ * Finds the backup and the target repository of a copy.
+ *
+ * @throws AppError `CONFLICT` if the target already has the backup, because both records would share one snapshot.
+ */
+export const planCopy = async (deps: BackupsDeps, { id, ...destination }: CopyVmBackupInput, signal: AbortSignal) => {
+  const record = await findCompleteBackup(deps, id, signal);
+  if (record.v === 1)
+    throw new AppError('CONFLICT', {
+      message: `VM backup ${id} cannot be copied, because it was created by Quorate 0.3.2 or older`,
+      hint: 'Restore the backup as a new VM, and back up that VM.',
+    });
+  const sourceNode = record.place.kind === 'node' ? record.place.node : null;
+  const place = await chooseLocation(deps, { destination, sourceNode }, signal);
+  const { project } = await getRepository(deps, record.repository, signal);
+  const { lineage } = await deps.suspension.lineage(signal);
+  const target = await locateRepository(deps, { project, lineage, place }, signal);
+  const copyOf = record.copyOf ?? id;
+  const existing = (await deps.index.readByVmId(record.vm.id, signal)).find(
+    (other) =>
+      other.v === 2 &&
+      other.content !== null &&
+      other.repository === target.id &&
+      (other.copyOf ?? other.id) === copyOf,
+  );
+  if (existing === undefined) return { record, target, copyOf };
+  throw new AppError('CONFLICT', {
+    message: `${describeLocation(place)} already contains this backup, with the ID ${existing.id}`,
+    hint: 'Choose another destination with --to, --node or --pool.',
+  });
+};
+
+/** Runs the job `vm.backup-copy`. The copy is a backup with the ID of the job. */
+export const runCopyJob = async (deps: BackupsDeps, request: CopyVmBackupInput, run: JobRun) => {
+  const { id, signal, progress: onProgress } = run;
+  if ((await resumeEarlierAttempt(deps, run)) !== null) return { id };
+  const { record, target, copyOf } = await planCopy(deps, request, signal);
+  const { vm, takenAtMs, takenBy, wasRunning, content } = record;
+  const source = await openRepository(deps, { id: record.repository }, signal);
+  const repository = await prepareRepository(deps, { ...target, preferredNode: source.node }, signal);
+  const { node, access: to } = repository;
+  const writeSnapshot = async () => {
+    onProgress({ percent: null, words: `copying the backup to ${describeLocation(target.place)}` });
+    const copy = await withNodeAccess(deps, { repository: source, node, permission: 'read', run }, (from) =>
+      deps.links.call(
+        { node, call: repositoryCalls.copy },
+        { from, to, snapshotId: content.snapshotId },
+        { signal, onProgress },
+      ),
+    );
+    if (copy.treeId === content.treeId) return { wasRunning, content: { ...content, snapshotId: copy.id } };
+    throw new AppError('REPOSITORY_CORRUPT', {
+      message: `the copy of VM backup ${record.id} differs from the original`,
+    });
+  };
+  const description = { vm, takenAtMs, takenBy, copyOf };
+  await withBackupInUse(deps, { record, run }, () =>
+    storeBackup(deps, { description, repository, writeSnapshot }, run),
+  );
+  return { id };
+};

@@ -2,33 +2,39 @@
 
 import type { NodeLinks } from '@quorate/agent/client/links';
 import type { ServiceContext } from '../../../platform/context';
+import type { SnapshotContext } from '../../backup/snapshots/context';
 import type { SnapshotService } from '../../backup/snapshots/service';
-import type { JobRun } from '../../jobs/job-kind';
 import type { JobQueue } from '../../jobs/queue/service';
 import type { NodesService } from '../nodes/service';
 import type { PoolsService } from '../pools/service';
 import type { VmsStore } from '../vms/store';
 import type { VmBackupIndex } from './backup-index';
-import type { VmBackupsStore } from './store';
+import type { NodeQueue } from './node-queue';
+import type { RepositoriesStore, VmBackupsStore } from './store';
 
 /** The part of the service context that the VM backup service uses. */
 export type VmBackupsContext = Pick<
   ServiceContext,
-  'clock' | 'clusterKey' | 'etcd' | 'resources' | 'events' | 'gate' | 'observer' | 'snapshots'
->;
-
-/** The part of a job attempt that a transfer needs. */
-export type TransferRun = Pick<JobRun, 'progress' | 'signal'>;
+  'ca' | 'clock' | 'failpoint' | 'clusterKey' | 'etcd' | 'resources' | 'events' | 'gate' | 'observer' | 'snapshots'
+> &
+  Pick<SnapshotContext, 'suspension'>;
 
 /** The other services that the VM backup service uses. */
 export type VmBackupsServiceDeps = {
   readonly links: NodeLinks;
   readonly nodes: NodesService['all'];
-  readonly pools: Pick<PoolsService, 'readVolume' | 'usable' | 'writeVolume'>;
+  readonly pools: Pick<PoolsService, 'getFreeBytes' | 'known' | 'readVolume' | 'writeVolume'>;
   /** The retention rules and the object store of cluster backups, which also apply to VM backups. */
   readonly policy: SnapshotService['vmBackupSettings'];
   readonly queue: Pick<JobQueue, 'jobs' | 'jobFactory'>;
 };
 
 export type BackupsDeps = VmBackupsContext &
-  VmBackupsServiceDeps & { readonly store: VmBackupsStore; readonly index: VmBackupIndex; readonly vms: VmsStore };
+  VmBackupsServiceDeps & {
+    readonly store: VmBackupsStore;
+    readonly index: VmBackupIndex;
+    readonly repositories: RepositoriesStore;
+    readonly vms: VmsStore;
+    readonly backupQueue: NodeQueue;
+    readonly verificationQueue: NodeQueue;
+  };

@@ -2,9 +2,14 @@
 
 import { roleAllows } from '@quorate/core/access/role-allows';
 import {
+  BackupRepositoryPasswordSchema,
+  CheckBackupRepositoryInputSchema,
+  CopyVmBackupInputSchema,
   DeleteVmBackupInputSchema,
+  ListBackupRepositoriesOutputSchema,
   ListVmBackupsInputSchema,
   ListVmBackupsOutputSchema,
+  OneBackupRepositorySchema,
   OneVmBackupSchema,
   RestoreVmBackupInputSchema,
   ScanVmBackupsOutputSchema,
@@ -17,17 +22,24 @@ import { VmTaskSchema } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Actor } from '../../../platform/rpc/actor';
 import { type RestMeta, t } from '../../../platform/rpc/init';
-import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
+import {
+  adminProcedure,
+  operatorProcedure,
+  toMutationContext,
+  viewerProcedure,
+} from '../../../platform/rpc/procedures';
 import type { VmBackupsService } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
     readonly vmBackups: VmBackupsService['api'];
+    readonly vmBackupRepositories: VmBackupsService['repositoriesApi'];
   }
 }
 
 const BACKUPS_PATH = '/v1/vm-backups';
 const BACKUP_PATH = `${BACKUPS_PATH}/{id}`;
+const REPOSITORIES_PATH = '/v1/vm-backup-repositories';
 
 const readProcedure = (path: RestMeta['path'], summary: string) =>
   viewerProcedure.meta({ rest: { method: 'GET', path, status: 200, tag: 'vms', summary } });
@@ -69,7 +81,7 @@ export const vmBackupsRouter = t.router({
   verify: taskProcedure(
     'POST',
     `${BACKUP_PATH}/verify`,
-    'Verify a VM backup by validating its checksums and booting it in a temporary VM',
+    'Verify a VM backup by restoring it and booting it in a temporary VM',
   )
     .input(OneVmBackupSchema.strict())
     .output(VmBackupTaskSchema)
@@ -86,8 +98,46 @@ export const vmBackupsRouter = t.router({
         });
       return ctx.services.vms.restore(input, toMutationContext(ctx, signal));
     }),
+  copy: taskProcedure('POST', `${BACKUP_PATH}/copy`, 'Copy a VM backup to another destination')
+    .input(CopyVmBackupInputSchema.strict())
+    .output(VmBackupTaskSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.vmBackups.copy(input, toMutationContext(ctx, signal))),
   delete: taskProcedure('DELETE', BACKUP_PATH, 'Delete a VM backup')
     .input(DeleteVmBackupInputSchema.strict())
     .output(VmBackupTaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vmBackups.remove(input, toMutationContext(ctx, signal))),
+});
+
+export const vmBackupRepositoriesRouter = t.router({
+  list: readProcedure(REPOSITORIES_PATH, 'List the repositories that store VM backups')
+    .output(ListBackupRepositoriesOutputSchema)
+    .query(({ ctx, signal }) => ctx.services.vmBackupRepositories.list(signal ?? ctx.closing)),
+  check: taskProcedure('POST', `${REPOSITORIES_PATH}/{id}/check`, 'Check a backup repository for errors')
+    .input(CheckBackupRepositoryInputSchema.strict())
+    .output(VmBackupTaskSchema)
+    .mutation(({ ctx, input, signal }) =>
+      ctx.services.vmBackupRepositories.check(input, toMutationContext(ctx, signal)),
+    ),
+  prune: taskProcedure('POST', `${REPOSITORIES_PATH}/{id}/prune`, 'Free the space of deleted VM backups')
+    .input(OneBackupRepositorySchema.strict())
+    .output(VmBackupTaskSchema)
+    .mutation(({ ctx, input, signal }) =>
+      ctx.services.vmBackupRepositories.prune(input.id, toMutationContext(ctx, signal)),
+    ),
+  exportPassword: adminProcedure
+    .meta({
+      record: 'audit-only',
+      rest: {
+        method: 'POST',
+        path: `${REPOSITORIES_PATH}/{id}/export-password`,
+        status: 200,
+        tag: 'vms',
+        summary: 'Export the password of a backup repository for use with restic',
+      },
+    })
+    .input(OneBackupRepositorySchema.strict())
+    .output(BackupRepositoryPasswordSchema)
+    .mutation(({ ctx, input, signal }) =>
+      ctx.services.vmBackupRepositories.exportPassword(input.id, toMutationContext(ctx, signal)),
+    ),
 });

@@ -3,23 +3,40 @@
  * changes a VM: a restore creates a new VM through the VM service. See DESIGN.md.
  */
 import {
+  CheckBackupRepositoryInputSchema,
+  CopyVmBackupInputSchema,
   findBackupsOnlyOnNode,
+  OneBackupRepositorySchema,
   OneVmBackupSchema,
   VM_BACKUP_KIND,
   type VmBackup,
+  type VmBackupDestination,
   VmBackupPayloadSchema,
 } from '@quorate/core/api/vm-backups';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { requireFeature } from '@quorate/core/versions/features';
 import { z } from 'zod';
 import { defineVmJobKind } from '../vm-job';
 import { createVmsStore } from '../vms/store';
-import { createVmBackups } from './api';
+import { createRepositoriesApi, createVmBackups } from './api';
 import { getVmBackupIndex } from './backup-index';
-import { runBackupJob, runVerifyJob } from './backup-jobs';
+import { runBackupJob, runCopyJob, runVerifyJob } from './backup-jobs';
 import type { BackupsDeps, VmBackupsContext, VmBackupsServiceDeps } from './deps';
-import { deleteBackup, scanBackups } from './maintenance';
-import { createVmBackupsStore } from './store';
+import { chooseLocation } from './locations';
+import { deleteBackup } from './maintenance';
+import { renderBackupMetrics } from './metrics';
+import { createNodeQueue } from './node-queue';
+import { prepareRepository } from './repositories';
+import { runCheckJob, runPruneJob } from './repository-jobs';
+import { createRestoreOperations } from './restore';
+import { scanBackups } from './scan';
+import { createRepositoriesStore, createVmBackupsStore } from './store';
 
 const LONG_JOB_OPTIONS = { timeoutMs: 24 * 3_600_000, concurrency: 2 };
+/** The nodes do the work, and the node queues limit their load. This only bounds the worker slots that backups occupy. */
+const BACKUP_CONCURRENCY = 16;
+/** A prune or a check needs an exclusive lock, so it retries for about a day until no backup or restore is running. */
+const EXCLUSIVE_JOB_OPTIONS = { ...LONG_JOB_OPTIONS, retry: { attempts: 100, first: 1_000, factor: 2, cap: 900_000 } };
 
 /** Creates the VM backup service and its job kinds. */
 export const createVmBackupsService = (context: VmBackupsContext, services: VmBackupsServiceDeps) => {
@@ -29,36 +46,77 @@ export const createVmBackupsService = (context: VmBackupsContext, services: VmBa
     store: createVmBackupsStore(context.etcd),
     index: getVmBackupIndex(context.resources),
     vms: createVmsStore(context.resources),
+    repositories: createRepositoriesStore(context.etcd),
+    backupQueue: createNodeQueue('backup'),
+    verificationQueue: createNodeQueue('verification'),
   };
-  const { getVmTemplate, restoreDisks, ...api } = createVmBackups(deps);
+  const api = createVmBackups(deps);
   return {
     api,
-    forVms: { getVmTemplate, restoreDisks },
+    repositoriesApi: createRepositoriesApi(deps),
+    forVms: createRestoreOperations(deps),
+    metricsText: () => renderBackupMetrics(deps),
+    /**
+     * Verifies that a node can write backups to a destination, and creates the repository if it does not exist.
+     *
+     * @throws AppError The errors of `chooseLocation` and `prepareRepository`.
+     */
+    checkDestination: async (destination: VmBackupDestination, signal: AbortSignal): Promise<void> => {
+      requireFeature('restic-vm-backups', deps.observer.feed.get().members);
+      const place = await chooseLocation(deps, { destination, sourceNode: null }, signal);
+      await prepareRepository(deps, { project: DEFAULT_PROJECT, place }, signal);
+    },
     /** Returns the backups that are reachable only through this node. */
     backupsOn: async (node: string, signal: AbortSignal): Promise<readonly Pick<VmBackup, 'vm'>[]> => {
-      const shared = (await deps.pools.usable(signal)).flatMap(({ place, isShared }) => (isShared ? [place.name] : []));
+      const shared = (await deps.pools.known(signal)).flatMap(({ place, isShared }) => (isShared ? [place.name] : []));
       return findBackupsOnlyOnNode(node, await api.list({}, signal), shared);
     },
-    kinds: [
-      defineVmJobKind({
-        ...LONG_JOB_OPTIONS,
-        kind: VM_BACKUP_KIND,
-        schema: VmBackupPayloadSchema.strict(),
-        run: ({ prove, verify = prove, ...input }, run) => runBackupJob(deps, { ...input, verify }, run),
-      }),
-      defineVmJobKind({
-        ...LONG_JOB_OPTIONS,
-        kind: 'vm.backup-prove',
-        schema: OneVmBackupSchema,
-        run: ({ id }, run) => runVerifyJob(deps, id, run),
-      }),
-      defineVmJobKind({ kind: 'vm.backup-scan', schema: z.object({}), run: (_, run) => scanBackups(deps, run) }),
-      defineVmJobKind({
-        kind: 'vm.backup-delete',
-        schema: OneVmBackupSchema,
-        run: ({ id }, run) => deleteBackup(deps, id, run),
-      }),
-    ],
+    kinds: createJobKinds(deps),
   };
 };
 export type VmBackupsService = ReturnType<typeof createVmBackupsService>;
+
+const createJobKinds = (deps: BackupsDeps) => [
+  defineVmJobKind({
+    ...LONG_JOB_OPTIONS,
+    concurrency: BACKUP_CONCURRENCY,
+    kind: VM_BACKUP_KIND,
+    schema: VmBackupPayloadSchema.strict(),
+    run: (payload, run) => runBackupJob(deps, payload, run),
+  }),
+  defineVmJobKind({
+    ...LONG_JOB_OPTIONS,
+    kind: 'vm.backup-prove',
+    schema: OneVmBackupSchema,
+    run: ({ id }, run) => runVerifyJob(deps, id, run),
+  }),
+  defineVmJobKind({
+    ...LONG_JOB_OPTIONS,
+    kind: 'vm.backup-copy',
+    schema: CopyVmBackupInputSchema.strict(),
+    run: (payload, run) => runCopyJob(deps, payload, run),
+  }),
+  defineVmJobKind({
+    ...EXCLUSIVE_JOB_OPTIONS,
+    kind: 'vm.backup-prune',
+    schema: OneBackupRepositorySchema.strict(),
+    run: ({ id }, run) => runPruneJob(deps, id, run),
+  }),
+  defineVmJobKind({
+    ...EXCLUSIVE_JOB_OPTIONS,
+    kind: 'vm.backup-check',
+    schema: CheckBackupRepositoryInputSchema.strict(),
+    run: (payload, run) => runCheckJob(deps, payload, run),
+  }),
+  defineVmJobKind({
+    ...LONG_JOB_OPTIONS,
+    kind: 'vm.backup-scan',
+    schema: z.object({}),
+    run: (_, run) => scanBackups(deps, run),
+  }),
+  defineVmJobKind({
+    kind: 'vm.backup-delete',
+    schema: OneVmBackupSchema,
+    run: ({ id }, run) => deleteBackup(deps, id, run),
+  }),
+];

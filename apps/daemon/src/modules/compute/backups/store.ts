@@ -1,10 +1,13 @@
 /**
- * Stores the records of VM backups, keyed by the ID of the job that created each backup. A record is written before the
- * backup's first file and deleted after its last. This file also defines the names of those files.
+ * Stores the records of VM backups and of their repositories. A backup's key is the ID of the job that created it. Its
+ * record is written before any data, and is deleted after the snapshot.
  */
 
 import { JobIdSchema } from '@quorate/core/api/jobs';
-import { type FirmwareVolumeKind, FirmwareVolumeKindSchema } from '@quorate/core/compute/firmware';
+import { BackupRepositorySchema } from '@quorate/core/api/vm-backups';
+import { BackupFileSchema, VerificationOutcomeSchema } from '@quorate/core/compute/backup-calls';
+import { FirmwareVolumeKindSchema } from '@quorate/core/compute/firmware';
+import { ResticIdSchema } from '@quorate/core/compute/repository-calls';
 import { ComputeNameSchema, PoolLocationSchema, VmSpecSchema, VolumeSchema } from '@quorate/core/compute/vm';
 import { VM_SETTING_FIELDS } from '@quorate/core/compute/vm-settings';
 import { DescriptionSchema, LabelsSchema } from '@quorate/core/resources/metadata';
@@ -13,40 +16,29 @@ import { createCodec, type RecordsEtcd } from '../../../platform/store/records';
 import { createRecordStore } from '../pools/store';
 import { BackupDevicesSchema } from './devices';
 
-/**
- * The result of a boot test, with the field names that 0.3.2 stores (`words` is the message). The API calls it
- * `verification`.
- */
-const VerificationSchema = z.object({
-  at: z.string(),
-  isGood: z.boolean(),
-  words: z.string(),
-  consoleText: z.string(),
-});
-export type VmBackupVerification = z.infer<typeof VerificationSchema>;
+const LocationSchema = z.discriminatedUnion('kind', [
+  z.object({ kind: z.literal('node'), node: z.string(), pool: PoolLocationSchema }),
+  z.object({ kind: z.literal('object-store'), bucket: z.string() }),
+]);
+/** Where a backup is stored. Records call this `place`. */
+export type BackupLocation = z.infer<typeof LocationSchema>;
+export type PoolBackupLocation = Extract<BackupLocation, { kind: 'node' }>;
 
-/** The description of a backup. It is also stored next to the disks, so that a backup can be found without a record. */
-export const VmBackupManifestSchema = z.object({
-  v: z.literal(1),
+const DescriptionFieldsSchema = z.object({
   id: JobIdSchema,
-  /**
-   * The fencing token of the attempt that created the backup. It is part of the file names, so two attempts never write
-   * the same file.
-   */
+  /** The fencing token of the job attempt that created the backup. */
   fence: z.string().regex(/^\d{1,20}$/),
+  /** The optional fields are absent in backups of 0.3.2. */
   vm: VmSpecSchema.pick({ id: true, name: true, cpus: true, memoryBytes: true, placement: true }).extend({
-    /** Backups of 0.3.2 have no labels, description, placement rules or settings. */
     labels: LabelsSchema.optional(),
     description: DescriptionSchema.optional(),
-    /** The entries of `VM_SETTINGS`. Unknown entries are kept, so that a newer version's signature stays valid. */
+    /** The entries of `VM_SETTINGS`, including those that only a newer version knows. */
     settings: z.looseObject(VM_SETTING_FIELDS).optional(),
     networks: z.array(ComputeNameSchema),
-    /** Absent in backups of 0.3.2. */
     devices: BackupDevicesSchema.optional(),
     hasSeed: z.boolean(),
-    /** The last entry of `disks` is the cloud-init seed. A VM that has never booted has its user only there. */
+    /** The backup contains the cloud-init seed. A VM that has never booted has its user only there. */
     includesSeed: z.boolean().optional(),
-    /** The entries of `disks` between the VM's disks and the seed. */
     firmwareVolumes: z.array(FirmwareVolumeKindSchema).max(2).optional(),
   }),
   takenAtMs: z
@@ -55,8 +47,11 @@ export const VmBackupManifestSchema = z.object({
     .max(2 ** 47),
   takenBy: z.string().max(256),
   wasRunning: z.boolean(),
-  /** True if the guest's file systems were frozen. Absent in backups of 0.3.2. */
-  wasFrozen: z.boolean().optional(),
+});
+
+/** The unsigned manifest that 0.3.2 stored next to the qcow2 files of a backup. */
+export const LegacyManifestSchema = DescriptionFieldsSchema.extend({
+  v: z.literal(1),
   /**
    * `sizeBytes` and `sha256` refer to the unencrypted disk. `key` is the disk's encryption key, wrapped with the
    * cluster key, or null if the disk is not encrypted.
@@ -70,28 +65,90 @@ export const VmBackupManifestSchema = z.object({
     }),
   ),
 });
-export type VmBackupManifest = z.infer<typeof VmBackupManifestSchema>;
 
-const VmBackupRecordSchema = VmBackupManifestSchema.extend({
+/** The result of the node call `backup.create`. */
+const ContentSchema = z.object({
+  snapshotId: ResticIdSchema,
+  treeId: ResticIdSchema,
+  /** In the order of the VM's volumes: disks, firmware state, seed. */
+  files: z.array(BackupFileSchema),
+  wasFrozen: z.boolean(),
+  isIncremental: z.boolean(),
+  readBytes: z.number(),
+  storedBytes: z.number(),
+});
+
+/** Everything that is needed to list and restore a backup. It is also stored in the repository (`manifest.ts`). */
+export const ManifestSchema = DescriptionFieldsSchema.extend({
+  v: z.literal(2),
+  policy: z.string().optional(),
+  /** The ID of the original backup, also for a copy of a copy. */
+  copyOf: JobIdSchema.optional(),
+  content: ContentSchema,
+});
+export type Manifest = z.infer<typeof ManifestSchema>;
+
+const STATE_FIELDS = {
   /** `taking` means that the backup is being created. Only a backup in the phase `kept` is complete and usable. */
   phase: z.enum(['taking', 'kept', 'deleting']),
-  place: z.discriminatedUnion('kind', [
-    z.object({ kind: z.literal('node'), node: z.string(), pool: PoolLocationSchema }),
-    z.object({ kind: z.literal('object-store'), bucket: z.string() }),
-  ]),
-  proof: VerificationSchema.nullable(),
-  /** The record was created from a manifest without a valid signature, so any of its fields can be forged. */
-  isUnauthenticated: z.boolean().optional(),
-  /**
-   * The job that is using the backup, and its temporary volumes (`scratch`). Once that job has ended, any other job may
-   * delete those volumes.
-   */
+  place: LocationSchema,
+  /** The job that is using the backup. Only backups of 0.3.2 need temporary volumes (`scratch`). */
   work: z
     .object({ jobId: z.string(), scratch: z.object({ node: z.string(), volumes: z.array(VolumeSchema) }).nullable() })
     .nullable(),
+};
+
+const LegacyRecordSchema = LegacyManifestSchema.extend({
+  ...STATE_FIELDS,
+  /** The result of a boot test. `words` is the message. */
+  proof: z
+    .object({
+      at: z.string(),
+      isGood: z.boolean(),
+      outcome: VerificationOutcomeSchema.optional(),
+      words: z.string(),
+      consoleText: z.string(),
+    })
+    .nullable(),
+  /** A scan created the record from a manifest, so any of its fields can be forged. */
+  isUnauthenticated: z.boolean().optional(),
 });
+export type LegacyBackupRecord = z.infer<typeof LegacyRecordSchema>;
+
+const ResticRecordSchema = ManifestSchema.extend({
+  ...STATE_FIELDS,
+  repository: z.string(),
+  /** Null until the node has stored the snapshot. */
+  content: ContentSchema.nullable(),
+  verification: z
+    .object({ at: z.string(), outcome: VerificationOutcomeSchema, message: z.string(), consoleText: z.string() })
+    .nullable(),
+});
+export type ResticBackupRecord = z.infer<typeof ResticRecordSchema>;
+export type StoredResticBackup = ResticBackupRecord & Manifest;
+
+const VmBackupRecordSchema = z.discriminatedUnion('v', [LegacyRecordSchema, ResticRecordSchema]);
 export type VmBackupRecord = z.infer<typeof VmBackupRecordSchema>;
 export const vmBackupCodec = createCodec(VmBackupRecordSchema);
+
+const RepositoryRecordSchema = BackupRepositorySchema.pick({
+  id: true,
+  project: true,
+  url: true,
+  createdAt: true,
+  sizeBytes: true,
+  prunedAt: true,
+  lastCheck: true,
+}).extend({
+  v: z.literal(1),
+  /** The lineage of the cluster that created the repository. No other lineage changes the repository. */
+  lineage: z.string(),
+  place: LocationSchema,
+  /** Encrypted with the cluster key. */
+  password: z.string(),
+});
+export type RepositoryRecord = z.infer<typeof RepositoryRecordSchema>;
+export const repositoryCodec = createCodec(RepositoryRecordSchema);
 
 /** The condition in a VM's status that says whether the VM's latest backup job succeeded. */
 export const BACKED_UP_CONDITION = 'BackedUp';
@@ -101,28 +158,32 @@ export const createVmBackupsStore = (etcd: RecordsEtcd) =>
   createRecordStore(etcd, { schema: VmBackupRecordSchema, kind: 'compute/vm-backups' });
 export type VmBackupsStore = ReturnType<typeof createVmBackupsStore>;
 
-/** Returns the entries of a per-disk list that belong to the VM's disks, without the firmware and the seed. */
-export const selectDiskEntries = <T>({ vm }: Pick<VmBackupRecord, 'vm'>, entries: readonly T[]): readonly T[] =>
-  entries.slice(0, entries.length - (vm.firmwareVolumes?.length ?? 0) - (vm.includesSeed ? 1 : 0));
+/** Creates the store of repository records. */
+export const createRepositoriesStore = (etcd: RecordsEtcd) =>
+  createRecordStore(etcd, { schema: RepositoryRecordSchema, kind: 'compute/backup-repositories' });
+export type RepositoriesStore = ReturnType<typeof createRepositoriesStore>;
 
-/** Returns the entries of a per-disk list that belong to the VM's UEFI variables and TPM state. */
-export const selectFirmwareEntries = <T>(
-  record: Pick<VmBackupRecord, 'vm'>,
-  entries: readonly T[],
-): { readonly [Kind in FirmwareVolumeKind]?: T | undefined } => {
-  const first = selectDiskEntries(record, entries).length;
-  return Object.fromEntries((record.vm.firmwareVolumes ?? []).map((kind, index) => [kind, entries[first + index]]));
+/** Returns true for a backup whose restic snapshot has been stored. */
+export const hasSnapshot = (record: VmBackupRecord): record is StoredResticBackup =>
+  record.v === 2 && record.content !== null;
+
+/** Returns false for a backup that could be forged. */
+export const isAuthenticated = (record: VmBackupRecord): boolean => record.v === 2 || !record.isUnauthenticated;
+
+/** Returns the result of the latest verification, or null if the backup was never verified. */
+export const getVerification = (record: VmBackupRecord): ResticBackupRecord['verification'] => {
+  if (record.v === 2) return record.verification;
+  if (record.proof === null) return null;
+  const { at, isGood, outcome, words, consoleText } = record.proof;
+  return { at, outcome: outcome ?? (isGood ? 'passed' : 'failed'), message: words, consoleText };
 };
 
-type BackupRef = Pick<VmBackupRecord, 'fence' | 'id'>;
-/** Returns the name of one file of a backup. */
-export const backupFileName = ({ id, fence }: BackupRef, part: string): string => `backup-${id}-${fence}-${part}`;
-/** Returns the name of a backup's manifest file. */
-export const manifestFileName = (record: BackupRef): string => backupFileName(record, 'manifest.json');
-/** Returns the file name of the backup's disk at this index. */
-export const diskFileName = (record: BackupRef, index: number): string => backupFileName(record, `disk${index}.qcow2`);
-/** Returns the names of all files of a backup, with the manifest first. */
-export const listBackupFiles = (record: VmBackupRecord): readonly string[] => [
-  manifestFileName(record),
-  ...record.disks.map((_, index) => diskFileName(record, index)),
-];
+/** Returns the name of one file of a backup of 0.3.2. */
+export const legacyFileName = ({ id, fence }: Pick<VmBackupRecord, 'fence' | 'id'>, part: 'manifest' | number) =>
+  `backup-${id}-${fence}-${part === 'manifest' ? 'manifest.json' : `disk${part}.qcow2`}`;
+
+/** Returns the names of the files of a backup of 0.3.2, with the manifest first. Newer backups have no such files. */
+export const listLegacyFiles = (record: VmBackupRecord): readonly string[] =>
+  record.v === 2
+    ? []
+    : [legacyFileName(record, 'manifest'), ...record.disks.map((_, index) => legacyFileName(record, index))];

@@ -1,149 +1,87 @@
-/** Verifies a VM backup: chooses a node, has that node check and boot the backup, and records the result. */
+/** Verifies a VM backup: chooses a node, has that node restore and boot the backup, and records the result. */
 
 import { LOCAL_POOL } from '@quorate/core/api/pools';
 import { backupCalls } from '@quorate/core/compute/backup-calls';
 import { findMissingCapabilities, getRequiredCapabilities } from '@quorate/core/compute/capabilities';
 import { isInService } from '@quorate/core/compute/node';
-import type { Volume } from '@quorate/core/compute/vm';
-import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { getSlot } from '@quorate/core/compute/vm';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { JobRun } from '../../jobs/job-kind';
 import type { BackupsDeps } from './deps';
-import { getDiskOptions } from './devices';
-import { findCompleteBackup, releaseBackup, updateBackupRecord } from './maintenance';
-import { copyDisksToNode, describeLocation, findNodeForPool, toBackupVolume } from './storage';
-import {
-  backupFileName,
-  diskFileName,
-  selectDiskEntries,
-  selectFirmwareEntries,
-  type VmBackupRecord,
-  type VmBackupVerification,
-} from './store';
+import { runLegacyBootTest } from './legacy-verification';
+import { getPool } from './locations';
+import { findCompleteBackup, updateBackupRecord, withBackupInUse } from './maintenance';
+import { type OpenRepository, openRepository, withNodeAccess } from './repositories';
+import type { StoredResticBackup, VmBackupRecord } from './store';
 
-/** The time for releasing a backup after its job has failed or was canceled. */
-export const CLEANUP_TIMEOUT_MS = 4_000;
-/** The error codes that mean that the backup is corrupt. */
-const CORRUPTION_CODES = ['FILE_CORRUPT', 'SNAPSHOT_CORRUPT', 'SNAPSHOT_KEY_UNKNOWN', 'IMAGE_INVALID', 'NOT_FOUND'];
+type Subject = { readonly record: StoredResticBackup; readonly repository: OpenRepository };
 
-/** Returns a pool and its nodes that are in service, with the most free space first. Throws `NOT_FOUND`. */
-export const listNodesByFreeSpace = async (deps: BackupsDeps, name: string, signal: AbortSignal) => {
-  const [nodes, pools] = await Promise.all([deps.nodes(signal), deps.pools.usable(signal)]);
-  const pool = pools.find(({ place }) => place.name === name);
-  if (pool === undefined)
-    throw new AppError('NOT_FOUND', {
-      message: `storage pool ${name} does not exist`,
-      hint: 'Run "quorate pool list" to list the storage pools.',
-    });
-  const sorted = pool.nodes.toSorted((a, b) => (b.freeBytes ?? 0) - (a.freeBytes ?? 0));
-  return {
-    pool,
-    ready: sorted.flatMap(({ node }) => nodes.filter((entry) => entry.name === node && isInService(entry))),
-  };
-};
+/** The number of nodes to try if a node lacks the memory or the space for the test. */
+const MAX_NODES = 3;
 
-/**
- * Chooses the node and the volumes for a boot test. A backup in a pool is tested in place. A backup in the object store
- * is downloaded, so that the stored copy is the one that is verified.
- */
-const planBootTest = async (deps: BackupsDeps, record: VmBackupRecord, { fence, signal }: JobRun) => {
-  const { place, disks } = record;
+/** Prefers nodes with direct access to the repository, and then the VM's node, which spreads the tests over the nodes. */
+const listTestNodes = async (deps: BackupsDeps, { record, repository }: Subject, signal: AbortSignal) => {
   // The test VM uses the CPU of its node, and is emulated if necessary, so it needs only the firmware.
-  const required = getRequiredCapabilities(record.vm.settings ?? {}).filter((name) =>
+  const firmware = getRequiredCapabilities(record.vm.settings ?? {}).filter((name) =>
     /^(uefi-|secure-boot|tpm)/.test(name),
   );
-  if (place.kind === 'node') {
-    const node = await findNodeForPool(deps, place, signal);
-    const found = (await deps.nodes(signal)).find(({ name }) => name === node);
-    const missing = found === undefined ? null : findMissingCapabilities(found, required);
-    if (missing !== null)
-      throw new AppError('NODE_UNSCHEDULABLE', {
-        message: `cannot run a boot test of the VM backup, because node ${missing}`,
-        hint: `The backup is kept. Prepare the node, and then run "quorate vm backup verify ${record.id}".`,
-      });
-    if (node !== null)
-      return { node, volumes: disks.map((_, index) => toBackupVolume(place, diskFileName(record, index))) };
-    throw new AppError('NODE_UNSCHEDULABLE', {
-      message: `${describeLocation(place)} is no longer part of this cluster`,
-    });
+  const vmNode = (await deps.vms.get(record.vm.name, signal))?.value.node;
+  const score = (name: string): number => 2 * Number(repository.directNodes.includes(name)) + Number(name === vmNode);
+  return (await deps.nodes(signal))
+    .filter((node) => isInService(node) && node.qemuVersion !== null)
+    .filter((node) => findMissingCapabilities(node, ['restic', ...firmware]) === null)
+    .map(({ name }) => name)
+    .sort((a, b) => score(b) - score(a))
+    .slice(0, MAX_NODES);
+};
+
+const runBootTest = async (deps: BackupsDeps, record: StoredResticBackup, run: JobRun) => {
+  const { signal, progress: onProgress } = run;
+  const repository = await openRepository(deps, { id: record.repository }, signal);
+  const { cpus, memoryBytes, settings, devices } = record.vm;
+  const { snapshotId, treeId, files } = record.content;
+  const disks = (devices?.disks ?? []).map((disk, index) => ({ ...disk, slot: getSlot(disk, index) }));
+  const { place: pool } = await getPool(deps, LOCAL_POOL, signal);
+  const input = { cpus, memoryBytes, settings, snapshotId, treeId, files, disks, pool };
+  let reason = 'no ready node has QEMU, restic and the firmware that the VM needs';
+  for (const node of await listTestNodes(deps, { record, repository }, signal)) {
+    try {
+      return await deps.verificationQueue(node, run, () =>
+        withNodeAccess(deps, { repository, node, permission: 'read', run }, (access) =>
+          deps.links.call({ node, call: backupCalls.verify }, { ...input, repository: access }, { signal, onProgress }),
+        ),
+      );
+    } catch (error) {
+      if (!isAppError(error, 'NODE_UNSCHEDULABLE') && !isAppError(error, 'POOL_FULL')) throw error;
+      reason = error.message;
+      run.log(`node ${node} cannot verify the backup: ${reason}`, 'note');
+    }
   }
-  const { pool, ready } = await listNodesByFreeSpace(deps, LOCAL_POOL, signal);
-  const node = ready.find(
-    (entry) => entry.qemuVersion !== null && findMissingCapabilities(entry, required) === null,
-  )?.name;
-  if (node === undefined)
-    throw new AppError('NODE_UNSCHEDULABLE', {
-      message:
-        'cannot run a boot test of the VM backup, because no ready node has QEMU and the firmware that the VM needs',
-    });
-  return {
-    node,
-    volumes: disks.map(
-      (_, index): Volume => ({
-        pool: pool.place,
-        name: backupFileName({ id: record.id, fence }, `proof${index}.qcow2`),
-        format: 'qcow2',
-      }),
-    ),
-  };
+  throw new AppError('NODE_UNSCHEDULABLE', {
+    message: `cannot run a boot test of the VM backup: ${reason}`,
+    hint: `The backup is kept. Prepare a node, and then run "quorate vm backup verify ${record.id}".`,
+  });
 };
 
 /**
- * Verifies a backup, and returns the message of the boot test.
+ * Verifies a backup, and returns the outcome `passed` or `inconclusive` with its message.
  *
- * @throws AppError `BACKUP_VERIFICATION_FAILED`, `CONFLICT` if the backup is in use, or `NODE_UNSCHEDULABLE`.
+ * @throws AppError `BACKUP_VERIFICATION_FAILED`, `NOT_FOUND`, or `NODE_UNSCHEDULABLE` if no node can run the test.
  */
-export const verifyBackup = async (deps: BackupsDeps, id: string, run: JobRun): Promise<string> => {
-  const { signal, progress: onProgress } = run;
-  const before = await findCompleteBackup(deps, id, signal);
-  const busyError = new AppError('CONFLICT', {
-    message: `VM backup ${id} is in use by another job`,
-    data: { isFinal: false },
-  });
-  if (before.work !== null) {
-    if (before.work.jobId !== run.id && !(await deps.queue.jobFactory.isOver(before.work.jobId, signal)))
-      throw busyError;
-    await releaseBackup(deps, before, signal);
-  }
-  const target = await planBootTest(deps, before, run);
-  const work = { jobId: run.id, scratch: before.place.kind === 'node' ? null : target };
-  const record = await updateBackupRecord(
-    deps,
-    { record: before, change: (current) => (current.work === null ? { ...current, work } : undefined) },
-    signal,
+export const verifyBackup = async (deps: BackupsDeps, id: string, run: JobRun) => {
+  const { signal } = run;
+  const record = await findCompleteBackup(deps, id, signal);
+  const { outcome, message, consoleText } = await withBackupInUse(deps, { record, run }, () =>
+    record.v === 1 ? runLegacyBootTest(deps, record, run) : runBootTest(deps, record, run),
   );
-  if (record === undefined) throw busyError;
-  const runChecks = async (): Promise<Omit<VmBackupVerification, 'at'>> => {
-    const error =
-      work.scratch && (await copyDisksToNode(deps, { record, ...target }, run).then(() => null, toAppError));
-    if (error !== null)
-      return CORRUPTION_CODES.includes(error.code)
-        ? { isGood: false, words: error.message, consoleText: '' }
-        : Promise.reject(error);
-    const disks = target.volumes.map((volume, index) => ({ volume, sha256: record.disks[index]?.sha256 ?? '' }));
-    return deps.links.call(
-      { node: target.node, call: backupCalls.prove },
-      {
-        cpus: record.vm.cpus,
-        memoryBytes: record.vm.memoryBytes,
-        settings: record.vm.settings,
-        disks: selectDiskEntries(record, disks).map((disk, index) => ({
-          ...getDiskOptions(record.vm.devices, index),
-          ...disk,
-        })),
-        ...selectFirmwareEntries(record, disks),
-        seed: record.vm.includesSeed ? disks.at(-1) : undefined,
-      },
-      { signal, onProgress },
-    );
-  };
-  try {
-    const verification = { ...(await runChecks()), at: new Date(deps.clock.now()).toISOString() };
-    await updateBackupRecord(deps, { record, change: (current) => ({ ...current, proof: verification }) }, signal);
-    if (verification.isGood) return verification.words;
-    throw new AppError('BACKUP_VERIFICATION_FAILED', {
-      message: `backup ${id} of VM ${record.vm.name} failed verification: ${verification.words}`,
-    });
-  } finally {
-    await releaseBackup(deps, record, AbortSignal.timeout(CLEANUP_TIMEOUT_MS)).catch(() => undefined);
-  }
+  const result = { at: new Date(deps.clock.now()).toISOString(), outcome, consoleText };
+  const change = (current: VmBackupRecord): VmBackupRecord =>
+    current.v === 1
+      ? { ...current, proof: { ...result, isGood: outcome === 'passed', words: message } }
+      : { ...current, verification: { ...result, message } };
+  await updateBackupRecord(deps, { record, change }, signal);
+  if (outcome !== 'failed') return { outcome, message };
+  throw new AppError('BACKUP_VERIFICATION_FAILED', {
+    message: `backup ${id} of VM ${record.vm.name} failed verification: ${message}`,
+  });
 };

@@ -11,6 +11,8 @@ import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import type { WithJobsStores } from '../../jobs/stores';
 import { getVmBackupIndex } from '../backups/backup-index';
+import { describeLocation } from '../backups/locations';
+import { createRepositoriesStore } from '../backups/store';
 import type { KnownPool } from '../pools/deps';
 import { createVmsStore, type VmsStore } from '../vms/store';
 import { findCapacityProblems } from './capacity';
@@ -90,6 +92,7 @@ export const startComputeHealth = (context: HealthContext, { links, listNodes, l
       publish({ NODE_WATCHDOG_FAILED: findWatchdogFailures(nodes) });
       publish({ VM_HA_CAPACITY_LOW: await findCapacityProblems({ vms: resources, nodes, pools, overcommit }) });
     }
+    publish({ VM_BACKUP_REPOSITORY_CORRUPT: await findCorruptRepositories(context, runSignal) });
     if (clock.monotonic() < overdueDueAtMs) return;
     publish({ VM_BACKUP_OVERDUE: await findOverdue(runSignal) });
     overdueDueAtMs = clock.monotonic() + OVERDUE_INTERVAL_MS;
@@ -102,6 +105,17 @@ export const startComputeHealth = (context: HealthContext, { links, listNodes, l
   const loop = runLoop({ name: 'compute-health', everyMs, idleMarker, signal, logger, run: readStoredState });
   // This loop needs no quorum and must run while the cluster is idle.
   runLoop({ name: 'pool-health', everyMs: POOL_ROUND_INTERVAL_MS, signal, logger, run: checkPools });
+};
+
+/** Returns the repositories that failed their last check and still contain backups. */
+const findCorruptRepositories = async ({ resources }: HealthContext, signal: AbortSignal) => {
+  const corrupt: ComputeFacts['VM_BACKUP_REPOSITORY_CORRUPT'][number][] = [];
+  for (const { value } of await createRepositoriesStore(resources.etcd).all(signal)) {
+    if (value.lastCheck?.isIntact !== false) continue;
+    const backups = await getVmBackupIndex(resources).listInRepository(value.id, signal);
+    if (backups.length > 0) corrupt.push({ id: value.id, location: describeLocation(value.place) });
+  }
+  return corrupt;
 };
 
 const findWatchdogFailures = (nodes: readonly NodeInfo[]): ComputeFacts['NODE_WATCHDOG_FAILED'] =>

@@ -12,7 +12,7 @@ import { withTimeout } from '@quorate/kit/abort';
 import type { Stored } from '../../../platform/store/records';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
-import { listBackupFiles } from '../backups/store';
+import { listLegacyFiles } from '../backups/store';
 import {
   type Directory,
   findPool,
@@ -77,7 +77,7 @@ const readKnownVolumes = async (
       const owner = { kind: 'backup', name: record.vm.name } as const;
       const files =
         place.kind === 'node' && place.pool.name === pool
-          ? listBackupFiles(record).map((name) => ({ name, node: place.node }))
+          ? listLegacyFiles(record).map((name) => ({ name, node: place.node }))
           : [];
       const temporary = (work?.scratch?.volumes ?? []).map(
         ({ name }): KnownVolume => ({ name, node: null, owner, isNeeded: false }),

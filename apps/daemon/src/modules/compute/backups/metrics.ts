@@ -1,0 +1,40 @@
+/** Exports metrics about VM backups and their repositories in the Prometheus text format. */
+import { Gauge, Registry } from 'prom-client';
+import type { BackupsDeps } from './deps';
+
+const TIMEOUT_MS = 2_000;
+
+const render = async ({ index, repositories, vms }: BackupsDeps, signal: AbortSignal): Promise<string> => {
+  const [backups, records, cache] = await Promise.all([index.list(signal), repositories.all(signal), vms.read(signal)]);
+  const registry = new Registry();
+  const createGauge = (name: string, label: string, help: string) =>
+    new Gauge({ name, help, labelNames: [label], registers: [registry] });
+  const latest = createGauge(
+    'quorate_vm_backup_latest_timestamp_seconds',
+    'vm',
+    "Unix time of the VM's latest backup, or 0 if the VM has no backup.",
+  );
+  const size = createGauge(
+    'quorate_vm_backup_repository_bytes',
+    'repository',
+    'Approximate size of the backup repository, in bytes.',
+  );
+  const intact = createGauge(
+    'quorate_vm_backup_repository_intact',
+    'repository',
+    'Whether the last check of the backup repository passed (1) or failed (0).',
+  );
+  const latestMs = new Map<string, number>();
+  for (const { vmId, takenAtMs, phase, isAuthenticated } of backups)
+    if (phase === 'kept' && isAuthenticated) latestMs.set(vmId, Math.max(takenAtMs, latestMs.get(vmId) ?? 0));
+  for (const { name, value } of cache.all()) latest.labels(name).set((latestMs.get(value.spec.id) ?? 0) / 1_000);
+  for (const { value } of records) {
+    size.labels(value.id).set(value.sizeBytes);
+    if (value.lastCheck !== null) intact.labels(value.id).set(Number(value.lastCheck.isIntact));
+  }
+  return registry.metrics();
+};
+
+/** Returns the metrics, or an empty text if etcd cannot be read in time. */
+export const renderBackupMetrics = (deps: BackupsDeps): Promise<string> =>
+  render(deps, AbortSignal.timeout(TIMEOUT_MS)).catch(() => '');

@@ -1,0 +1,143 @@
+/**
+ * The job `vm.backup-scan`, which updates the records to match the backups in all pools and in the object store, for
+ * example after a cluster restore. It needs only the cluster key.
+ */
+import type { VmBackupScanResult } from '@quorate/core/api/vm-backups';
+import { getLocationLineage } from '@quorate/core/backup/off-site-location';
+import { toAppError } from '@quorate/core/errors/app-error';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { commit } from '../../../platform/store/txn';
+import type { JobRun } from '../../jobs/job-kind';
+import type { BackupsDeps } from './deps';
+import { findLegacyChanges } from './legacy';
+import { describeLocation, locationExists } from './locations';
+import { cleanUpBackups, updateBackupRecord } from './maintenance';
+import { decryptManifest, MANIFEST_PREFIX } from './manifest';
+import {
+  discoverRepository,
+  getProjectKey,
+  listSnapshots,
+  locateRepository,
+  openRepository,
+  type RepositoryAddress,
+  readSideFiles,
+  updateRepository,
+} from './repositories';
+import { type BackupLocation, hasSnapshot, isAuthenticated, type VmBackupRecord } from './store';
+
+type Scan = {
+  /** Read before any location is listed, so that a backup that is created or deleted meanwhile is left alone. */
+  readonly records: ReadonlyMap<string, { readonly value: VmBackupRecord; readonly modRevision: bigint }>;
+  readonly result: VmBackupScanResult;
+  readonly signal: AbortSignal;
+};
+type ScannedLocation = {
+  readonly place: BackupLocation;
+  readonly lineages: readonly string[];
+  readonly isSame: (other: BackupLocation) => boolean;
+};
+
+/** A forged backup must not hide a real backup, and a repository can be moved to another location. */
+const canReplace = async (deps: BackupsDeps, known: VmBackupRecord, signal: AbortSignal): Promise<boolean> =>
+  known.work === null && (!isAuthenticated(known) || !(await locationExists(deps, known.place, signal)));
+
+const addRecord = async (deps: BackupsDeps, record: VmBackupRecord, { records, signal }: Scan): Promise<boolean> => {
+  const known = records.get(record.id);
+  if (known !== undefined && !(isAuthenticated(record) && (await canReplace(deps, known.value, signal)))) return false;
+  const compares = [deps.store.unchanged(record.id, known?.modRevision ?? 0n)];
+  return (await commit(deps, { compares, then: [deps.store.put(record.id, record)] }, { signal })).ok;
+};
+
+const removeRecords = async (deps: BackupsDeps, missing: readonly VmBackupRecord[], { result, signal }: Scan) => {
+  for (const record of missing.filter(({ phase }) => phase === 'kept')) {
+    const change = (current: VmBackupRecord) => (current.work === null && current.v === record.v ? null : undefined);
+    if ((await updateBackupRecord(deps, { record, change }, signal)) === null) result.gone += 1;
+  }
+};
+
+const scanRepository = async (deps: BackupsDeps, address: RepositoryAddress, scan: Scan): Promise<void> => {
+  const { records, result, signal } = scan;
+  const found = await discoverRepository(deps, await locateRepository(deps, address, signal), signal);
+  if (found === null) return;
+  const { id, place } = found;
+  const repository = await openRepository(deps, { id }, signal);
+  const key = getProjectKey(deps, address);
+  const known = [...records.values()].flatMap(({ value }) =>
+    hasSnapshot(value) && value.repository === id ? value : [],
+  );
+  const manifests = await readSideFiles(deps, repository, {
+    prefix: MANIFEST_PREFIX,
+    decode: ({ text }) => decryptManifest(text, key),
+    signal,
+  });
+  if (known.length === 0 && manifests.length === 0) return;
+  const treeIds = new Map(
+    (await listSnapshots(deps, repository, signal)).map((snapshot) => [snapshot.id, snapshot.treeId]),
+  );
+  const valid = manifests
+    .filter((manifest) => manifest !== null)
+    .filter(({ content }) => treeIds.get(content.snapshotId) === content.treeId);
+  const state = { phase: 'kept', place, repository: id, verification: null, work: null } as const;
+  for (const manifest of valid) if (await addRecord(deps, { ...manifest, ...state }, scan)) result.found += 1;
+  await removeRecords(
+    deps,
+    known.filter(({ content }) => !treeIds.has(content.snapshotId)),
+    scan,
+  );
+  const trusted = new Set([...valid, ...known].map(({ content }) => content.snapshotId));
+  result.ignored += [...treeIds.keys()].filter((snapshotId) => !trusted.has(snapshotId)).length;
+  const sizeBytes = valid.reduce((sum, { content }) => sum + content.storedBytes, 0);
+  if (found.sizeBytes === 0) await updateRepository(deps, { id, change: () => ({ sizeBytes }) }, signal);
+};
+
+const scanLegacyBackups = async (deps: BackupsDeps, { place, isSame }: ScannedLocation, scan: Scan): Promise<void> => {
+  const known = [...scan.records.values()].flatMap(({ value }) => (value.v === 1 && isSame(value.place) ? value : []));
+  const { added, missing } = await findLegacyChanges(deps, { place, known }, scan.signal);
+  for (const record of added) if (await addRecord(deps, record, scan)) scan.result.unauthenticated += 1;
+  await removeRecords(deps, missing, scan);
+};
+
+const listLocations = async (deps: BackupsDeps, signal: AbortSignal): Promise<ScannedLocation[]> => {
+  const { lineage: current, former } = await deps.suspension.lineage(signal);
+  const pools = (await deps.pools.known(signal)).filter(({ place }) => place.type === 'dir');
+  const inPools = pools.flatMap(({ place: pool, isShared, nodes }) =>
+    (isShared ? nodes.slice(0, 1) : nodes).map(
+      (node): ScannedLocation => ({
+        place: { kind: 'node', node, pool },
+        lineages: [current, ...former],
+        isSame: (other) => other.kind === 'node' && other.pool.name === pool.name && (isShared || other.node === node),
+      }),
+    ),
+  );
+  const bucket = await deps.policy.bucket(signal);
+  const inBucket = (bucket === null ? [] : [bucket.current, ...bucket.former]).map(
+    ({ place }): ScannedLocation => ({
+      place: { kind: 'object-store', bucket: place },
+      lineages: [getLocationLineage(place)],
+      isSame: (other) => other.kind === 'object-store' && other.bucket === place,
+    }),
+  );
+  return [...inBucket, ...inPools];
+};
+
+/** Scans the repositories of this lineage and of its ancestors, and then the backups of 0.3.2. */
+export const scanBackups = async (deps: BackupsDeps, run: JobRun): Promise<VmBackupScanResult> => {
+  const { signal } = run;
+  await cleanUpBackups(deps, run);
+  const records = new Map((await deps.store.all(signal)).map((stored) => [stored.value.id, stored]));
+  const scan: Scan = { records, signal, result: { found: 0, unauthenticated: 0, ignored: 0, gone: 0, unanswered: [] } };
+  const failures = new Set<string>();
+  const attempt = (place: BackupLocation, step: Promise<void>): Promise<unknown> => {
+    run.progress({ percent: null, words: `scanning ${describeLocation(place)}` });
+    return step.catch((error: unknown) => {
+      signal.throwIfAborted();
+      failures.add(`${describeLocation(place)}: ${toAppError(error).message}`);
+    });
+  };
+  const locations = await listLocations(deps, signal);
+  for (const { place, lineages } of locations)
+    for (const lineage of lineages)
+      await attempt(place, scanRepository(deps, { place, lineage, project: DEFAULT_PROJECT }, scan));
+  for (const location of locations) await attempt(location.place, scanLegacyBackups(deps, location, scan));
+  return { ...scan.result, unanswered: [...failures] };
+};
