@@ -51,6 +51,17 @@ export const requireRestic = (searchPath: string): string => {
   });
 };
 
+/** Returns a snapshot's root tree. Throws `NOT_FOUND`, or `REPOSITORY_CORRUPT` if `file` requires another tree. */
+export const getVerifiedTreeId = async (repository: Repository, file: SnapshotFile): Promise<string> => {
+  const { treeId } = await getSnapshot(repository, file.snapshotId);
+  if (file.treeId !== undefined && file.treeId !== treeId)
+    throw new AppError('REPOSITORY_CORRUPT', {
+      message: `snapshot ${file.snapshotId.slice(0, 8)} does not have the content that was recorded for the backup`,
+      data: { isFinal: true },
+    });
+  return treeId;
+};
+
 /**
  * Streams one file of a snapshot. The content is complete only if the iteration finishes without an error.
  *
@@ -58,12 +69,7 @@ export const requireRestic = (searchPath: string): string => {
  *   tree or restic cannot read the file although the destination is reachable.
  */
 export async function* dumpFile(program: string, repository: Repository, file: SnapshotFile): AsyncGenerator<Buffer> {
-  const { treeId } = await getSnapshot(repository, file.snapshotId);
-  if (file.treeId !== undefined && file.treeId !== treeId)
-    throw new AppError('REPOSITORY_CORRUPT', {
-      message: `snapshot ${file.snapshotId.slice(0, 8)} does not have the content that was recorded for the backup`,
-      data: { isFinal: true },
-    });
+  await getVerifiedTreeId(repository, file);
   const session = await openSession(
     { ...repository, backend: withReadAhead(failOnMissingPack(repository.backend)) },
     'shared',

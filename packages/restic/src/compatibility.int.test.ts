@@ -10,6 +10,7 @@ import { createDirectoryBackend } from './directory-backend';
 import { withLock } from './lock';
 import { initRepository, openRepository, type Repository } from './repository';
 import { forgetSnapshots } from './snapshots';
+import { dumpDisk } from './sparse-dump';
 import { installedRestic, resticVersions, runStockRestic } from './testing/installed';
 import { backUp, createTestLocation, createTestRepository, MIB } from './testing/test-repository';
 
@@ -52,6 +53,22 @@ describe.skipIf(installedRestic === null).each(programs)('restic $version', ({ p
     const withoutParent = await backUp(repository, disk, { parent: { ...first, changed: [] } });
     expect(withoutParent).toMatchObject({ isIncremental: false, readBytes: disk.length });
     expect(withoutParent.addedBytes).toBeLessThan(10_000);
+  });
+
+  it('dumps a disk without its holes, and without changing the repository', extended, async () => {
+    const repository = await createTestRepository();
+    const listFiles = () => readdirSync(repository.path, { recursive: true }).sort();
+    for (const disk of [createDisk(), Buffer.alloc(8 * MIB)]) {
+      const file = { ...(await backUp(repository, disk)), name: 'disk0.raw', sizeBytes: disk.length };
+      const files = listFiles();
+      const restored = Buffer.alloc(disk.length);
+      let dumpedBytes = 0;
+      for await (const { offset, data } of dumpDisk(program, repository, file))
+        dumpedBytes += data.copy(restored, offset);
+      expect(computeId(restored)).toBe(computeId(disk));
+      expect(dumpedBytes).toBeLessThan(3 * MIB);
+      expect(listFiles()).toEqual(files);
+    }
   });
 
   it('restores every backup of a chain with random writes and discards', extended, async () => {

@@ -73,6 +73,13 @@ export const saveDisk = async (
   return { content: await toContent(blobs, chunks, layout), readBytes, isIncremental: parent !== null };
 };
 
+/** Returns the chunks of a stored disk that are not holes, or null if `saveDisk` cannot have returned this `content`. */
+export const listDataChunks = (content: readonly string[], sizeBytes: number) => {
+  const layout = getLayout(sizeBytes);
+  const toExtent = (index: number): Extent => ({ offset: index * layout.chunkBytes, length: getLength(layout, index) });
+  return toChunks(content, layout)?.flatMap((id, index) => (id === null ? [] : { id, ...toExtent(index) })) ?? null;
+};
+
 const getLayout = (sizeBytes: number): Layout => {
   const chunkBytes = SMALLER_CHUNK_SIZES.find((bytes) => sizeBytes <= bytes * MAX_CHUNKS) ?? MAX_CHUNK_BYTES;
   return { sizeBytes, chunkBytes, count: Math.ceil(sizeBytes / chunkBytes), zeros: Buffer.alloc(chunkBytes) };

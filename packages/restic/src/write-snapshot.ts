@@ -70,12 +70,21 @@ export const writeSnapshot = <T>(unlocked: Repository, use: (writer: SnapshotWri
 const findParentContent = async (repository: Repository, blobs: BlobStore, disk: DiskSource) => {
   if (disk.parent === undefined) return null;
   const [snapshot] = await findSnapshots(repository, [disk.parent.snapshotId]);
-  const tree = snapshot === undefined ? null : parseJson(await blobs.loadTree(snapshot.treeId), TreeSchema);
+  return snapshot === undefined ? null : findFileContent(blobs, snapshot.treeId, disk);
+};
+
+/** Returns the blob IDs of a file in a tree, or null if the tree is unreadable or has no file of this name and size. */
+export const findFileContent = async (
+  blobs: BlobStore,
+  treeId: string,
+  disk: Pick<DiskSource, 'name' | 'sizeBytes'>,
+) => {
+  const tree = parseJson(await blobs.loadTree(treeId), TreeSchema);
   return tree?.nodes.find(({ name, size }) => name === disk.name && size === disk.sizeBytes)?.content ?? null;
 };
 
-/** restic requires the nodes of a tree to be sorted by name. */
-const encodeTree = (files: readonly FileNode[], time: string): Buffer => {
+/** Encodes a directory of files. restic requires the nodes of a tree to be sorted by name. */
+export const encodeTree = (files: readonly FileNode[], time: string): Buffer => {
   const attributes = { type: 'file', mode: 0o600, mtime: time, atime: time, ctime: time, uid: 0, gid: 0 };
   const nodes = files.toSorted((a, b) => (a.name < b.name ? -1 : 1)).map((file) => ({ ...attributes, ...file }));
   return Buffer.from(`${JSON.stringify({ nodes })}\n`);

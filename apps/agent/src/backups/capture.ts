@@ -1,6 +1,5 @@
 /** Provides the content of a VM's disks as of one instant, with the ranges that a backup has to read. */
 import { statfs } from 'node:fs/promises';
-import { LOCAL_POOL } from '@quorate/core/api/pools';
 import type { VmDisk } from '@quorate/core/compute/vm';
 import { getAttachedDisks, type SlottedDisk } from '@quorate/core/compute/vm-disks';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
@@ -25,7 +24,7 @@ import { resolveBacking } from '@quorate/qemu/disk-chain';
 import type { Qmp } from '@quorate/qemu/qmp';
 import type { DiskSource } from '@quorate/restic/snapshot-writer';
 import type { LockedVm } from '../vms/service';
-import type { BackupContext } from './deps';
+import { type BackupContext, LOCAL_POOL_LOCATION } from './deps';
 
 export type DiskContent = Omit<DiskSource, 'name' | 'onProgress'>;
 type Context = BackupContext & { readonly signal: AbortSignal };
@@ -133,7 +132,7 @@ const prepareDisk = (
     .scratch(prepare)
     .catch((error: unknown) => {
       if (!isAppError(error, 'POOL_FULL')) throw error;
-      return pools.getDriver({ name: LOCAL_POOL, type: 'dir', path: null }).scratch(prepare);
+      return pools.getDriver(LOCAL_POOL_LOCATION).scratch(prepare);
     });
 };
 

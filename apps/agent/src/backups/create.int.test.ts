@@ -89,6 +89,20 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
   it('is incremental with hardware version 1', EXTENDED, testIncrements({}));
   it('is incremental with SATA disks', EXTENDED, testIncrements({ ...VERSION_2, profile: 'windows' }));
 
+  it('contains what the guest flushes for a freeze, and nothing that it writes after the thaw', EXTENDED, async () => {
+    const node = await openBackupNode({
+      whileFrozen: async (work) => {
+        await write(2, 0, MIB);
+        await work();
+        await write(3, 0, MIB);
+        return true;
+      },
+    });
+    const { vm, write } = await boot(node);
+    const backup = await node.backUp(vm);
+    expect([backup.wasFrozen, readFileSync(await node.restore(backup, 'disk1.raw'))[0]]).toEqual([true, 2]);
+  });
+
   it('captures all disks at the same instant while the guest writes', EXTENDED, async () => {
     const node = await openBackupNode();
     const { vm } = await boot(node);
@@ -113,16 +127,12 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
 
   it('reads a large disk correctly while only the start of a chunk is overwritten', EXTENDED, async () => {
     const node = await openBackupNode();
-    const { vm, content, write } = await boot(node);
+    const { vm, write } = await boot(node);
     // A disk of this size is read in chunks that span several clusters of the scratch file.
     await node.call(vmCalls.resizeDisk, { ...vm, disk: 1, sizeBytes: 65 * 1_024 * MIB });
-    const expected = Buffer.from(content.subarray(0, 4 * MIB));
-    const { repository, snapshotId } = await node.backUp(vm, { during: () => write(2, 0, 512) });
-    const env = { RESTIC_PASSWORD: repository.password, RESTIC_REPOSITORY: join(node.dir, 'local/restic/repository') };
-    const args = ['--no-cache', '--no-lock', 'dump', snapshotId, 'disk1.raw'];
-    // restic is killed when its output exceeds `maxBuffer`.
-    const { stdout } = spawnSync(installedRestic ?? '', args, { env, maxBuffer: 4 * MIB, killSignal: 'SIGKILL' });
-    expect(stdout.subarray(0, 4 * MIB).equals(expected)).toBe(true);
+    const backup = await node.backUp(vm, { during: () => write(2, 0, 512) });
+    const path = await node.restore(backup, 'disk1.raw', testVolume('restored'));
+    execFileSync('qemu-io', ['-r', '-c', 'read -P 1 0 4M', path]);
   });
 
   it('tracks the changes for each of the most recent destinations', EXTENDED, async () => {
@@ -181,7 +191,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
 
   it('skips the holes of a disk and of its base image, and restores a sparse disk', EXTENDED, async () => {
     const node = await openBackupNode();
-    const vm = node.createVmWithData(512 * MIB);
+    const vm = node.createVmWithData(200 * 1_024 * MIB);
     const base = testVolume('image-data@0123456789abcdef.qcow2');
     execFileSync('qemu-img', ['create', '-q', '-f', 'qcow2', node.getPath(base), '300M']);
     execFileSync('qemu-io', ['-c', 'write -P 1 100M 2M', '-c', 'write -P 2 299M 1M', node.getPath(base)]);

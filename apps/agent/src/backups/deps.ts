@@ -1,9 +1,13 @@
+import { LOCAL_POOL } from '@quorate/core/api/pools';
 import type { Logger } from '@quorate/kit/logger';
 import type { Launcher } from '@quorate/qemu/launcher';
 import type { Qemu } from '@quorate/qemu/probe';
 import type { Pools } from '../pools/service';
 import type { Repositories } from '../repositories/service';
 import type { VmService } from '../vms/service';
+
+/** The pool in the agent's own directory, which every node has. */
+export const LOCAL_POOL_LOCATION = { name: LOCAL_POOL, type: 'dir', path: null } as const;
 
 /** The services that backups use. */
 export type BackupDeps = {

@@ -1,8 +1,6 @@
 /** Streams the files of a backup from restic into disks, without a temporary copy. */
 import type { BackupFile, backupCalls } from '@quorate/core/compute/backup-calls';
 import type { PoolLocation } from '@quorate/core/compute/vm';
-import { AppError } from '@quorate/core/errors/app-error';
-import { formatBytes } from '@quorate/core/text/format';
 import { withDiskServer } from '@quorate/qemu/backup/disk-server';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
 import type { z } from 'zod';
@@ -17,7 +15,6 @@ type FileRequest = Omit<Input, 'files'> & {
   readonly pool: PoolLocation;
 };
 
-const BATCH_BYTES = 4 * 2 ** 20;
 /** The size of a qcow2 cluster. A block of zeros stays a hole. */
 const BLOCK_BYTES = 64 * 1_024;
 const ZERO_BLOCK = Buffer.alloc(BLOCK_BYTES);
@@ -43,47 +40,24 @@ export const restoreFile = (
   { signal, progress }: CallContext,
 ): Promise<void> =>
   withDiskServer({ ...context, signal }, { ...target, isWritable: true }, async (disk) => {
-    const sizeError = () =>
-      new AppError('REPOSITORY_CORRUPT', {
-        message: `the file ${name} in the backup does not have the expected size of ${formatBytes(sizeBytes)}`,
-      });
-    let offset = 0;
+    const chunks = context.repositories.dump(repository, { snapshotId, treeId, name, sizeBytes }, signal);
     let allowedBytes = 0;
-    for await (const batch of toBatches(context.repositories.dump(repository, { snapshotId, treeId, name }, signal))) {
-      if (offset + batch.length > sizeBytes) throw sizeError();
-      for (const { start, end } of findData(batch)) {
-        if (allowedBytes < end - start) {
-          allowedBytes = Math.min(SPACE_CHECK_BYTES, sizeBytes - offset);
-          await context.pools.getDriver(pool).requireSpace(allowedBytes);
-        }
-        await disk.write(batch.subarray(start, end), offset + start);
-        allowedBytes -= end - start;
+    for await (const { offset, data, percent } of chunks) {
+      if (allowedBytes < data.length) {
+        allowedBytes = Math.min(SPACE_CHECK_BYTES, sizeBytes - offset);
+        await context.pools.getDriver(pool).requireSpace(allowedBytes);
       }
-      offset += batch.length;
-      progress({ percent: Math.floor((100 * offset) / sizeBytes), words: `restoring ${name}` });
+      allowedBytes -= data.length;
+      for (const { start, end } of findData(data)) await disk.write(data.subarray(start, end), offset + start);
+      progress({ percent, words: `restoring ${name}` });
     }
-    if (offset !== sizeBytes) throw sizeError();
   });
 
-/** Regroups a stream into batches of `BATCH_BYTES`. Each batch overwrites the previous batch. */
-async function* toBatches(chunks: AsyncIterable<Buffer>): AsyncIterable<Buffer> {
-  const batch = Buffer.allocUnsafe(BATCH_BYTES);
-  let filled = 0;
-  for await (const chunk of chunks)
-    for (let used = 0; used < chunk.length; ) {
-      const copied = chunk.copy(batch, filled, used);
-      used += copied;
-      filled = (filled + copied) % BATCH_BYTES;
-      if (filled === 0) yield batch;
-    }
-  if (filled > 0) yield batch.subarray(0, filled);
-}
-
 /** Returns the runs of blocks that are not entirely zero. */
-const findData = (batch: Buffer) => {
+const findData = (chunk: Buffer) => {
   const runs: { start: number; end: number }[] = [];
-  for (let start = 0; start < batch.length; start += BLOCK_BYTES) {
-    const block = batch.subarray(start, start + BLOCK_BYTES);
+  for (let start = 0; start < chunk.length; start += BLOCK_BYTES) {
+    const block = chunk.subarray(start, start + BLOCK_BYTES);
     if (block.equals(ZERO_BLOCK.subarray(0, block.length))) continue;
     const last = runs.at(-1);
     if (last?.end === start) last.end += block.length;

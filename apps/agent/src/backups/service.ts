@@ -6,7 +6,7 @@ import type { Progress } from '@quorate/core/compute/link';
 import { createMutex } from '@quorate/kit/mutex';
 import type { AgentContext, CallContext } from '../context';
 import { createBackup } from './create';
-import type { BackupContext, BackupDeps } from './deps';
+import { type BackupContext, type BackupDeps, LOCAL_POOL_LOCATION } from './deps';
 import { takeBackup } from './full-copy';
 import { restoreBackup } from './restore';
 import { removeBootTests, verifyBackup, verifyQcow2Backup } from './verify';
@@ -33,6 +33,11 @@ export const startBackupService = async (
   await rm(scratch, { recursive: true, force: true });
   await mkdir(scratch, { recursive: true, mode: 0o700 });
   await removeBootTests(context);
+  // An interrupted verification or restore can leave very large files behind.
+  void deps.pools
+    .getDriver(LOCAL_POOL_LOCATION)
+    .sweep()
+    .catch((err: unknown) => logger.warn({ err }, 'failed to remove temporary files from the local pool'));
   handle(backupCalls.take, ({ id, ...targets }, { signal, progress }) =>
     deps.vms.use({ id, fence: null }, signal, (vm, lockSignal) =>
       takeBackup(context, { vm, ...targets }, { signal: lockSignal, progress }),

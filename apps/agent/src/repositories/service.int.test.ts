@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { NodeCall } from '@quorate/core/compute/link';
 import { type RepositoryDestination, repositoryCalls } from '@quorate/core/compute/repository-calls';
 import { startTestStore } from '@quorate/host/testing/test-store';
-import { CONFIG_FILE, readAll } from '@quorate/restic/backend';
+import { CONFIG_FILE } from '@quorate/restic/backend';
 import { computeId } from '@quorate/restic/crypto';
 import { createRestBackend } from '@quorate/restic/rest-backend';
 import { installedRestic, runStockRestic } from '@quorate/restic/testing/installed';
@@ -39,8 +39,13 @@ const startNode = (options: Parameters<typeof linkInMemory>[0] = {}) => {
         await writer.addFile('disk0.raw', disk);
         return writer.commit({ hostname: 'web', tags: ['nightly'], timeMs: 1_000 });
       }),
-    hashDump: async (destination: RepositoryDestination, snapshotId: string) =>
-      computeId(await readAll(repositories.dump({ destination, password }, { snapshotId, name: 'disk0.raw' }, signal))),
+    hashDump: async (destination: RepositoryDestination, snapshotId: string) => {
+      const restored = Buffer.alloc(disk.length);
+      const file = { snapshotId, name: 'disk0.raw', sizeBytes: disk.length };
+      for await (const { offset, data } of repositories.dump({ destination, password }, file, signal))
+        data.copy(restored, offset);
+      return computeId(restored);
+    },
   };
 };
 

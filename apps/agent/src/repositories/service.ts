@@ -13,18 +13,12 @@ import {
 import { randomHex } from '@quorate/kit/ids';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { listIds } from '@quorate/restic/backend';
-import {
-  checkRepository,
-  copySnapshot,
-  dumpFile,
-  pruneRepository,
-  requireRestic,
-  type SnapshotFile,
-} from '@quorate/restic/commands';
+import { checkRepository, copySnapshot, pruneRepository, requireRestic } from '@quorate/restic/commands';
 import { initRepository, openRepository, type Repository, requireRepository } from '@quorate/restic/repository';
 import { openRestConnection } from '@quorate/restic/rest-server';
 import type { SnapshotWriter } from '@quorate/restic/snapshot-writer';
 import { findSnapshots, forgetSnapshots } from '@quorate/restic/snapshots';
+import { dumpDisk, type SnapshotDisk } from '@quorate/restic/sparse-dump';
 import { writeSnapshot } from '@quorate/restic/write-snapshot';
 import type { AgentContext } from '../context';
 import { type DestinationDeps, type OpenBackend, openDestination } from './destinations';
@@ -99,12 +93,12 @@ export const createRepositoryService = (
     /** Locks the repository, reads its index, and calls `use` to write one snapshot. See `writeSnapshot`. */
     write: <T>(access: RepositoryAccess, signal: AbortSignal, use: (writer: SnapshotWriter) => Promise<T>) =>
       withRepository(access, signal, (repository) => writeSnapshot(repository, use)),
-    /** Streams one file of a snapshot with restic. See `dumpFile`. */
-    dump: async function* ({ destination, password }: RepositoryAccess, file: SnapshotFile, signal: AbortSignal) {
+    /** Streams one file of a snapshot with restic, without its holes. See `dumpDisk`. */
+    dump: async function* ({ destination, password }: RepositoryAccess, file: SnapshotDisk, signal: AbortSignal) {
       const program = requireRestic(searchPath);
       const backend = await openDestination(deps, destination, signal);
       try {
-        yield* dumpFile(program, await openRepository({ backend, password, clock, signal }), file);
+        yield* dumpDisk(program, await openRepository({ backend, password, clock, signal }), file);
       } finally {
         backend.close?.();
       }

@@ -1,7 +1,7 @@
 /** A test node with the backup service, real QEMU processes and real restic repositories. */
 import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { mkdirSync, symlinkSync } from 'node:fs';
+import { existsSync, mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { type BackupFile, backupCalls } from '@quorate/core/compute/backup-calls';
 import { type RepositoryAccess, repositoryCalls } from '@quorate/core/compute/repository-calls';
@@ -12,6 +12,8 @@ import { createTestLauncher, installedQemu } from '@quorate/qemu/testing/install
 import { startBackupService } from '../backups/service';
 import { createPoolService } from '../pools/service';
 import { createRepositoryService, type Repositories } from '../repositories/service';
+import type { GuestAgent } from '../vms/guest-agent';
+import type { VmService } from '../vms/service';
 import { openTestNode } from './test-node';
 
 type BackupOptions = {
@@ -31,16 +33,18 @@ export const testVolume = (name: string, format: Volume['format'] = 'qcow2', poo
   format,
 });
 
-/** Starts the node. If the tests run as root, QEMU changes its user. */
-export const openBackupNode = async () => {
+/** Starts the node. If the tests run as root, QEMU changes its user. `whileFrozen` replaces the guest agent's freeze. */
+export const openBackupNode = async (guest: Partial<Pick<GuestAgent, 'whileFrozen'>> = {}) => {
   const launcher = await createTestLauncher();
   let beforeFirstDisk: BackupOptions['during'];
   const node = await openTestNode({ launcher }, (context, vms) => {
+    // The test node keeps its pools directly in its directory, and the pool service expects them in `pools`.
+    if (!existsSync(join(context.dir, 'pools'))) symlinkSync('.', join(context.dir, 'pools'));
     const pools = createPoolService(context);
     const service = createRepositoryService(context, { pools, proxySettings: DIRECT });
-    const write: Repositories['write'] = (access, signal, use) =>
+    const write: Repositories['write'] = (access, signal, work) =>
       service.write(access, signal, (writer) =>
-        use({
+        work({
           ...writer,
           addDisk: async (disk) => {
             if (disk.name === 'disk0.raw') await beforeFirstDisk?.();
@@ -49,11 +53,13 @@ export const openBackupNode = async () => {
         }),
       );
     const repositories = { ...service, write };
-    return startBackupService(context, { qemu: installedQemu, launcher, pools, vms, repositories });
+    const use: VmService['use'] = (target, signal, work) =>
+      vms.use(target, signal, (vm, lockSignal) =>
+        work({ ...vm, guestAgent: vm.guestAgent && { ...vm.guestAgent, ...guest } }, lockSignal),
+      );
+    return startBackupService(context, { qemu: installedQemu, launcher, pools, vms: { ...vms, use }, repositories });
   });
-  // The test node keeps its pools directly in its directory, and the pool service expects them in `pools`.
-  symlinkSync('.', join(node.dir, 'pools'));
-  mkdirSync(join(node.dir, 'local'));
+  mkdirSync(join(node.dir, 'local'), { recursive: true });
   const getPath = ({ pool, name }: Volume): string => join(node.dir, pool.name, name);
   const initialized = new Set<string>();
 
