@@ -32,10 +32,8 @@ export const findNodeProcesses = (root: string): readonly NodeProcess[] => {
       const dir = /^\d+$/.test(pid) ? readlinkSync(`/proc/${pid}/cwd`) : '';
       if (!dir.startsWith(rootPrefix) || !/\/node\/(machines|networks|claims|proofs)\b/.test(dir)) return [];
       const binary = readlinkSync(`/proc/${pid}/exe`);
-      const isQemu = path.basename(binary).startsWith('qemu-system');
-      // A VM's backup server is a QEMU without a guest.
-      const isVm = isQemu && path.basename(dir) !== 'backup';
-      return isQemu || binary === process.execPath ? [{ pid: Number(pid), dir, isVm }] : [];
+      const isVm = path.basename(binary).startsWith('qemu-system');
+      return isVm || binary === process.execPath ? [{ pid: Number(pid), dir, isVm }] : [];
     } catch {
       // The process has exited or belongs to another user.
       return [];
@@ -62,28 +60,45 @@ const changeBootId = (vmDir: string): void => {
   if (existsSync(vmDir)) writeFileSync(path.join(vmDir, '../../boot'), randomUUID());
 };
 
+/** Runs one QMP command and returns its result. Rejects if QEMU rejects the command or does not respond. */
+export type RunQmp = (execute: string, args?: object) => Promise<unknown>;
+
 /**
  * Sends a QMP command to the spare monitor socket of the QEMU in `dir` and returns the guest's run state afterwards.
  * Rejects if QEMU is not listening.
  */
-export const sendQmpCommand = async (dir: string, execute = 'query-status'): Promise<string> => {
+export const sendQmpCommand = (dir: string, execute = 'query-status'): Promise<string> =>
+  withSpareMonitor(dir, async (run) => {
+    // The run state shows whether QEMU has accepted the command.
+    if (execute !== 'query-status') await run(execute).catch(() => undefined);
+    return ((await run('query-status')) as { readonly status: string }).status;
+  });
+
+/** Connects to the spare monitor socket of the QEMU in `dir` while `use` runs commands one at a time. */
+export const withSpareMonitor = async <T>(dir: string, use: (run: RunQmp) => Promise<T>): Promise<T> => {
   // Connect through a directory file descriptor, because a Unix socket path is limited to 107 bytes.
   const fd = openSync(dir, 'r');
   const socket = connect(`/proc/self/fd/${fd}/qmp-spare.sock`);
   try {
     await once(socket, 'connect');
     socket.setTimeout(5_000, () => socket.destroy(new Error(`the QEMU in ${dir} did not respond`)));
-    for await (const line of createInterface({ input: socket })) {
-      const message = JSON.parse(line) as { readonly QMP?: object; readonly return?: { readonly status?: string } };
-      if (message.QMP)
-        socket.write(
-          [...new Set(['qmp_capabilities', execute, 'query-status'])]
-            .map((command) => `{"execute":"${command}"}\n`)
-            .join(''),
-        );
-      if (message.return?.status !== undefined) return message.return.status;
-    }
-    throw new Error(`the QEMU in ${dir} has exited`);
+    const lines = createInterface({ input: socket })[Symbol.asyncIterator]();
+    const readUntil = async (field: 'QMP' | 'return'): Promise<unknown> => {
+      for (let line = await lines.next(); !line.done; line = await lines.next()) {
+        const message = JSON.parse(line.value) as Readonly<Record<string, unknown>>;
+        if ('error' in message) throw new Error(`the QEMU in ${dir} rejected a command: ${line.value}`);
+        if (field in message) return message[field];
+      }
+      throw new Error(`the QEMU in ${dir} has exited`);
+    };
+    const run: RunQmp = (execute, args = {}) => {
+      socket.write(`${JSON.stringify({ execute, arguments: args })}\n`);
+      return readUntil('return');
+    };
+    socket.on('error', () => undefined);
+    await readUntil('QMP');
+    await run('qmp_capabilities');
+    return await use(run);
   } finally {
     socket.on('error', () => undefined).destroy();
     closeSync(fd);

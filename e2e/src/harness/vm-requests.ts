@@ -8,6 +8,17 @@ import { StopWaitingError, waitFor } from './wait-for';
 const ResponseSchema = VmChangeSchema.partial({ name: true, node: true });
 const LONG_POLL_MS = 2_000;
 
+/** Waits until a job has succeeded. Throws if the job fails, is canceled or takes longer than `timeoutMs`. */
+export const waitForJob = async (replica: Replica, id: string, timeoutMs = 90_000): Promise<void> => {
+  const hasSucceeded = async (): Promise<boolean> => {
+    const job = JobSchema.parse(await replica.query('jobs.show', { id }));
+    if (job.phase === 'succeeded') return true;
+    if (job.phase === 'failed' || job.phase === 'cancelled') throw new StopWaitingError(JSON.stringify(job));
+    throw new Error(JSON.stringify(job));
+  };
+  await waitFor(hasSucceeded, { timeoutMs, everyMs: 100, description: `job ${id} to finish` });
+};
+
 /**
  * Calls a mutation such as `vms.start` or `vmBackups.restore`, and waits until its change is applied.
  *
@@ -19,11 +30,7 @@ export const runVmRequest = async (
   timeoutMs = 90_000,
 ): Promise<void> => {
   const { name, generation, jobId } = ResponseSchema.parse(await replica.mutate(procedure, input));
-  const hasJobSucceeded = async (): Promise<boolean> => {
-    const job = JobSchema.parse(await replica.query('jobs.show', { id: jobId }));
-    if (job.phase === 'failed' || job.phase === 'cancelled') throw new StopWaitingError(JSON.stringify(job));
-    return job.phase === 'succeeded';
-  };
+  if (generation === 0) return waitForJob(replica, jobId ?? '', timeoutMs);
   const isApplied = async (): Promise<boolean> => {
     const response = await replica.query('vms.wait', { name, generation, waitMs: LONG_POLL_MS });
     const progress = VmChangeProgressSchema.parse(response);
@@ -32,7 +39,7 @@ export const runVmRequest = async (
     if (progress.state === 'pending') throw new Error(progress.message);
     throw new StopWaitingError(`${procedure} of VM ${name}: ${JSON.stringify(progress)}`);
   };
-  await waitFor(generation === 0 ? hasJobSucceeded : isApplied, {
+  await waitFor(isApplied, {
     timeoutMs,
     everyMs: 200,
     description: `${procedure} ${JSON.stringify({ name, jobId })} to finish`,

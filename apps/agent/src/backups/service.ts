@@ -7,7 +7,6 @@ import { createMutex } from '@quorate/kit/mutex';
 import type { AgentContext, CallContext } from '../context';
 import { createBackup } from './create';
 import { type BackupContext, type BackupDeps, LOCAL_POOL_LOCATION } from './deps';
-import { takeBackup } from './full-copy';
 import { restoreBackup } from './restore';
 import { removeBootTests, verifyBackup, verifyQcow2Backup } from './verify';
 
@@ -38,11 +37,6 @@ export const startBackupService = async (
     .getDriver(LOCAL_POOL_LOCATION)
     .sweep()
     .catch((err: unknown) => logger.warn({ err }, 'failed to remove temporary files from the local pool'));
-  handle(backupCalls.take, ({ id, ...targets }, { signal, progress }) =>
-    deps.vms.use({ id, fence: null }, signal, (vm, lockSignal) =>
-      takeBackup(context, { vm, ...targets }, { signal: lockSignal, progress }),
-    ),
-  );
   handle(backupCalls.create, (input, call) => createBackup(context, input, limitProgress(call)));
   handle(backupCalls.restore, async (input, call) => {
     await restoreBackup(context, input, limitProgress(call));

@@ -8,11 +8,10 @@ import { firmwareCalls } from '@quorate/core/compute/firmware';
 import { seedCalls } from '@quorate/core/compute/seed-calls';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls, vmStreams } from '@quorate/core/compute/vm-calls';
-import { getAttachedSlots } from '@quorate/core/compute/vm-disks';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { processStartTime } from '@quorate/kit/process-info';
-import { diskNode, FILES } from '@quorate/qemu/arguments';
+import { FILES } from '@quorate/qemu/arguments';
 import { readGuestMemoryBytes } from '@quorate/qemu/process';
 import type { Qmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
@@ -49,8 +48,6 @@ export type LockedVm = {
   readonly runName: string | null;
   readonly qmp: Qmp | null;
   readonly guestAgent: GuestAgent | undefined;
-  /** The block nodes of the disks that the process has open. */
-  readonly diskNodes: readonly string[];
   readonly dir: string;
 };
 
@@ -64,8 +61,6 @@ export type VmService = {
     signal: AbortSignal,
     work: (vm: LockedVm, signal: AbortSignal) => Promise<T>,
   ) => Promise<T>;
-  /** Returns the specs of all VMs on this node. */
-  readonly specs: () => readonly VmSpec[];
   readonly firmware: FirmwareService;
 };
 
@@ -126,14 +121,12 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
             runName: activeRun?.run.name ?? null,
             qmp: activeRun?.qmp ?? null,
             guestAgent: activeRun?.guestAgent,
-            diskNodes: activeRun === null ? [] : getAttachedSlots(activeRun.run.spec).map(diskNode),
             dir,
           },
           lockSignal,
         ),
       ),
     firmware: context.firmware,
-    specs: () => table.list().map(({ record }) => record.spec),
   };
 };
 

@@ -6,7 +6,6 @@
 
 import { z } from 'zod';
 import { Sha256Schema } from '../api/files';
-import { FirmwareVolumesSchema } from './firmware';
 import { nodeCall } from './link';
 import { RepositoryAccessSchema, ResticIdSchema } from './repository-calls';
 import { MAX_DISKS, SlottedDiskSchema, VmDiskSchema, VmIdSchema, VmSpecSchema, VolumeSchema } from './vm';
@@ -113,26 +112,6 @@ export const backupCalls = {
       outcome: VerificationOutcomeSchema,
       message: z.string().max(1_000),
       consoleText: z.string().max(MAX_BOOT_TEST_OUTPUT_CHARS),
-    }),
-  ),
-  /**
-   * Copies the VM's disks, as of one instant, to the standalone `volumes`. There is one volume for each disk, in that
-   * disk's pool. Either all volumes are created or none. Throws `POOL_FULL`.
-   */
-  take: nodeCall(
-    'backup.take',
-    z.object({
-      id: VmIdSchema,
-      volumes: z.array(VolumeSchema),
-      /** The volumes for the copies of the UEFI variables and the TPM state, which are created just before the others. */
-      firmware: FirmwareVolumesSchema.optional(),
-    }),
-    z.object({
-      wasRunning: z.boolean(),
-      /** True if the guest agent froze the file systems. Absent on 0.3.2 nodes. */
-      wasFrozen: z.boolean().optional(),
-      /** The sizes of the disks, followed by those of the firmware volumes. */
-      virtualBytes: z.array(z.number().int().positive()),
     }),
   ),
   /**
