@@ -4,12 +4,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { silentLogger } from '@quorate/kit/logger';
 import { createAcceleratedClock } from '@quorate/kit/testing/accelerated-clock';
+import { detachedLauncher } from '@quorate/qemu/launcher';
 import type { Qmp } from '@quorate/qemu/qmp';
 import { listenSocket } from '@quorate/qemu/sockets';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { startGuestAgent } from './guest-agent';
+import { startThawHelper } from './thaw-helper';
 
 const MAC = '52:54:00:00:00:01';
+const launcher = detachedLauncher('');
 const HOUR_MS = 3_600_000;
 const { signal } = new AbortController();
 
@@ -84,9 +87,12 @@ const setUp = async () => {
   return {
     guest,
     emit,
+    socketPath,
+    stopAgent: () => run.abort(),
     start: (isNewProcess = false) =>
       startGuestAgent({
         ...{ clock, socketPath, isNewProcess, logger: silentLogger, signal: run.signal },
+        launcher,
         getMonitor: () => qmp as Qmp,
         getMacs: () => [MAC],
         onReportChange: () => (guest.reportChanges += 1),
@@ -205,5 +211,24 @@ describe("a guest's file systems", () => {
     expect(await start().whileFrozen(async () => (runs += 1), signal)).toBe(false);
     expect(runs).toBe(1);
     expect(guest.commands.length > 0).toBe(isContacted);
+  });
+});
+
+describe('the thaw helper', { timeout: 30_000 }, () => {
+  it('thaws the file systems when the agent disconnects without having thawed them', async () => {
+    const { guest, start, stopAgent } = await setUp();
+    const wasFrozen = await start().whileFrozen(async () => {
+      expect(guest.isFrozen).toBe(true);
+      stopAgent();
+    }, signal);
+    expect(wasFrozen).toBe(false);
+    await expect.poll(() => guest.isFrozen, { timeout: 20_000 }).toBe(false);
+  });
+
+  it('thaws the file systems after its timeout if the agent hangs', async () => {
+    const { guest, socketPath } = await setUp();
+    guest.isFrozen = true;
+    await startThawHelper(launcher, { socketPath, timeoutMs: 500 }, signal);
+    await expect.poll(() => guest.isFrozen, { timeout: 20_000 }).toBe(false);
   });
 });

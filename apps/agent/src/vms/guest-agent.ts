@@ -11,9 +11,11 @@ import {
 import { isAppError } from '@quorate/core/errors/app-error';
 import { createMutex } from '@quorate/kit/mutex';
 import { queryGuestAgentChannel, type RunGuestCommand, withGuestAgent } from '@quorate/qemu/guest-agent';
+import type { Launcher } from '@quorate/qemu/launcher';
 import type { Qmp } from '@quorate/qemu/qmp';
 import { z } from 'zod';
 import type { AgentContext } from '../context';
+import { startThawHelper, type ThawHelper } from './thaw-helper';
 
 /** After an event, the interval between polls starts at the minimum and doubles. */
 const MIN_POLL_MS = 1_000;
@@ -27,6 +29,7 @@ const CHANNEL_RESTORE_MS = 5_000;
 const MAX_CLOCK_OFFSET_MS = 1_000;
 /** A freeze writes all cached data to disk, and a thaw may have to wait for a freeze. */
 const FREEZE_TIMEOUT_MS = 60_000;
+const MAX_FROZEN_MS = FREEZE_TIMEOUT_MS + 15_000;
 const NANOSECONDS_PER_MS = 1_000_000;
 /** Matches loopback and link-local addresses, which do not help a user to reach the guest. */
 const LOCAL_ADDRESS = /^(127\.|169\.254\.|::1$|fe[89ab].:)/;
@@ -40,6 +43,7 @@ const InterfacesSchema = z.array(
 );
 
 type GuestAgentOptions = Pick<AgentContext, 'clock' | 'logger'> & {
+  readonly launcher: Launcher;
   readonly socketPath: string;
   /** Aborted when the run ends or the agent stops. */
   readonly signal: AbortSignal;
@@ -131,7 +135,7 @@ const thaw = (run: RunGuestCommand): Promise<number> =>
   run('guest-fsfreeze-thaw', z.number(), { timeoutMs: FREEZE_TIMEOUT_MS });
 
 const runWhileFrozen = async (
-  { getMonitor, logger, signal: runSignal, socketPath }: GuestAgentOptions,
+  { getMonitor, launcher, logger, signal: runSignal, socketPath }: GuestAgentOptions,
   work: () => Promise<unknown>,
   signal: AbortSignal,
 ): Promise<boolean> => {
@@ -144,19 +148,27 @@ const runWhileFrozen = async (
     logger.warn({ err }, message);
     return 0;
   };
-  const frozenCount = await withGuestAgent(socketPath, signal, (run) =>
-    run('guest-fsfreeze-freeze', z.number(), { timeoutMs: FREEZE_TIMEOUT_MS }),
-  ).catch(warn("failed to freeze the guest's file systems; the backup is only crash-consistent"));
+  let helper: ThawHelper | undefined;
+  const freeze = async (): Promise<number> => {
+    helper = await startThawHelper(launcher, { socketPath, timeoutMs: MAX_FROZEN_MS }, signal);
+    return withGuestAgent(socketPath, signal, (run) =>
+      run('guest-fsfreeze-freeze', z.number(), { timeoutMs: FREEZE_TIMEOUT_MS }),
+    );
+  };
+  const frozenCount = await freeze().catch(
+    warn("failed to freeze the guest's file systems; the backup is only crash-consistent"),
+  );
   let thawedCount = 0;
   try {
     signal.throwIfAborted();
     await work();
   } finally {
-    // A freeze that was not confirmed may still take effect, and the next poll then thaws the file systems.
+    // A freeze that was not confirmed may still take effect, and the helper then thaws the file systems.
     if (frozenCount > 0)
       thawedCount = await withGuestAgent(socketPath, runSignal, thaw).catch(
         warn("failed to thaw the guest's file systems; retrying"),
       );
+    helper?.release({ isThawed: thawedCount > 0 });
   }
   // Windows ends a freeze after 10 seconds, and then reports an error for the thaw.
   return thawedCount > 0;

@@ -26,6 +26,7 @@ export const startSampling = (vm: ManagedVm): void => {
   const { clock, logger } = vm.context;
   activeRun.guestAgent = startGuestAgent({
     clock,
+    launcher: vm.context.launcher,
     logger: logger.child({ vm: vm.record.spec.name }),
     signal: activeRun.tracking.signal,
     socketPath: join(vm.dir, FILES.guestAgent),
