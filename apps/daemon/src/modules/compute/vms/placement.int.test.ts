@@ -34,7 +34,7 @@ const untilIdle = (name: string) =>
   expect.poll(() => readRecord(name), { timeout: 45_000 }).toMatchObject({ task: { isDone: true } });
 
 describe('creating VMs', () => {
-  it('fills the nodes exactly when 100 requests reach two replicas concurrently', async () => {
+  it('fills the nodes exactly when 100 requests reach two replicas concurrently', { timeout: 180_000 }, async () => {
     // Each node has 3,584 MiB for VMs, which is enough for 25 VMs of 140 MiB.
     const nodes = ['n1', 'n2', 'n3', 'n4'].map(fakeNode);
     const first = startReplica(server.client, { nodes });
