@@ -103,6 +103,13 @@ groups:
         annotations:
           summary: "The latest backup of a VM has failed"
           description: 'Run "quorate status" to see the VMs and the errors. Fix the cause, and run "quorate vm backup create NAME".'
+      - alert: QuorateSiteBackupIncomplete
+        expr: max(quorate_health_check_status{code="SITE_BACKUP_INCOMPLETE"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Files or images have no backup in the object store"
+          description: 'Run "quorate site upload" to retry the upload and see its errors.'
       - alert: QuorateVmBackupOverdue
         expr: max(quorate_health_check_status{code="VM_BACKUP_OVERDUE"}) == 1
         for: 5m

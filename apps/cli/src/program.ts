@@ -32,6 +32,7 @@ import { restoreCommand } from './commands/restore';
 import { scheduleCommand } from './commands/schedule';
 import { sessionCommand } from './commands/session';
 import { settingsCommand } from './commands/settings';
+import { siteCommand } from './commands/site';
 import { sshKeyCommand } from './commands/ssh-key';
 import { statusCommand } from './commands/status';
 import { tokenCommand } from './commands/token';
@@ -51,7 +52,7 @@ const GROUPS: Readonly<Record<string, readonly CommandFactory[]>> = {
   'Getting started:': [statusCommand, loginCommand, logoutCommand, whoamiCommand, configCommand],
   'Compute:': [vmCommand, nodeCommand, imageCommand, poolCommand, networkCommand, sshKeyCommand, resourceCommand],
   'Cluster:': [clusterCommand, upgradeCommand, settingsCommand, certificateCommand, caCommand, clusterKeyCommand],
-  'Backup and recovery:': [backupCommand, restoreCommand, recoverCommand, recoveryKitCommand],
+  'Backup and recovery:': [backupCommand, restoreCommand, recoverCommand, recoveryKitCommand, siteCommand],
   'Jobs and data:': [jobCommand, queueCommand, scheduleCommand, workerCommand, kvCommand, fileCommand],
   'Monitoring:': [alertCommand, metricsCommand, auditCommand, debugCommand],
   'Access control:': [userCommand, sessionCommand, tokenCommand, accountCommand],

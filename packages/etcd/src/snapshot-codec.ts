@@ -16,8 +16,8 @@ import { promisify } from 'node:util';
 import { createGunzip, gzip } from 'node:zlib';
 import { type EncodingOptions, SNAPSHOT_COMPRESSIONS } from '@quorate/core/backup/encoding';
 import { AppError } from '@quorate/core/errors/app-error';
+import { decryptChunks, encryptChunks } from '@quorate/kit/chunk-encryption';
 import { z } from 'zod';
-import { decryptChunks, encryptChunks } from './chunk-encryption';
 
 /** The key of one file, created by the pki package. `wrapped` is `fileKey` encrypted with the cluster key `keyId`. */
 export type SnapshotFileKey = { readonly keyId: string; readonly fileKey: Uint8Array; readonly wrapped: string };

@@ -24,6 +24,7 @@ import type { AgentContext, CallContext } from '../context';
 import { createDirectoryDriver } from './directory';
 import type { PoolDriver } from './driver';
 import { createHealthProbe } from './health-probe';
+import { registerImageBackups } from './image-backup';
 import { registerImageImport } from './image-import';
 import { createDuplex, registerVolumeStreams } from './streams';
 
@@ -62,6 +63,7 @@ export const createPoolService = (context: PoolContext, proxySettings: ProxySett
   };
   registerPoolCalls(context, deps);
   registerVolumeStreams(context, { ...deps, requireIdle });
+  registerImageBackups(context, { ...deps, proxySettings });
   registerImageImport(context, { ...deps, searchPath: context.searchPath, proxySettings });
   context.handle(volumeCalls.create, async ({ volume, sizeBytes, base }, { signal }) => {
     await getDriver(volume.pool).createDisk({ ...volume, sizeBytes, base }, signal);

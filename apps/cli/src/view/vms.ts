@@ -32,6 +32,7 @@ const ACTIVITIES: Readonly<Record<string, string>> = {
   'vm.add-disk': 'adding disk',
   'vm.delete-disk': 'deleting disk',
   'vm.snapshot': 'creating snapshot',
+  'vm.recover': 'restoring',
   'vm.restore-in-place': 'restoring',
   'vm.revert': 'reverting',
   'vm.delete-snapshot': 'deleting snapshot',

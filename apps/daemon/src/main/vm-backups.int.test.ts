@@ -22,9 +22,9 @@ import {
 } from '@quorate/core/api/vm-backups';
 import { VmSchema } from '@quorate/core/api/vms';
 import { ORIGINAL_CLUSTER } from '@quorate/core/suspension/lineage';
-import { encryptChunks } from '@quorate/etcd/chunk-encryption';
 import { type ObjectStore, openObjectStore } from '@quorate/host/object-store';
 import { startTestStore, type TestStore } from '@quorate/host/testing/test-store';
+import { encryptChunks } from '@quorate/kit/chunk-encryption';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { parseClusterKey } from '@quorate/pki/cluster-key';
@@ -419,6 +419,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
       ignored: 1,
       gone: 0,
       unanswered: [],
+      objectStoreError: null,
     });
     await expectJobSucceeds('vmBackups.restore', { id: ids[2], as: 'web1' });
 

@@ -193,6 +193,8 @@ export const VmBackupScanResultSchema = z.object({
   gone: z.number(),
   /** One message for each location that could not be scanned. */
   unanswered: z.array(z.string()),
+  /** The reason if the object store is among those locations. */
+  objectStoreError: z.string().nullable().default(null),
 });
 export type VmBackupScanResult = z.output<typeof VmBackupScanResultSchema>;
 

@@ -24,25 +24,27 @@ const EmptySchema = z.object({});
 /** The repository is `POOL/restic/NAME`, in a directory pool of the node that receives the call. */
 const PoolDestinationSchema = z.object({ kind: z.literal('pool'), pool: PoolLocationSchema, name: FileNameSchema });
 
+export const S3DestinationSchema = z.object({
+  kind: z.literal('s3'),
+  endpoint: z.string(),
+  bucket: z.string(),
+  region: z.string(),
+  /** The key prefix of the repository, without a slash at either end. */
+  prefix: z.string().min(1),
+  accessKeyId: z.string(),
+  secretAccessKey: z.string(),
+  pathStyle: z.boolean(),
+  caPem: z.string().nullable(),
+  /** The upload limit of one call. 0 means no limit. */
+  bytesPerSecond: z.number().nonnegative(),
+});
+
 /** Where a repository is stored, as seen from the node that receives the call. */
 export const RepositoryDestinationSchema = z.discriminatedUnion('kind', [
   PoolDestinationSchema,
   /** Another node serves the repository through a channel. `location` describes the repository in messages. */
   z.object({ kind: z.literal('node'), channel: ChannelIdSchema, location: z.string().max(300) }),
-  z.object({
-    kind: z.literal('s3'),
-    endpoint: z.string(),
-    bucket: z.string(),
-    region: z.string(),
-    /** The key prefix of the repository, without a slash at either end. */
-    prefix: z.string().min(1),
-    accessKeyId: z.string(),
-    secretAccessKey: z.string(),
-    pathStyle: z.boolean(),
-    caPem: z.string().nullable(),
-    /** The upload limit of one call. 0 means no limit. */
-    bytesPerSecond: z.number().nonnegative(),
-  }),
+  S3DestinationSchema,
 ]);
 export type RepositoryDestination = z.infer<typeof RepositoryDestinationSchema>;
 

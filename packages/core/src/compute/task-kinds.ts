@@ -30,6 +30,7 @@ const TASK_TRAITS = {
   'vm.create': ['createsVm'],
   'vm.clone': ['createsVm'],
   'vm.restore': ['createsVm'],
+  'vm.recover': ['setsPowerState'],
   'vm.import': ['createsVm'],
   'vm.start': ['setsPowerState', 'interruptible', 'acceptsAdoptedVm'],
   'vm.stop': ['setsPowerState', 'stopsVm', 'vacatesNode', 'interruptible', 'opensNoDisk', 'delaysFailover'],

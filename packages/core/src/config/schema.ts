@@ -9,6 +9,7 @@ import { REJOIN_POLICIES } from '../join/rejoin';
 import { BackupConfigSchema } from './backup-schema';
 import { DurationSchema } from './duration';
 import { EtcdConfigSchema } from './etcd-schema';
+import { FilesConfigSchema } from './files-schema';
 import { OidcConfigSchema } from './oidc-schema';
 import { TRANSFER_KEYS } from './transfer-schema';
 import { VirtualIpConfigSchema } from './virtual-ip';
@@ -218,24 +219,7 @@ export const ConfigSchema = z.strictObject({
         ),
     })
     .prefault({}),
-  files: z
-    .strictObject({
-      quota_bytes: z
-        .number()
-        .int()
-        .min(0)
-        .default(34_359_738_368)
-        .describe(
-          'Maximum total size of replicated files on each replica, in bytes. Use the same value on all replicas.',
-        ),
-      max_bytes: z
-        .number()
-        .int()
-        .min(0)
-        .default(17_179_869_184)
-        .describe('Maximum size of a single replicated file, in bytes. Use the same value on all replicas.'),
-    })
-    .prefault({}),
+  files: FilesConfigSchema,
   node: z
     .strictObject({
       enabled: z

@@ -72,6 +72,10 @@ export const computeErrors = {
     exit: 73,
     remedy: 'Make sure that the backup destination exists, is mounted and is writable by Quorate.',
   },
+  SITE_RESTORE_INCOMPLETE: {
+    ...conflict,
+    remedy: 'Fix the reported causes, and run "quorate site restore" again. The command restores only what is missing.',
+  },
   REPOSITORY_FULL: {
     http: 507,
     trpc: 'PRECONDITION_FAILED',

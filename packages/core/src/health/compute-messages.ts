@@ -31,6 +31,7 @@ export type ComputeFacts = {
   })[];
   POOL_UNUSABLE: readonly { readonly pool: string; readonly node: string; readonly reason: string }[];
   VM_BACKUP_REPOSITORY_CORRUPT: readonly { readonly id: string; readonly location: string }[];
+  SITE_BACKUP_INCOMPLETE: readonly { readonly kind: 'file' | 'image'; readonly name: string }[];
   VM_BACKUP_FAILED: readonly { readonly vm: string; readonly reason: string }[];
   /** `dueAtMs` is the first time of the schedule since which the VM has not been backed up. */
   VM_BACKUP_OVERDUE: readonly { readonly vm: string; readonly schedule: string; readonly dueAtMs: number }[];
@@ -127,6 +128,15 @@ export const computeMessages = {
     evidence: describeFirst(repositories, ({ id, location }) => `repository ${id} in ${location}`),
     remedy:
       'Back up the VMs to another destination. Repair the repository with restic, and then run "quorate vm backup repository check ID".',
+    subject: null,
+  }),
+  SITE_BACKUP_INCOMPLETE: (missing) => ({
+    severity: 'warning',
+    title: 'Some files or images have no backup in the object store.',
+    why: 'A file or image has not been uploaded for more than an hour, so it would not survive the loss of all hosts.',
+    evidence: describeFirst(missing, ({ kind, name }) => `${kind} ${name}`),
+    remedy:
+      'Run "quorate site upload" to retry the upload and see its errors. After the loss of all hosts, run "quorate site restore" first.',
     subject: null,
   }),
   VM_BACKUP_FAILED: (vms) => ({

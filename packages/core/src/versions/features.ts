@@ -27,6 +27,8 @@ export const features = {
   'vm-reboot': '0.4.0',
   /** In-place restores: an older replica has no handler for the job, and would not delete the replaced volumes. */
   'vm-restore-in-place': '0.4.0',
+  /** Site restores: an older replica would try to restart an HA VM whose disks have not been restored yet. */
+  'site-restore': '0.4.0',
   /** One HA lease per node: an older replica would revoke the whole lease when one VM stops. */
   'node-lease': '0.4.0',
   /** Editing labels and descriptions: an older replica could overwrite an edit with an outdated copy of the record. */

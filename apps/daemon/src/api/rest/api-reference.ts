@@ -227,6 +227,7 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'images.add': '{"name":"debian-13","file":"debian-13.qcow2"}',
   'files.upload': `{"sizeBytes":4711,"sha256":"${HEX_ID.repeat(4)}"}`,
   'vms.setCloudInit': '{"useSavedKeys":true}',
+  'site.restore': '{"lostNodes":["node-1"],"confirm":"restore-site"}',
   'sshKeys.create': `{"name":"laptop","publicKey":"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)}"}`,
   'networks.setRules': '{"allow":["api"],"deny":["192.168.0.0/16"]}',
   'networks.create': '{"name":"office","type":"nat","cidr":"10.20.0.0/24"}',

@@ -25,6 +25,7 @@ import { fakeRecoveryKit } from './fake-recovery-kit';
 import { fakeRejoins } from './fake-rejoins';
 import { fakeResources } from './fake-resources';
 import { fakeRestore } from './fake-restore';
+import { fakeSite } from './fake-site';
 import { fakeSshKeys } from './fake-ssh-keys';
 import { fakeStorage } from './fake-storage';
 import { fakeUpgrade } from './fake-upgrade';
@@ -171,6 +172,7 @@ const fakeFeatureServices = (record: RecordCall) =>
     files: fakeFiles(),
     networks: fakeNetworks(),
     vms: fakeVms(),
+    site: fakeSite(),
     sshKeys: fakeSshKeys(),
     consoles: fakeConsoles(),
     ...fakeStorage(),

@@ -18,6 +18,7 @@ import { storagePoolScanKind, withDirectoryScans } from './pools/jobs/storage-po
 import { createPoolsService } from './pools/service';
 import { startReadinessChecks } from './resources/readiness';
 import { createResourceRegistry } from './resources/registry';
+import { startSiteService } from './site/service';
 import { createSshKeysService } from './ssh-keys/service';
 import { startVmsService } from './vms/service';
 
@@ -28,6 +29,7 @@ type ComputeContext = ContextOf<
   | typeof startNetworksService
   | typeof createVmBackupsService
   | typeof startVmsService
+  | typeof startSiteService
   | typeof startComputeHealth
 > &
   Pick<SnapshotContext, 'backupPolicy' | 'paths'>;
@@ -91,10 +93,21 @@ export const startComputeModule = (
   });
   watchDepartures(context, { store, backupsOn, imagesOnlyOn: pools.imagesOnlyOn });
   startReadinessChecks(context, { links, nodes: () => nodes.last() ?? [] });
-  startComputeHealth(context, {
+  const health = startComputeHealth(context, {
     links,
     listNodes: async (signal) => nodes.last() ?? nodes.all(signal),
     listPools: pools.known,
+  });
+  const site = startSiteService(context, {
+    links,
+    nodes: nodes.all,
+    removeNode: nodesApi.remove,
+    files: data.files.internalApi,
+    pools,
+    vms: { ...vms.lostVms, restore: vms.vms.restore },
+    policy: snapshots.vmBackupSettings,
+    queue,
+    reportMissing: (missing) => health.publish({ SITE_BACKUP_INCOMPLETE: missing }),
   });
 
   const directoryScan = storagePoolScanKind({
@@ -107,7 +120,14 @@ export const startComputeModule = (
     // A cluster that is known to have no nodes has no VMs, and does not need to load the VM cache.
     metricsText: async () =>
       nodes.last()?.length === 0 ? '' : (await Promise.all([vms.metricsText(), backups.metricsText()])).join(''),
-    jobKinds: withDirectoryScans([directoryScan, ...pools.kinds, ...catalogs.kinds, ...backups.kinds, ...vms.kinds]),
+    jobKinds: withDirectoryScans([
+      directoryScan,
+      ...pools.kinds,
+      ...catalogs.kinds,
+      ...backups.kinds,
+      ...vms.kinds,
+      ...site.kinds,
+    ]),
     services: {
       consoles: createConsolesService(context, links),
       imageCatalogs: catalogs.api,
@@ -116,6 +136,7 @@ export const startComputeModule = (
       nodes: nodesApi,
       pools: pools.pools,
       resources: createResourceRegistry(context, store),
+      site: site.api,
       sshKeys,
       vmBackupRepositories: backups.repositoriesApi,
       vmBackups: backups.api,

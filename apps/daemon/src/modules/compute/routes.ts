@@ -6,6 +6,7 @@ import { nodesRouter } from './nodes/router';
 import { imagesRouter } from './pools/images-router';
 import { poolsRouter } from './pools/router';
 import { resourcesRouter } from './resources/router';
+import { siteRouter } from './site/router';
 import { sshKeysRouter } from './ssh-keys/router';
 import { restoreInPlaceRouter } from './vms/restore-in-place-router';
 import { vmsRouter } from './vms/router';
@@ -20,6 +21,7 @@ export const computeRoutes = {
   vmBackupRepositories: vmBackupRepositoriesRouter,
   nodes: nodesRouter,
   networks: networksRouter,
+  site: siteRouter,
   sshKeys: sshKeysRouter,
   resources: resourcesRouter,
 };

@@ -74,6 +74,7 @@ const JOB_LABELS: Readonly<Record<string, readonly [inProgress: string, infiniti
   'vm.add-disk': ['Adding a disk', 'add a disk'],
   'vm.delete-disk': ['Deleting a disk', 'delete a disk'],
   'vm.snapshot': ['Creating a snapshot', 'create a snapshot'],
+  'vm.recover': ['Restoring after a site loss', 'restore after a site loss'],
   'vm.restore-in-place': ['Restoring a backup', 'restore a backup'],
   'vm.revert': ['Reverting to a snapshot', 'revert to a snapshot'],
   'vm.delete-snapshot': ['Deleting a snapshot', 'delete a snapshot'],

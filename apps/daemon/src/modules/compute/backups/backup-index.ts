@@ -8,7 +8,7 @@ import { createIndexedCopy } from '../../../platform/resources/indexed-copy';
 import type { Resources } from '../../../platform/resources/resource-store';
 import { keysForKind } from '../../../platform/store/keys';
 import { tryDecode } from '../../../platform/store/records';
-import { createVmBackupsStore, isAuthenticated, type VmBackupRecord, vmBackupCodec } from './store';
+import { createVmBackupsStore, getVerification, isAuthenticated, type VmBackupRecord, vmBackupCodec } from './store';
 
 const RECORDS_PER_BATCH = 50;
 
@@ -18,6 +18,7 @@ const toEntry = (kv: KeyValue, name: string) => {
   return {
     name,
     modRevision: kv.modRevision,
+    createRevision: kv.createRevision,
     vmId: record.vm.id,
     vmName: record.vm.name,
     takenAtMs: record.takenAtMs,
@@ -26,6 +27,8 @@ const toEntry = (kv: KeyValue, name: string) => {
     policy: record.v === 2 ? (record.policy ?? null) : null,
     repository: record.v === 2 ? record.repository : null,
     snapshotId: record.v === 2 ? (record.content?.snapshotId ?? null) : null,
+    isOffSite: record.place.kind === 'object-store',
+    hasFailedVerification: getVerification(record)?.outcome === 'failed',
     isInUse: record.work !== null,
   };
 };

@@ -5,7 +5,7 @@
 import { text } from 'node:stream/consumers';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { Volume } from '@quorate/core/compute/vm';
-import { decryptChunks } from '@quorate/etcd/chunk-encryption';
+import { decryptChunks } from '@quorate/kit/chunk-encryption';
 import type { JobRun } from '../../jobs/job-kind';
 import { listVolumesOnNode } from '../pools/list-volumes';
 import type { BackupsDeps } from './deps';

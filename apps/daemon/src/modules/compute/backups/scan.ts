@@ -125,12 +125,17 @@ export const scanBackups = async (deps: BackupsDeps, run: JobRun): Promise<VmBac
   const { signal } = run;
   await cleanUpBackups(deps, run);
   const records = new Map((await deps.store.all(signal)).map((stored) => [stored.value.id, stored]));
-  const scan: Scan = { records, signal, result: { found: 0, unauthenticated: 0, ignored: 0, gone: 0, unanswered: [] } };
+  const scan: Scan = {
+    records,
+    signal,
+    result: { found: 0, unauthenticated: 0, ignored: 0, gone: 0, unanswered: [], objectStoreError: null },
+  };
   const failures = new Set<string>();
   const attempt = (place: BackupLocation, step: Promise<void>): Promise<unknown> => {
     run.progress({ percent: null, words: `scanning ${describeLocation(place)}` });
     return step.catch((error: unknown) => {
       signal.throwIfAborted();
+      if (place.kind === 'object-store') scan.result.objectStoreError = toAppError(error).message;
       failures.add(`${describeLocation(place)}: ${toAppError(error).message}`);
     });
   };

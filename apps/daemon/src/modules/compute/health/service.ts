@@ -38,8 +38,8 @@ const STORED_STATE_INTERVAL_MS = 10_000;
 const POOL_ROUND_INTERVAL_MS = 4_000;
 const OVERDUE_INTERVAL_MS = 30_000;
 
-/** Starts the background loops, which run until the replica stops. */
-export const startComputeHealth = (context: HealthContext, { links, listNodes, listPools }: HealthDeps): void => {
+/** Starts the background loops, which run until the replica stops. `publish` adds the facts of another service. */
+export const startComputeHealth = (context: HealthContext, { links, listNodes, listPools }: HealthDeps) => {
   const { clock, config, logger, observer, signal } = context;
   const overcommit = { memory: config.vms.memory_overcommit_ratio, cpu: config.vms.cpu_overcommit_ratio };
   const vms = createVmsStore(context.resources);
@@ -76,7 +76,7 @@ export const startComputeHealth = (context: HealthContext, { links, listNodes, l
     if (!hasNodes) {
       poolMonitor.setPools([]);
       lastInputs = [];
-      return replaceProblems({});
+      return replaceProblems({ SITE_BACKUP_INCOMPLETE: problems.SITE_BACKUP_INCOMPLETE ?? [] });
     }
     const [cache, pools] = await Promise.all([vms.read(runSignal), listPools(runSignal)]);
     const resources = cache.all();
@@ -105,6 +105,7 @@ export const startComputeHealth = (context: HealthContext, { links, listNodes, l
   const loop = runLoop({ name: 'compute-health', everyMs, idleMarker, signal, logger, run: readStoredState });
   // This loop needs no quorum and must run while the cluster is idle.
   runLoop({ name: 'pool-health', everyMs: POOL_ROUND_INTERVAL_MS, signal, logger, run: checkPools });
+  return { publish };
 };
 
 /** Returns the repositories that failed their last check and still contain backups. */

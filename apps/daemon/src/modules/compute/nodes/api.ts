@@ -35,6 +35,10 @@ type OtherServices = Pick<VmsService, 'drain'> &
   Pick<VmBackupsService, 'backupsOn'>;
 type Deps = Pick<ServiceContext, 'clock' | 'etcd' | 'resources' | 'events' | 'observer' | 'signal'> &
   OtherServices & { readonly store: NodesStore; readonly links: NodeLinks };
+/** With `isRetry`, a node that no longer exists counts as deleted. */
+type RemovalContext = Omit<AuditedMutationContext, 'idempotency'> & {
+  readonly idempotency: { readonly isRetry: boolean };
+};
 
 /** The number of VM records deleted per transaction. etcd allows at most 128 operations in a transaction. */
 const DELETE_BATCH_SIZE = 50;
@@ -123,7 +127,7 @@ export const createNodesApi = (deps: Deps) => {
      * Deletes a node and revokes its certificate. Throws `IN_USE`, `CONFIRMATION_REQUIRED`, or `CONFLICT` for a live
      * replica, which would register again immediately.
      */
-    remove: (input: RemoveNodeInput, mutation: AuditedMutationContext): Promise<RemoveNodeOutput> =>
+    remove: (input: RemoveNodeInput, mutation: RemovalContext): Promise<RemoveNodeOutput> =>
       remove(deps, input, mutation),
   };
 };
@@ -217,7 +221,7 @@ const requireEmpty = async (
 const remove = async (
   deps: Deps,
   { name, force, confirm }: RemoveNodeInput,
-  { actor, audit, idempotency, signal }: AuditedMutationContext,
+  { actor, audit, idempotency, signal }: RemovalContext,
 ): Promise<RemoveNodeOutput> => {
   const { clock, etcd, events, store } = deps;
   if (force && confirm !== name)

@@ -12,11 +12,13 @@ import { defineVmJobKind } from '../vm-job';
 import { createVmsStore } from '../vms/store';
 import { createImageProvider } from './base-images';
 import { findPool, listPools, type PoolsContext, type PoolsServiceDeps } from './deps';
-import { findImagesOnlyIn } from './image-copies';
+import { findImagesOnlyIn, lookUpCopies } from './image-copies';
 import { deleteImage, importImage } from './image-jobs';
 import { createImagesApi, type EnsureImageRequest, ensureImage } from './images';
 import { importDisk } from './node-import';
 import { createPools } from './pools';
+import type { ReadyImage } from './ready-image';
+import { reconnectPool } from './reconnect';
 import { scanPool } from './scan';
 import { createPoolsStore } from './store';
 import { readVolume, transferVolume, writeVolume } from './volume-transfer';
@@ -40,6 +42,10 @@ export const createPoolsService = (context: PoolsContext, services: PoolsService
     /** Returns the names of the images whose last copy may be on a node. */
     imagesOnlyOn: (node: string, signal: AbortSignal) =>
       findImagesOnlyIn(deps, ({ via }) => via.every((name) => name === node), signal),
+    lookUpImageCopies: (image: ReadyImage, signal: AbortSignal) =>
+      lookUpCopies(deps, { image, isSelected: () => true }, signal),
+    /** Connects a pool to new nodes after the loss of the site. See `reconnectPool`. */
+    reconnect: reconnectPool.bind(null, deps),
     /** Imports an image within the calling job. See `ensureImage`. */
     ensureImage: (request: EnsureImageRequest, run: JobRun) => ensureImage(deps, request, run),
     /** Converts a disk into a VM's volume. See `importDisk`. */

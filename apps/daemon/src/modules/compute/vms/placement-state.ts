@@ -85,7 +85,7 @@ export const readPlacementState = async (deps: VmsDeps, signal: AbortSignal) => 
     for (const required of requirements.pools) pool(required.name);
     const record = store.cache.get(name)?.value;
     const pinReason =
-      record === undefined || node === record.node
+      record === undefined || node === record.node || record.lost !== undefined
         ? null
         : findPinReason(record, { pools, networks: await deps.networks.places(signal) });
     const checkNode = (_vm: PlacementVm, candidate: string) => (candidate === record?.node ? null : pinReason);

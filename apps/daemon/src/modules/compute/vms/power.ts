@@ -6,6 +6,7 @@ import type { RebootVmInput, StartVmInput, StopVmInput } from '@quorate/core/api
 import { requireHardwareVersion2 } from '@quorate/core/compute/hardware-rules';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
 import type { VmsDeps } from './deps';
@@ -51,6 +52,11 @@ export const createPowerOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
   const defineChange = createChangeFactory(deps, hooks);
   return {
     start: defineChange('vm.start', async (record, { bootIso }: StartVmInput, signal) => {
+      if (record.lost !== undefined)
+        throw new AppError('VM_STATE', {
+          message: `VM ${record.spec.name} was lost with its node and has not been restored yet`,
+          hint: 'Run "quorate site restore".',
+        });
       if (bootIso !== undefined) await requireBootableFromIso(deps, { record, bootIso }, signal);
       // The image may have to be copied into the VM's pool first, which needs a job.
       const bootOnce = bootIso === undefined ? {} : { payload: { bootIso }, needsJob: true };

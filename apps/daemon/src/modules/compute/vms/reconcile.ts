@@ -150,6 +150,9 @@ const planStep = async (deps: VmsDeps, found: StoredVm | undefined, reported: Re
     return mayBeNewerThanRecord(record, reported, await getLastFenceBefore(deps, found, signal))
       ? confirmRecord(deps, found, signal).then(() => 'confirmed')
       : null;
+  // A node that was declared lost has returned before its VM was restored elsewhere.
+  if (record.lost !== undefined && record.node === node && record.task === null)
+    return { record: { ...record, lost: undefined, wanted: toDesiredState(status) }, modRevision };
   if (isRunning || isJobActive(await getPendingJob(deps, record, signal))) return null;
   // If the VM failed to start, mark it as stopped to release its memory allocation.
   if (record.node === node)

@@ -35,6 +35,7 @@ import { createProvisioning, createProvisioningHandlers } from './provision';
 import { createVmQueries } from './queries';
 import { createRebootHandler } from './reboot';
 import { createReconciler, handleStatusReport } from './reconcile';
+import { createLostVmOperations, createRecoverHandler } from './recover';
 import { startRestoreCleanup } from './restore-cleanup';
 import { createRestoreInPlaceHandler, createRestoreInPlaceOperations } from './restore-in-place';
 import { createSnapshotHandlers, createSnapshotOperations } from './snapshots';
@@ -89,6 +90,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
     ...createSnapshotHandlers(deps),
     createDeleteHandler(deps),
     createRebootHandler(deps),
+    createRecoverHandler(deps),
     createRestoreInPlaceHandler(deps, power.start),
     createCloudInitHandler(deps),
     createMigrationHandler(deps),
@@ -108,6 +110,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
       }),
     ),
     drain,
+    lostVms: createLostVmOperations(deps),
     metricsText: () => renderVmMetrics(deps),
     vms: {
       ...createVmQueries(deps),

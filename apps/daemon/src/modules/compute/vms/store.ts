@@ -110,6 +110,8 @@ const VmRecordSchema = z.object({
   isMade: z.boolean().optional(),
   /** True if the VM should be running, no node can take it, and an event has reported this. */
   isStranded: z.boolean().optional(),
+  /** Set during a site restore, until the VM's volumes exist again. */
+  lost: z.object({ wasRunning: z.boolean() }).optional(),
   /** True if failover stopped the VM because it reached the restart limit. */
   isGivenUp: z.boolean().optional(),
   /**

@@ -24,6 +24,7 @@ const GUARDED_KINDS: readonly TaskKindName[] = [
   'vm.create',
   'vm.clone',
   'vm.restore',
+  'vm.recover',
   'vm.import',
   'vm.edit',
   'vm.start',

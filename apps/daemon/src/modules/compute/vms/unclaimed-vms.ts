@@ -18,7 +18,8 @@ const RESTART_LIMIT_REACHED = 'RestartLimitReached';
 export const GIVEN_UP_TEXT = `was restarted ${RESTART_LIMIT.maxRestarts} times within 10 minutes and will not be restarted again automatically`;
 
 /** Returns true if the failover loop is responsible for keeping the VM running. */
-export const needsClaim = ({ spec, wanted }: VmRecord): boolean => spec.ha && wanted === 'running';
+export const needsClaim = ({ spec, wanted, lost }: VmRecord): boolean =>
+  spec.ha && wanted === 'running' && lost === undefined;
 
 /**
  * Starts tracking, and calls `onChange` whenever an unclaimed VM appears, changes or disappears. The tracker can lag

@@ -146,6 +146,15 @@ export const createInternalFiles = (deps: FilesDeps) => {
         ? null
         : { name, sha256: file.sha256, sizeBytes: file.sizeBytes, isWhole: file.record.phase !== 'uploading' };
     },
+    /** Lists the files whose upload was acknowledged. */
+    listStored: async (signal: AbortSignal): Promise<FileContent[]> =>
+      (await deps.store.read(signal)).files.flatMap(({ name, sha256, sizeBytes, record }) =>
+        record.phase === 'stored' ? [{ name, sha256, sizeBytes }] : [],
+      ),
+    /** Returns true if a reachable replica has the file's content. */
+    isAvailable: async (file: FileContent, signal: AbortSignal): Promise<boolean> =>
+      (await deps.blobs.getBlob(file.sha256))?.state === 'whole' ||
+      (await deps.peers.queryAll(signal)).some((replica) => hasCompleteCopy(replica, file)),
     read: (file: FileContent, range: { readonly from: number; readonly to: number }, signal: AbortSignal) =>
       readPart(deps, { file, part: { sha256: file.sha256, ...range } }, signal),
     /** Stores a file, and resolves when a majority of the voters has it. Throws the same errors as an upload. */

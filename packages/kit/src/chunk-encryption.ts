@@ -1,5 +1,5 @@
 /**
- * Authenticated stream encryption for snapshot files. Only one chunk is in memory at a time, and plaintext is released
+ * Authenticated stream encryption for backup files. Only one chunk is in memory at a time, and plaintext is released
  * only after its chunk is authenticated.
  *
  * This is the STREAM construction (Hoang, Reyhanitabar, Rogaway, Vizár: Online Authenticated-Encryption and its

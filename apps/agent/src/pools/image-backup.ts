@@ -1,0 +1,71 @@
+/** Copies base images between this node and the object store, so that the images survive the loss of all nodes. */
+import { createHash } from 'node:crypto';
+import { constants } from 'node:fs';
+import { chmod, open, stat, writeFile } from 'node:fs/promises';
+import { imageBackupCalls } from '@quorate/core/compute/image-backup-calls';
+import type { PoolLocation } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
+import { getEncrypted, putEncrypted } from '@quorate/host/encrypted-object';
+import { openObjectStore } from '@quorate/host/object-store';
+import type { ExternalPass } from '@quorate/kit/external-gate';
+import type { ProxySettings } from '@quorate/kit/proxy-settings';
+import { createRateLimit } from '@quorate/kit/rate-limit';
+import type { DiskTool } from '@quorate/qemu/disk-tool';
+import type { AgentContext } from '../context';
+import type { PoolDriver } from './driver';
+import { findStandaloneProblem } from './streams';
+
+type Deps = {
+  readonly getDriver: (pool: PoolLocation) => PoolDriver;
+  readonly tool: DiskTool;
+  readonly proxySettings: ProxySettings;
+};
+
+/** Registers the calls that upload and download the backup of a base image. */
+export const registerImageBackups = (
+  { clock, handle }: Pick<AgentContext, 'clock' | 'handle'>,
+  { getDriver, tool, proxySettings }: Deps,
+): void => {
+  handle(imageBackupCalls.upload, async ({ volume, bucket, key, secret, sha256 }, { signal }) => {
+    const store = await openObjectStore({ ...bucket, proxySettings });
+    const limit = createRateLimit(bucket.bytesPerSecond, clock);
+    const upload = async (path: string): Promise<void> => {
+      if (sha256 !== undefined && (await hashFile(path, signal)) !== sha256)
+        throw new AppError('FILE_CORRUPT', { message: `volume ${volume.name} does not match its SHA-256 checksum` });
+      const stream = { content: readFile(path, signal), sizeBytes: (await stat(path)).size };
+      // The replica passes the external gate before it sends the credentials, and cancels the call if the gate closes.
+      const options = { pace: (bytes: number) => limit(bytes, signal), signal: signal as ExternalPass };
+      await putEncrypted(store, { key, secret: Buffer.from(secret, 'hex'), ...stream }, options);
+    };
+    await getDriver(volume.pool).withFile(volume, upload, signal).finally(store.close);
+    return {};
+  });
+
+  handle(imageBackupCalls.download, async ({ volume, bucket, key, secret, sizeBytes }, { signal }) => {
+    const store = await openObjectStore({ ...bucket, proxySettings });
+    const download = async (path: string): Promise<void> => {
+      await writeFile(path, getEncrypted(store, { key, secret: Buffer.from(secret, 'hex') }, signal), { flush: true });
+      const problem = volume.format === 'raw' ? null : await findStandaloneProblem(tool, path, signal);
+      if (problem !== null) throw new AppError('IMAGE_INVALID', { message: `${volume.name} ${problem}` });
+      await chmod(path, 0o400);
+    };
+    const driver = getDriver(volume.pool);
+    await driver.create(volume.name, download, sizeBytes).finally(store.close);
+    return { sha256: await driver.withFile(volume, (path) => hashFile(path, signal), signal) };
+  });
+};
+
+/** Links are not followed, because another host may be able to write to the pool. */
+async function* readFile(path: string, signal: AbortSignal): AsyncGenerator<Buffer> {
+  const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW);
+  for await (const chunk of file.createReadStream({ highWaterMark: 2 ** 20 })) {
+    signal.throwIfAborted();
+    yield chunk;
+  }
+}
+
+const hashFile = async (path: string, signal: AbortSignal): Promise<string> => {
+  const hash = createHash('sha256');
+  for await (const chunk of readFile(path, signal)) hash.update(chunk);
+  return hash.digest('hex');
+};

@@ -1,0 +1,57 @@
+import { poolCalls } from '@quorate/core/compute/pool-calls';
+import { withTimeout } from '@quorate/kit/abort';
+import { commit } from '../../../platform/store/txn';
+import { formatNames, type PoolsDeps } from './deps';
+import { probePool, unmarkPool } from './probe';
+
+const CALL_TIMEOUT_MS = 25_000;
+
+/**
+ * Connects a pool to new nodes after the loss of the site. The pool gets those of `nodes` that can access its storage. A
+ * pool that one of its nodes can still use is left as it is.
+ *
+ * @throws AppError `POOL_UNUSABLE` if no node can access the storage, and the errors of `probePool`.
+ */
+export const reconnectPool = async (
+  deps: PoolsDeps,
+  { name, nodes }: { readonly name: string; readonly nodes: readonly string[] },
+  signal: AbortSignal,
+): Promise<void> => {
+  const { links, store } = deps;
+  const record = (await store.pools.get(name, signal))?.value;
+  if (record === undefined || nodes.length === 0) return;
+  const pool = record.place;
+  const getOptions = () => ({ signal: withTimeout(signal, CALL_TIMEOUT_MS) });
+  const checks = record.nodes
+    .filter((node) => nodes.includes(node))
+    .map((node) => links.call({ node, call: poolCalls.space }, { pool }, getOptions()));
+  if ((await Promise.allSettled(checks)).some(({ status }) => status === 'fulfilled')) return;
+
+  const candidates: string[] = [];
+  const errors: unknown[] = [];
+  for (const node of nodes) {
+    try {
+      const { wasMarked } = await links.call({ node, call: poolCalls.mark }, { pool }, getOptions());
+      // Only a successful probe may leave a marker, because the directory could be an empty mount point.
+      if (!wasMarked) await unmarkPool(deps, { pool, nodes: [node] });
+      candidates.push(node);
+    } catch (error) {
+      errors.push(error);
+    }
+  }
+  if (candidates.length === 0) throw errors[0];
+  const save = async (locksHold: boolean | null): Promise<void> => {
+    const current = await store.pools.get(name, signal);
+    if (current === null) return;
+    const then = [store.pools.put({ ...current.value, nodes: candidates, locksHold })];
+    const { ok } = await commit(
+      deps,
+      { compares: [store.pools.unchanged(name, current.modRevision)], then },
+      { signal },
+    );
+    if (!ok) return save(locksHold);
+    const detail = `A site restore connected the pool to ${formatNames(candidates)}`;
+    deps.events.record({ type: 'pool.changed', subject: name, detail });
+  };
+  await probePool(deps, { ...record, nodes: candidates, save }, signal);
+};

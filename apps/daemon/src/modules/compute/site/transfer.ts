@@ -1,0 +1,89 @@
+/** Uploads and restores one file or image. A replica transfers a file, and a node transfers an image. */
+import { imageBackupCalls } from '@quorate/core/compute/image-backup-calls';
+import { AppError } from '@quorate/core/errors/app-error';
+import { type EncryptedObject, getEncrypted, putEncrypted } from '@quorate/host/encrypted-object';
+import type { ExternalPass } from '@quorate/kit/external-gate';
+import { createRateLimit } from '@quorate/kit/rate-limit';
+import { commit } from '../../../platform/store/txn';
+import { baseImageVolume, type ReadyImage } from '../pools/ready-image';
+import { createPoolsStore } from '../pools/store';
+import type { Content, ContentBucket, ContentCopy } from './content';
+import type { SiteDeps } from './deps';
+
+type Transfer = { readonly bucket: ContentBucket; readonly content: Content };
+
+/** Uploads the content. Throws `FILE_UNAVAILABLE`, `FILE_CORRUPT`, and the errors of the object store. */
+export const uploadContent = async (deps: SiteDeps, { bucket, content }: Transfer, signal: ExternalPass) => {
+  const object = bucket.nameCopy(content);
+  if (content.kind === 'file') {
+    const { sizeBytes } = content.file;
+    const limit = createRateLimit((await deps.policy.rules(signal)).bytesPerSecond, deps.clock);
+    const stream = { content: deps.files.read(content.file, { from: 0, to: sizeBytes }, signal), sizeBytes };
+    return putEncrypted(bucket.objects, { ...object, ...stream }, { pace: (bytes) => limit(bytes, signal), signal });
+  }
+  let failure: unknown = new AppError('FILE_UNAVAILABLE', { message: 'no reachable node has a copy of the image' });
+  for await (const { copy } of deps.pools.lookUpImageCopies(content.image, signal)) {
+    if (!copy) continue;
+    const { node, volume } = copy;
+    // Only a directory stores the exact file whose checksum was recorded.
+    const sha256 = volume.pool.type === 'dir' ? content.baseSha256 : undefined;
+    const input = { ...(await toNodeInput(deps, { bucket, ...object }, signal)), volume, sha256 };
+    try {
+      return void (await deps.links.call({ node, call: imageBackupCalls.upload }, input, { signal }));
+    } catch (error) {
+      failure = error;
+    }
+  }
+  throw failure;
+};
+
+/** Restores the content from the first intact copy. Throws `NOT_FOUND`, or the error of the last copy. */
+export const restoreContent = async (deps: SiteDeps, { bucket, content }: Transfer, signal: AbortSignal) => {
+  let failure: unknown = new AppError('NOT_FOUND', { message: 'the object store has no backup of it' });
+  for (const copy of bucket.findCopies(content)) {
+    try {
+      if (content.kind === 'image') return await restoreImage(deps, { bucket, copy, image: content.image }, signal);
+      const source = { by: 'quorate', content: getEncrypted(bucket.objects, copy, signal) };
+      return await deps.files.put(content.file, source, signal);
+    } catch (error) {
+      failure = error;
+    }
+  }
+  throw failure;
+};
+
+/** Restores an image to the directory with the most free space. Other pools copy it from there when they need it. */
+const restoreImage = async (
+  deps: SiteDeps,
+  { bucket, copy, image }: { readonly bucket: ContentBucket; readonly copy: ContentCopy; readonly image: ReadyImage },
+  signal: AbortSignal,
+): Promise<void> => {
+  const [target] = (await deps.pools.usable(signal))
+    .filter(({ place }) => place.type === 'dir')
+    .flatMap(({ place, nodes }) =>
+      nodes.flatMap(({ node, freeBytes }) => (freeBytes ? { node, freeBytes, place } : [])),
+    )
+    .sort((a, b) => b.freeBytes - a.freeBytes);
+  if (target === undefined) throw new AppError('NODE_UNSCHEDULABLE', { message: 'no node is ready' });
+  const volume = baseImageVolume(image, target.place);
+  const input = { ...(await toNodeInput(deps, { bucket, ...copy }, signal)), volume, sizeBytes: copy.sizeBytes };
+  const { sha256 } = await deps.links.call({ node: target.node, call: imageBackupCalls.download }, input, { signal });
+  // A copy that was exported from a Ceph pool has another checksum than the imported file had.
+  const { images } = createPoolsStore(deps.resources);
+  for (;;) {
+    const found = await images.get(image.name, signal);
+    if (found?.value.sha256 !== image.sha256 || found.value.baseSha256 === sha256) return;
+    const then = [images.put({ ...found.value, baseSha256: sha256 })];
+    await commit(deps, { compares: [images.unchanged(image.name, found.modRevision)], then }, { signal });
+  }
+};
+
+const toNodeInput = async (
+  { policy }: SiteDeps,
+  { bucket, key, secret }: EncryptedObject & Pick<Transfer, 'bucket'>,
+  signal: AbortSignal,
+) => ({
+  bucket: { ...(await bucket.settings.readSettings()), bytesPerSecond: (await policy.rules(signal)).bytesPerSecond },
+  key,
+  secret: Buffer.from(secret).toString('hex'),
+});

@@ -1,0 +1,29 @@
+/** The calls that copy a base image between a node and the object store. Their inputs contain secrets. */
+import { z } from 'zod';
+import { Sha256Schema } from '../api/files';
+import { nodeCall } from './link';
+import { S3DestinationSchema } from './repository-calls';
+import { VolumeSchema } from './vm';
+
+const TransferSchema = z.object({
+  volume: VolumeSchema,
+  bucket: S3DestinationSchema.omit({ kind: true, prefix: true }),
+  /** The object's name in the bucket. */
+  key: z.string().min(1),
+  /** The encryption key of this object alone, in hexadecimal. */
+  secret: z.string().regex(/^[0-9a-f]{64}$/),
+});
+
+export const imageBackupCalls = {
+  /** Encrypts and uploads a base image. Throws `FILE_CORRUPT` if `sha256` is given and does not match. */
+  upload: nodeCall('image.upload-backup', TransferSchema.extend({ sha256: Sha256Schema.optional() }), z.object({})),
+  /**
+   * Downloads and validates a base image, unless the volume exists. `sizeBytes` is the free space to reserve. Returns the
+   * checksum of the volume. Throws `SNAPSHOT_CORRUPT`, `IMAGE_INVALID` or `POOL_FULL`.
+   */
+  download: nodeCall(
+    'image.download-backup',
+    TransferSchema.extend({ sizeBytes: z.number() }),
+    z.object({ sha256: Sha256Schema }),
+  ),
+};
