@@ -13,7 +13,7 @@ export type ListedFile = { readonly name: string; readonly size: number };
 export type Backend = {
   /** The location for messages. It contains no credentials. */
   readonly location: string;
-  /** Creates or replaces a file atomically. The file is durable when the promise resolves. */
+  /** Creates or replaces a file atomically. Afterward, the file is durable and the caller may reuse `content`. */
   readonly save: (file: FileHandle, content: Buffer, signal: AbortSignal) => Promise<void>;
   /** Returns null if the file does not exist. A range is shortened at the end of the file. */
   readonly load: (file: FileHandle, signal: AbortSignal, range?: ByteRange) => Promise<Buffer | null>;

@@ -3,7 +3,7 @@ import { ResticIdSchema } from '@quorate/core/compute/repository-calls';
 import { createMutex } from '@quorate/kit/mutex';
 import { z } from 'zod';
 import { listIds, requireSupportedSize } from './backend';
-import { compress, decompress } from './compression';
+import { createCompressor, decompress } from './compression';
 import { computeId, decrypt, encrypt } from './crypto';
 import { createIdSet } from './id-set';
 import { encodeJson, loadJson, type Repository } from './repository';
@@ -19,12 +19,12 @@ const IndexEntrySchema = z.object({
 const IndexedPackSchema = z.object({ id: ResticIdSchema, blobs: z.array(IndexEntrySchema) });
 const IndexFileSchema = z.object({ packs: z.array(IndexedPackSchema).nullish() });
 type IndexEntry = z.infer<typeof IndexEntrySchema>;
-type Pack = { readonly parts: Buffer[]; readonly blobs: IndexEntry[]; sizeBytes: number };
+type Pack = { buffer: Buffer; readonly blobs: IndexEntry[]; sizeBytes: number };
 
-/** A pack is closed at this size, so that it usually fits into one S3 request of 8 MiB. */
-const PACK_BYTES = 7 * 2 ** 20;
+/** A pack is closed when it reaches this size. */
+const PACK_BYTES = 8 * 2 ** 20;
 /** An index file is written after this many blobs or packs. A retry of a failed backup reuses the indexed data. */
-const INDEX_LIMITS = { blobs: 20_000, packs: 150 };
+const INDEX_LIMITS = { blobs: 20_000, packs: 128 };
 
 export type BlobStore = Awaited<ReturnType<typeof openBlobStore>>;
 
@@ -53,6 +53,7 @@ export const openBlobStore = async (repository: Repository) => {
     return content !== null && computeId(content) === id ? content : null;
   };
   return {
+    close: packer.close,
     hasData: dataIds.has,
     loadTree,
     /** Stores a data blob unless it exists, and returns its ID. The caller may reuse `content` afterward. */
@@ -79,11 +80,13 @@ export const openBlobStore = async (repository: Repository) => {
   };
 };
 
-/** Fills one pack while the previous pack is uploaded. After one failure, `finish` fails too. */
+/** Fills one buffer while the other buffer is uploaded. After one failure, `finish` fails too. */
 const createPacker = ({ backend, key, signal }: Repository) => {
   const serialize = createMutex();
   const unindexed: z.infer<typeof IndexedPackSchema>[] = [];
-  let pack: Pack = { parts: [], blobs: [], sizeBytes: 0 };
+  const compressor = createCompressor();
+  let pack: Pack = { buffer: Buffer.alloc(0), blobs: [], sizeBytes: 0 };
+  let uploadBuffer: Buffer = Buffer.alloc(0);
   let uploading = Promise.resolve();
   let addedBytes = 0;
   const saveFile = async (type: 'data' | 'index', content: Buffer): Promise<string> => {
@@ -96,9 +99,11 @@ const createPacker = ({ backend, key, signal }: Repository) => {
   const saveIndex = async (): Promise<void> => {
     if (unindexed.length > 0) await saveFile('index', await encodeJson(key, { packs: unindexed.splice(0) }));
   };
-  const upload = async ({ parts, blobs }: Pack): Promise<void> => {
+  const upload = async (closed: Pack): Promise<void> => {
+    const { blobs } = closed;
     const header = Buffer.concat(await encrypt(key, Buffer.concat(blobs.flatMap(encodeHeaderEntry))));
-    unindexed.push({ id: await saveFile('data', Buffer.concat([...parts, header, uint32(header.length)])), blobs });
+    append(closed, [header, uint32(header.length)]);
+    unindexed.push({ id: await saveFile('data', closed.buffer.subarray(0, closed.sizeBytes)), blobs });
     const blobCount = unindexed.reduce((sum, entry) => sum + entry.blobs.length, 0);
     if (blobCount >= INDEX_LIMITS.blobs || unindexed.length >= INDEX_LIMITS.packs) await saveIndex();
   };
@@ -108,22 +113,22 @@ const createPacker = ({ backend, key, signal }: Repository) => {
     uploading = upload(pack);
     // The next call of `closePack` or `finish` throws the error.
     uploading.catch(() => undefined);
-    pack = { parts: [], blobs: [], sizeBytes: 0 };
+    const freeBuffer = uploadBuffer;
+    uploadBuffer = pack.buffer;
+    pack = { buffer: freeBuffer, blobs: [], sizeBytes: 0 };
   };
   return {
     closePack,
-    add: async (blob: Pick<IndexEntry, 'id' | 'type'>, content: Uint8Array): Promise<void> => {
-      const compressed = await compress(content);
-      const parts = await encrypt(key, compressed ?? content);
-      const length = parts.reduce((sum, part) => sum + part.length, 0);
-      const uncompressedLength = compressed === null ? undefined : content.length;
-      await serialize(async () => {
-        pack.parts.push(...parts);
-        pack.blobs.push({ ...blob, offset: pack.sizeBytes, length, uncompressed_length: uncompressedLength });
-        pack.sizeBytes += length;
+    close: compressor.close,
+    add: (blob: Pick<IndexEntry, 'id' | 'type'>, content: Uint8Array): Promise<void> =>
+      serialize(async () => {
+        const compressed = await compressor.compress(content);
+        const offset = pack.sizeBytes;
+        append(pack, await encrypt(key, ...(compressed ?? [content])));
+        const uncompressedLength = compressed === null ? undefined : content.length;
+        pack.blobs.push({ ...blob, offset, length: pack.sizeBytes - offset, uncompressed_length: uncompressedLength });
         if (pack.sizeBytes >= PACK_BYTES || pack.blobs.length >= INDEX_LIMITS.blobs) await closePack();
-      }, signal);
-    },
+      }, signal),
     finish: async (): Promise<number> => {
       await closePack();
       await uploading;
@@ -131,6 +136,12 @@ const createPacker = ({ backend, key, signal }: Repository) => {
       return addedBytes;
     },
   };
+};
+
+const append = (pack: Pack, parts: readonly Buffer[]): void => {
+  const neededBytes = parts.reduce((sum, part) => sum + part.length, pack.sizeBytes);
+  if (neededBytes > pack.buffer.length) pack.buffer = Buffer.concat([pack.buffer], neededBytes + PACK_BYTES + 2 ** 20);
+  for (const part of parts) pack.sizeBytes += part.copy(pack.buffer, pack.sizeBytes);
 };
 
 /** Encodes one entry of a pack header. Bit 0 of the first byte marks a tree, and bit 1 a compressed blob. */

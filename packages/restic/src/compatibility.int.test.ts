@@ -71,6 +71,13 @@ describe.skipIf(installedRestic === null).each(programs)('restic $version', ({ p
     }
   });
 
+  it('restores a disk that fills several packs', extended, async () => {
+    const repository = await createTestRepository();
+    const disk = Buffer.concat([randomBytes(10 * MIB), Buffer.from(randomBytes(20 * MIB).toString('base64'))]);
+    expect(await hashDump(repository, await backUp(repository, disk))).toBe(computeId(disk));
+    await stock(repository, 'check', '--read-data');
+  });
+
   it('restores every backup of a chain with random writes and discards', extended, async () => {
     const repository = await createTestRepository();
     const disk = Buffer.alloc(2 * MIB + 512);
@@ -115,10 +122,10 @@ describe.skipIf(installedRestic === null).each(programs)('restic $version', ({ p
     expect(copy.treeId).toBe(treeId);
     expect(await copySnapshot(program, { from: source, to: repository, snapshotId })).toEqual(copy);
 
-    for (const name of ['zstdCompress', 'zstdDecompress']) {
+    for (const name of ['createZstdCompress', 'zstdDecompress']) {
       const original: unknown = Reflect.get(zlib, name);
-      Reflect.set(zlib, name, undefined);
-      onTestFinished(() => void Reflect.set(zlib, name, original));
+      Object.defineProperty(zlib, name, { value: undefined });
+      onTestFinished(() => void Object.defineProperty(zlib, name, { value: original }));
     }
     disk.fill(1, 0, CHUNK);
     const parent = { snapshotId: copy.id, changed: [{ offset: 0, length: CHUNK }] };
@@ -172,7 +179,7 @@ describe.skipIf(installedRestic === null).each(programs)('restic $version', ({ p
 
   it('frees space at a full destination', extended, async () => {
     const repository = await createTestRepository();
-    const disk = randomBytes(10 * MIB);
+    const disk = randomBytes(11 * MIB);
     const obsolete = await backUp(repository, disk);
     await backUp(repository, disk.subarray(0, MIB));
     const full = { ...repository, backend: createDirectoryBackend(repository.path, 2 ** 52) };

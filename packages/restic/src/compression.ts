@@ -2,23 +2,59 @@
  * Provides zstd, which Node.js has since 22.15. An older version writes uncompressed data, and uses fzstd to read the
  * indexes and trees that restic or another node has compressed.
  */
+import type { Transform } from 'node:stream';
 import { promisify } from 'node:util';
 import zlib from 'node:zlib';
 import { Decompress } from 'fzstd';
 import { MAX_FILE_BYTES, requireSupportedSize } from './backend';
 
-type ZstdFunction = (input: Uint8Array, options: zlib.ZlibOptions, callback: zlib.CompressCallback) => void;
+type ZstdApi = {
+  createZstdCompress: (options: zlib.ZlibOptions & { params: Record<number, number> }) => Transform;
+  zstdDecompress: (input: Uint8Array, options: zlib.ZlibOptions, callback: zlib.CompressCallback) => void;
+};
 
 /** The project compiles against the types of Node.js 20, which do not declare these functions. */
-const builtIn: typeof zlib & { zstdCompress?: ZstdFunction; zstdDecompress?: ZstdFunction } = zlib;
+const builtIn: typeof zlib & Partial<ZstdApi> = zlib;
 
-/** Compresses in the thread pool. Returns null if zstd is not available or the result would not be smaller. */
-export const compress = async (content: Uint8Array): Promise<Buffer | null> => {
-  if (builtIn.zstdCompress === undefined) return null;
-  // An output buffer that holds the whole result avoids a round trip to the thread pool for every 16 KiB.
-  const chunkSize = content.length + Math.ceil(content.length / 128) + 1_024;
-  const compressed = await promisify(builtIn.zstdCompress)(content, { chunkSize });
-  return compressed.length < content.length ? compressed : null;
+/** The value of `ZSTD_c_compressionLevel`. */
+const LEVEL_PARAMETER = 100;
+/** Backups share the CPU with guests. This level needs about 20 % less CPU time than level 3, and stores 3 % more. */
+const LEVEL = 2;
+
+/** The value of `ZSTD_e_end`, which makes each write a complete frame. */
+const END_FRAME = 2;
+
+/**
+ * Creates a compressor that reuses one zstd context, because creating a context for each blob is expensive. The caller
+ * must await each result before the next call. `close` frees the context immediately.
+ */
+export const createCompressor = () => {
+  const stream = builtIn.createZstdCompress?.({
+    flush: END_FRAME,
+    chunkSize: 2 ** 18,
+    params: { [LEVEL_PARAMETER]: LEVEL },
+  });
+  const output: Buffer[] = [];
+  stream?.on('data', (part: Buffer) => output.push(part));
+  return {
+    /** Compresses in the thread pool. Returns null if zstd is not available or the result would not be smaller. */
+    compress: async (content: Uint8Array): Promise<Buffer[] | null> => {
+      if (stream === undefined) return null;
+      await new Promise<void>((resolve, reject) => {
+        stream.once('error', reject);
+        stream.write(content, (error) => {
+          if (error) return reject(error);
+          stream.off('error', reject);
+          resolve();
+        });
+      });
+      // This loop emits any output that the stream has buffered.
+      while (stream.readableLength > 0) stream.read();
+      const parts = output.splice(0);
+      return parts.reduce((sum, part) => sum + part.length, 0) < content.length ? parts : null;
+    },
+    close: (): void => void stream?.destroy(),
+  };
 };
 
 /** Decompresses at most `MAX_FILE_BYTES`. Throws if the input is invalid or the output is larger. */

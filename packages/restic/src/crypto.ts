@@ -25,11 +25,12 @@ export const toKey = (bytes: Buffer): Key => ({
 /** Returns the ID of a blob or a file, which is the SHA-256 hash of its content in hexadecimal. */
 export const computeId = (content: Uint8Array): string => createHash('sha256').update(content).digest('hex');
 
-/** Returns a random nonce, the ciphertext and the MAC. The caller stores them in this order. */
-export const encrypt = async (key: Key, plaintext: Uint8Array): Promise<Buffer[]> => {
+/** Encrypts the parts of one message. Returns a random nonce, the parts of the ciphertext, and the MAC. */
+export const encrypt = async (key: Key, ...plaintext: Uint8Array[]): Promise<Buffer[]> => {
   const nonce = randomBytes(NONCE_BYTES);
-  const ciphertext = createCipheriv('aes-256-ctr', key.encrypt, nonce).update(plaintext);
-  return [nonce, ciphertext, await computeMac(key, nonce, ciphertext)];
+  const cipher = createCipheriv('aes-256-ctr', key.encrypt, nonce);
+  const ciphertext = plaintext.map((part) => cipher.update(part));
+  return [nonce, ...ciphertext, await computeMac(key, nonce, ciphertext)];
 };
 
 /** Returns the plaintext, or null if the key is wrong or the message was modified. */
@@ -37,17 +38,18 @@ export const decrypt = async (key: Key, message: Buffer): Promise<Buffer | null>
   if (message.length < NONCE_BYTES + MAC_BYTES) return null;
   const nonce = message.subarray(0, NONCE_BYTES);
   const ciphertext = message.subarray(NONCE_BYTES, -MAC_BYTES);
-  if (!timingSafeEqual(await computeMac(key, nonce, ciphertext), message.subarray(-MAC_BYTES))) return null;
+  if (!timingSafeEqual(await computeMac(key, nonce, [ciphertext]), message.subarray(-MAC_BYTES))) return null;
   // In CTR mode, decryption is the same operation as encryption.
   return createCipheriv('aes-256-ctr', key.encrypt, nonce).update(ciphertext);
 };
 
-const computeMac = async ({ k, r }: Key, nonce: Buffer, ciphertext: Buffer): Promise<Buffer> => {
+const computeMac = async ({ k, r }: Key, nonce: Buffer, ciphertext: readonly Buffer[]): Promise<Buffer> => {
   const encryptedNonce = createCipheriv('aes-128-ecb', k, null).update(nonce);
   const mac = poly1305.create(Buffer.concat([r, encryptedNonce]));
-  for (let offset = 0; offset < ciphertext.length; offset += SLICE_BYTES) {
-    if (offset > 0) await yieldToEventLoop();
-    mac.update(ciphertext.subarray(offset, offset + SLICE_BYTES));
-  }
+  for (const part of ciphertext)
+    for (let offset = 0; offset < part.length; offset += SLICE_BYTES) {
+      if (offset > 0) await yieldToEventLoop();
+      mac.update(part.subarray(offset, offset + SLICE_BYTES));
+    }
   return Buffer.from(mac.digest());
 };

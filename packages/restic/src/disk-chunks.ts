@@ -23,7 +23,7 @@ const MAX_CHUNK_BYTES = 2 ** 24;
 const MAX_CHUNKS = 2 ** 18;
 /** `restic restore --sparse` creates holes only in a file that contains a blob of exactly this many zeros. */
 const SPARSE_BLOB_BYTES = 2 ** 19;
-/** Compression shares four threads with the file system calls of the whole process, and must not occupy them all. */
+/** One chunk is compressed in the thread pool while the next chunks are read and hashed. */
 const CONCURRENCY = 3;
 const CHUNKS_PER_YIELD = 8_192;
 
@@ -55,6 +55,7 @@ export const saveDisk = async (
   const queue = unread.values();
   const errors: unknown[] = [];
   let readBytes = 0;
+  let reportedPercent = -1;
   const readChunks = async (): Promise<void> => {
     const buffer = Buffer.alloc(layout.chunkBytes);
     for (const index of queue) {
@@ -64,7 +65,9 @@ export const saveDisk = async (
       await disk.read(chunk, index * layout.chunkBytes);
       if (!chunk.equals(layout.zeros.subarray(0, chunk.length))) chunks[index] = await blobs.saveData(chunk);
       readBytes += chunk.length;
-      disk.onProgress?.({ readBytes, totalBytes });
+      const percent = Math.floor((100 * readBytes) / totalBytes);
+      if (percent > reportedPercent) disk.onProgress?.({ readBytes, totalBytes });
+      reportedPercent = percent;
     }
   };
   // After a failure, the other reads finish first, because the caller closes the disk when this function returns.

@@ -4,7 +4,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import { z } from 'zod';
 import { type Backend, CONFIG_FILE, type FileHandle, listIds, toRelativePath } from './backend';
-import { compress, decompress } from './compression';
+import { createCompressor, decompress } from './compression';
 import { computeId, decrypt, encrypt, KEY_BYTES, type Key, toKey } from './crypto';
 
 export type RepositoryOptions = {
@@ -97,8 +97,9 @@ export const initRepository = async (options: RepositoryOptions): Promise<boolea
 /** Encodes a lock, an index or a snapshot. The file's name must be the ID of the result. */
 export const encodeJson = async (key: Key, value: object): Promise<Buffer> => {
   const json = toJson(value);
-  const compressed = await compress(json);
-  const plaintext = compressed === null ? json : Buffer.concat([Buffer.of(COMPRESSED_MARKER), compressed]);
+  const { compress, close } = createCompressor();
+  const compressed = await compress(json).finally(close);
+  const plaintext = compressed === null ? json : Buffer.concat([Buffer.of(COMPRESSED_MARKER), ...compressed]);
   return Buffer.concat(await encrypt(key, plaintext));
 };
 

@@ -21,7 +21,7 @@ export type DiskSource = {
   readonly parent?:
     | { readonly snapshotId: string; readonly changed: Iterable<Extent> | AsyncIterable<Extent> }
     | undefined;
-  /** Called after each read. `totalBytes` is the amount that has to be read. */
+  /** Called once for each percent. `totalBytes` is the amount that has to be read. */
   readonly onProgress?: ((progress: { readonly readBytes: number; readonly totalBytes: number }) => void) | undefined;
 };
 

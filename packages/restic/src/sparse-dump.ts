@@ -59,9 +59,9 @@ const writeSnapshotWithoutHoles = async (repository: Repository, disk: SnapshotD
   if (chunks === null || !content?.every((id) => blobs.hasData(id))) throw corruptError(disk);
   const time = new Date(0).toISOString();
   const size = chunks.reduce((sum, { length }) => sum + length, 0);
-  const { treeId } = await blobs.finish(
-    encodeTree([{ name: disk.name, size, content: chunks.map(({ id }) => id) }], time),
-  );
+  const { treeId } = await blobs
+    .finish(encodeTree([{ name: disk.name, size, content: chunks.map(({ id }) => id) }], time))
+    .finally(blobs.close);
   const snapshot = await encodeJson(key, { time, tree: treeId, paths: ['/'] });
   const snapshotId = computeId(snapshot);
   await backend.save({ type: 'snapshots', name: snapshotId }, snapshot, signal);
@@ -74,7 +74,9 @@ const withChangesInMemory = (backend: Backend): Backend => {
   return {
     ...backend,
     save: async (file, content, signal) =>
-      file.type === 'locks' ? backend.save(file, content, signal) : void added.push({ ...file, content }),
+      file.type === 'locks'
+        ? backend.save(file, content, signal)
+        : void added.push({ ...file, content: Buffer.from(content) }),
     load: async (file, signal, range) => {
       const found = added.find(({ type, name }) => type === file.type && name === file.name);
       if (found === undefined) return backend.load(file, signal, range);

@@ -64,7 +64,7 @@ export const writeSnapshot = <T>(unlocked: Repository, use: (writer: SnapshotWri
         }
         return { snapshotId: file.name, treeId, addedBytes: addedBytes + content.length };
       },
-    });
+    }).finally(blobs.close);
   });
 
 const findParentContent = async (repository: Repository, blobs: BlobStore, disk: DiskSource) => {

@@ -1,5 +1,4 @@
 import { mkdtemp, rm } from 'node:fs/promises';
-import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
@@ -7,8 +6,7 @@ import { exec } from '@quorate/kit/exec';
 import type { DiskLocation } from '../disk-location';
 import { toToolError } from '../disk-tool';
 import { findProgram } from '../import/sandbox';
-import { connectSocket } from '../sockets';
-import { type NbdClient, openNbdClient } from './nbd-client';
+import { connectNbd, type NbdClient, type NbdConnection, openNbdClient } from './nbd-client';
 
 /** `scratch` is a private directory for the server's socket. */
 export type DiskServerOptions = { readonly searchPath: string; readonly scratch: string; readonly signal: AbortSignal };
@@ -68,9 +66,9 @@ export const withDiskServer = async <T>(
 };
 
 /** Connects as soon as the server listens. Throws the value of `exited` if the server exits first. */
-const waitForSocket = async (path: string, exited: Promise<unknown>): Promise<Socket> => {
+const waitForSocket = async (path: string, exited: Promise<unknown>): Promise<NbdConnection> => {
   for (;;) {
-    const socket = await connectSocket(path).catch(() => null);
+    const socket = await connectNbd(path).catch(() => null);
     if (socket !== null) return socket;
     const error = await Promise.race([exited, delay(10, null)]);
     if (error !== null) throw error;

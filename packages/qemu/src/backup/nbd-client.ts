@@ -3,9 +3,10 @@
  * The protocol is specified in `doc/proto.md` of the NBD project. The server may be a compromised QEMU, so every length
  * in a reply is checked.
  */
-import type { Socket } from 'node:net';
+import { type ConnectOpts, Socket, type SocketConstructorOpts } from 'node:net';
 import { AppError } from '@quorate/core/errors/app-error';
 import { createMutex } from '@quorate/kit/mutex';
+import { connectSocket } from '../sockets';
 
 /** A connection to one export. Its methods throw `POOL_FULL`, `QEMU_FAILED` or the reason of the signal. */
 export type NbdClient = {
@@ -33,19 +34,21 @@ const STATE_DIRTY = 1;
 const STATE_ZERO = 2;
 const NBD_ENOSPC = 28;
 const MAX_STATUS_SPAN_BYTES = 2 ** 30;
+const RECEIVE_BUFFER_BYTES = 2 ** 19;
 const MAX_METADATA_BYTES = 16 * 2 ** 20;
 
-type Reader = ReturnType<typeof createReader>;
+export type NbdConnection = Awaited<ReturnType<typeof connectNbd>>;
+type Reader = NbdConnection['reader'];
 type Request = { readonly command: number; readonly offset: number; readonly length: number; readonly data?: Buffer };
 
 const nbdError = (reason: string): AppError =>
   new AppError('QEMU_FAILED', { message: `failed to access a disk through QEMU: ${reason}` });
 
 /**
- * Opens an export on a connected socket, which the client then owns. The client sends one request at a time.
+ * Opens an export on a connection, which the client then owns. The client sends one request at a time.
  */
 export const openNbdClient = async (
-  socket: Socket,
+  { socket, reader }: NbdConnection,
   { name, bitmap }: { readonly name: string; readonly bitmap?: string | undefined },
   signal: AbortSignal,
 ): Promise<NbdClient> => {
@@ -59,7 +62,6 @@ export const openNbdClient = async (
   if (signal.aborted) destroy();
   const context = bitmap === undefined ? 'base:allocation' : `qemu:dirty-bitmap:${bitmap}`;
   const isListed = (flags: number) => (bitmap === undefined ? (flags & STATE_ZERO) === 0 : (flags & STATE_DIRTY) !== 0);
-  const reader = createReader(socket);
   const sizeBytes = await negotiate(socket, reader, { name, context }).catch(destroyAndThrow);
   const withLock = createMutex();
   const send = (request: Request): Promise<Buffer> =>
@@ -90,16 +92,27 @@ export const openNbdClient = async (
   };
 };
 
-/** Reads exact numbers of bytes from a socket. */
-const createReader = (socket: Socket) => {
-  const chunks: AsyncIterator<Buffer> = socket[Symbol.asyncIterator]();
-  let pending: Buffer = Buffer.alloc(0);
+/** Connects to an NBD server's Unix socket. `reader` reads exact numbers of bytes. System errors are passed through. */
+export const connectNbd = async (path: string) => {
+  // A stream would allocate new memory for all data. Instead, the socket pauses until this buffer has been consumed.
+  const buffer = Buffer.alloc(RECEIVE_BUFFER_BYTES);
+  let pending = buffer.subarray(0, 0);
+  let wake = (): void => undefined;
+  const callback = (bytes: number): boolean => {
+    pending = buffer.subarray(0, bytes);
+    wake();
+    return false;
+  };
+  const options: SocketConstructorOpts & ConnectOpts = { onread: { buffer, callback } };
+  const socket = new Socket(options).once('close', () => wake());
   const fill = async (target: Buffer): Promise<Buffer> => {
     for (let filled = 0; filled < target.length; ) {
       if (pending.length === 0) {
-        const next = await chunks.next().catch(() => null);
-        if (next === null || next.done) throw nbdError('the NBD connection was closed');
-        pending = next.value;
+        if (socket.destroyed) throw nbdError('the NBD connection was closed');
+        await new Promise<void>((resolve) => {
+          wake = resolve;
+          socket.resume();
+        });
       }
       const copied = pending.copy(target, filled);
       pending = pending.subarray(copied);
@@ -109,7 +122,7 @@ const createReader = (socket: Socket) => {
   };
   const take = (bytes: number): Promise<Buffer> =>
     bytes > MAX_METADATA_BYTES ? Promise.reject(nbdError('an NBD reply is too large')) : fill(Buffer.alloc(bytes));
-  return { fill, take };
+  return { socket: await connectSocket(path, socket), reader: { fill, take } };
 };
 
 const uint32 = (value: number): Buffer => {

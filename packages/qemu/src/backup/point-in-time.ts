@@ -19,9 +19,8 @@ import type { DiskTool } from '../disk-tool';
 import { finishJob } from '../disks';
 import { withPassedFiles } from '../pass-file';
 import type { Qmp } from '../qmp';
-import { connectSocket } from '../sockets';
 import { type BlockNode, CHANGED_BITMAP, queryBlockNodes, removeTemporaryBitmaps } from './bitmaps';
-import { openNbdClient } from './nbd-client';
+import { connectNbd, openNbdClient } from './nbd-client';
 
 /** A running QEMU process. `dir` is the VM's directory. */
 type Process = { readonly qmp: Qmp; readonly dir: string };
@@ -134,7 +133,7 @@ export const openPointInTime = async (
     await run(qmp, 'block-export-add', { type: 'nbd', id: `export-${name}`, 'node-name': name, bitmaps });
   }
   const connect = async (name: string, bitmap?: string) =>
-    openNbdClient(await connectSocket(join(dir, SOCKET)), { name, bitmap }, signal);
+    openNbdClient(await connectNbd(join(dir, SOCKET)), { name, bitmap }, signal);
   async function* listExtents(name: string, bitmap?: string) {
     const client = await connect(name, bitmap);
     try {
