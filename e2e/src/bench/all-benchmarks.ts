@@ -27,6 +27,7 @@ import { openBackupBenchmark, restoreBenchmark, snapshotsBenchmark } from './sna
 import { startupCpuBenchmark } from './startup-cpu';
 import { threeReplicasBenchmark } from './three-replicas';
 import { virtualIpBenchmark } from './virtual-ip';
+import { vmBackupsBenchmark } from './vm-backups';
 import { vmOperationsBenchmark, vmStartBenchmark } from './vms';
 import { largeDatabaseBenchmark } from './years';
 
@@ -58,6 +59,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   peersBenchmark,
   dashboardsBenchmark,
   etcdUpgradeBenchmark,
+  vmBackupsBenchmark,
   vmStartBenchmark,
   vmOperationsBenchmark,
   imagesBenchmark,
