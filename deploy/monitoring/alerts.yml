@@ -110,6 +110,13 @@ groups:
         annotations:
           summary: "Files or images have no backup in the object store"
           description: 'Run "quorate site upload" to retry the upload and see its errors.'
+      - alert: QuorateVmBackupRepositoryCorrupt
+        expr: max(quorate_health_check_status{code="VM_BACKUP_REPOSITORY_CORRUPT"}) == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "A repository of VM backups failed its check"
+          description: 'Run "quorate vm backup repository list" to find the repository. Back up its VMs to another destination.'
       - alert: QuorateVmBackupOverdue
         expr: max(quorate_health_check_status{code="VM_BACKUP_OVERDUE"}) == 1
         for: 5m

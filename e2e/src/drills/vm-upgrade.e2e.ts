@@ -2,9 +2,10 @@
  * Upgrades three replicas and a separate node from the earlier release, one at a time, while VMs run on them. The VMs
  * must keep their QEMU processes. At every stage, other VMs are stopped, edited and started with the CLI.
  */
-import { mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
+import { ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { withCurrentResponseNames } from '@quorate/core/versions/legacy-names';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -15,6 +16,7 @@ import { isAlive } from '../harness/processes';
 import { expectSuccess, runCommand } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { findNodeProcesses, hasQemu } from '../harness/vm-processes';
+import { runVmRequest } from '../harness/vm-requests';
 
 const POLL = { timeout: 60_000, interval: 200 };
 const LEASE_SECONDS = 30;
@@ -29,6 +31,7 @@ const CHANGED_VMS = [
   { name: 'changed-on-host', node: HOST, ha: true },
   { name: 'changed-on-replica', node: REPLICA_NODE, ha: false },
 ];
+const BACKUP = { vm: 'plain-on-host', node: REPLICA_NODE };
 
 const buildDir = testDir('vm-upgrade-earlier');
 let earlierDist = '';
@@ -97,6 +100,11 @@ describe.runIf(canRun)(`VMs during an upgrade from ${EARLIER_RELEASE.version}`, 
     await expectSameProcesses();
   };
 
+  const requestBackup = (procedure: string, input: object) =>
+    runVmRequest(getCluster().replica(0), { procedure: `vmBackups.${procedure}`, input });
+  const listBackups = async () =>
+    ListVmBackupsOutputSchema.parse(await getCluster().replica(0).query('vmBackups.list', {})).backups;
+
   const waitForNodeVersion = (name: string) =>
     expect
       .poll(async () => ListNodesOutputSchema.parse(await getCluster().replica(0).query('nodes.list', {})).nodes, {
@@ -127,6 +135,7 @@ describe.runIf(canRun)(`VMs during an upgrade from ${EARLIER_RELEASE.version}`, 
       await vms().task('create', { ...vm, image: 'tiny', memoryBytes: memoryMib * 2 ** 20, nics: [] });
       pids.set(vm.name, (await vms().vm(vm.name)).pid ?? 0);
     }
+    await requestBackup('take', { ...BACKUP, prove: false });
     await expectSameProcesses();
   });
 
@@ -134,6 +143,7 @@ describe.runIf(canRun)(`VMs during an upgrade from ${EARLIER_RELEASE.version}`, 
     isInstalled = true;
     await upgradeReplica(0);
     await changeVms(0);
+    await expect(requestBackup('create', BACKUP)).rejects.toThrow('on every replica');
     await changeVms(2, earlierExecutable('quorate'));
     await changeVms(2);
   });
@@ -142,6 +152,7 @@ describe.runIf(canRun)(`VMs during an upgrade from ${EARLIER_RELEASE.version}`, 
     await upgradeReplica(1);
     await upgradeReplica(2);
     await changeVms(1);
+    await expect(requestBackup('create', BACKUP)).rejects.toThrow(`or newer on node ${HOST}`);
   });
 
   it('keep running and can be changed when the node is upgraded', async () => {
@@ -154,6 +165,25 @@ describe.runIf(canRun)(`VMs during an upgrade from ${EARLIER_RELEASE.version}`, 
     await changeVms(2);
     // An HA VM that outlives the last lease of the earlier agent must have been renewed by the new agent.
     await expect.poll(() => Date.now() - restartedAtMs, POLL).toBeGreaterThan(LEASE_SECONDS * 1_000);
+    await expectSameProcesses();
+  });
+
+  it('can be backed up without a restart, and restored from a backup of the earlier release', async () => {
+    await requestBackup('create', BACKUP);
+    const [created, earlier] = await listBackups();
+    expect(created).toMatchObject({ snapshotId: expect.any(String), verification: { outcome: 'passed' } });
+    expect(earlier).toMatchObject({ snapshotId: null, isAuthenticated: true });
+    const id = earlier?.id ?? '';
+    await requestBackup('verify', { id });
+    await requestBackup('restore', { id, as: 'restored', node: HOST, start: true });
+    await expect
+      .poll(() => getCluster().replica(0).query('vms.consoleLog', { name: 'restored' }), POLL)
+      .toMatchObject({ text: expect.stringContaining('Hello from the tiny guest') });
+    await vms().task('delete', { name: 'restored', confirm: 'restored' });
+    const listFiles = () => readdirSync(path.join(getCluster().replica(0).dataDir, 'node/pools/local')).join();
+    expect(listFiles()).toContain(id);
+    await requestBackup('delete', { id, confirm: BACKUP.vm });
+    expect(listFiles()).not.toContain(id);
     await expectSameProcesses();
   });
 
