@@ -33,7 +33,7 @@ const WORKSPACES = {
   },
   'apps/cli': { imports: ['core', 'client', 'kit', 'pki'] },
   'apps/web': { imports: ['core', 'client'], layers: ['lib', 'ui', 'components', 'features', 'app'] },
-  e2e: { imports: ['core', 'client'] },
+  e2e: { imports: ['core', 'client', 'qemu'] },
 };
 
 /** The source directories of all workspaces, relative to the repository. */

@@ -2,6 +2,7 @@
 // installed. Later runs only verify that everything is up to date.
 import { performance } from 'node:perf_hooks';
 import { ensureBuilt } from './build.mjs';
+import { ensureCeph } from './ceph.mjs';
 import { ensureChromium } from './chromium.mjs';
 import { ensureDebianGuest } from './debian-guest.mjs';
 import { ensureEtcd } from './etcd.mjs';
@@ -23,7 +24,7 @@ const minimumNode = [20, 19];
  * Installs the dependencies, builds the workspaces and provides the requested tools.
  *
  * @param {{ etcd?: boolean, etcdVersions?: boolean, chromium?: boolean, qemu?: boolean, qemu10?: boolean,
- *   debianGuest?: boolean, restic?: boolean, resticVersions?: boolean, build?: boolean,
+ *   debianGuest?: boolean, ceph?: boolean, restic?: boolean, resticVersions?: boolean, build?: boolean,
  *   dashboard?: boolean }} needs `dashboard` selects whether the build includes the dashboard.
  * @param {{ require?: 'none' | 'installable' | 'all' }} [options] Which of Chromium, QEMU and the Linux guest fail the
  *   setup when they are needed and missing. `installable` means Chromium and QEMU, and only if setup could have
@@ -41,6 +42,7 @@ export async function setup(
     qemu = false,
     qemu10 = false,
     debianGuest = false,
+    ceph = false,
     restic = qemu,
     resticVersions = false,
     build = true,
@@ -63,7 +65,7 @@ export async function setup(
         etcd ? ensureEtcd({ log }).then((found) => Object.assign(tools, { etcd: found })) : undefined,
         etcdVersions ? ensureEtcdVersions({ log }) : undefined,
         qemu10 ? ensureQemu10({ log }) : undefined,
-        provideTestTools({ chromium, qemu, debianGuest, restic, resticVersions, require, log }).then((found) =>
+        provideTestTools({ chromium, qemu, debianGuest, ceph, restic, resticVersions, require, log }).then((found) =>
           Object.assign(tools, found),
         ),
       ]);
@@ -96,7 +98,7 @@ function checkNode() {
 }
 
 /** The tools are provided in sequence, because apt runs one installation at a time. */
-async function provideTestTools({ chromium, qemu, debianGuest, restic, resticVersions, require, log }) {
+async function provideTestTools({ chromium, qemu, debianGuest, ceph, restic, resticVersions, require, log }) {
   const isRequired = require === 'all' || (require === 'installable' && canInstallPackages());
   const browser = chromium
     ? await provideTool(() => ensureChromium({ log }), { isRequired, skips: 'Browser tests' })
@@ -112,10 +114,11 @@ async function provideTestTools({ chromium, qemu, debianGuest, restic, resticVer
     debianGuest && emulator.skipReason === undefined
       ? await provideTool(() => ensureDebianGuest({ log }), debianOptions)
       : {};
+  const rbd = ceph ? await provideTool(() => ensureCeph({ log }), { ...debianOptions, skips: 'Ceph tests' }) : {};
   if (resticVersions) await ensureResticVersions({ log });
   const resticOptions = { isRequired: require === 'all', skips: 'VM backups' };
   const backups = restic ? await provideTool(() => ensureRestic({ log }), resticOptions) : {};
-  const skipReasons = [browser, emulator, guest, debian, backups].flatMap(({ skipReason }) => skipReason ?? []);
+  const skipReasons = [browser, emulator, guest, debian, rbd, backups].flatMap(({ skipReason }) => skipReason ?? []);
   for (const reason of skipReasons) log(reason);
   return { chromium: browser.value, skipReasons };
 }

@@ -47,7 +47,7 @@ export const projects = [
   },
   {
     name: 'drills',
-    needs: { etcd: true, etcdVersions: true, build: true, chromium: true, qemu: true, debianGuest: true },
+    needs: { etcd: true, etcdVersions: true, build: true, chromium: true, qemu: true, debianGuest: true, ceph: true },
     isLong: true,
   },
   { name: 'exclusive-drills', needs: { etcd: true, build: true, qemu: true }, isLong: true },

@@ -15,6 +15,7 @@ import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { isTimeout, raceAbort, withTimeout } from '@quorate/kit/abort';
 import { type Alarm, createAlarm } from '@quorate/kit/alarm';
+import { randomHex } from '@quorate/kit/ids';
 import { FILES } from '@quorate/qemu/arguments';
 import type { Launcher } from '@quorate/qemu/launcher';
 import { isAlive, type QemuProcess } from '@quorate/qemu/process';
@@ -110,6 +111,11 @@ export const createClaimService = (
       const claim = trackClaim(spec, process, { deadlineMs: 0, watchdog: null });
       await acquire(claim, signal);
       void supervise(claim);
+    },
+    verify: async ({ id }, signal) => {
+      const claim = { id, run: `quorate-verify-${randomHex(6)}` };
+      await callReplica(claimRequests.hold, { ...claim, isHeld: false }, withTimeout(signal, ACQUIRE_TIMEOUT_MS));
+      await callReplica(claimRequests.release, claim, withTimeout(agentSignal, ACQUIRE_TIMEOUT_MS));
     },
     resume: (spec, process) => {
       const stored = files.read(spec.id);

@@ -58,6 +58,8 @@ export const startServices = async (
     createVolume: pools.create,
     replaceVolume: pools.replace,
     removeVolume: ({ pool, name }) => pools.getDriver(pool).remove(name),
+    withVolumeFile: (volume, use, signal) => pools.getDriver(volume.pool).withFile(volume, use, signal),
+    fencing: pools.fencing,
     updateSeed: seeds.update,
     networks,
   });

@@ -16,7 +16,9 @@ it('every documented command is run in the lab or by a step of "npm run prove:do
   const scenarioCommands = SCENARIOS.flatMap(({ steps }) =>
     steps.flatMap(({ commands: prefixes }) => prefixes.map((prefix) => findCommand(commands, prefix))),
   );
-  const covered = new Set([...COVERED_ELSEWHERE, ...labCommands, ...scenarioCommands].map(withoutSudo));
+  // The drill `ceph` runs this command against a real Ceph.
+  const cephCommand = findCommand(commands, 'quorate pool create ceph');
+  const covered = new Set([cephCommand, ...COVERED_ELSEWHERE, ...labCommands, ...scenarioCommands].map(withoutSudo));
   expect(
     commands.filter(({ text }) => !covered.has(withoutSudo(text))).map(({ file, text }) => `${file}: ${text}`),
   ).toEqual([]);

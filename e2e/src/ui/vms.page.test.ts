@@ -61,7 +61,7 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
       schedules: { ...schedules, put: withRecording(schedules.put) },
       vmBackups: { ...vmBackups, create: withRecording(vmBackups.create) },
       images: { ...images, add: withRecording(images.add) },
-      pools: { ...pools, create: withRecording(pools.create) },
+      pools: { ...pools, create: withRecording(pools.create), edit: withRecording(pools.edit) },
       consoles: {
         ...consoles,
         open: async (...args) => {
@@ -430,10 +430,34 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
     await expectPage(page.getByRole('dialog').getByRole('alert')).toContainText('directory /mnt/away does not exist');
     expect(recordedInputs.at(-1)).toEqual({
       name: 'fast',
+      type: 'dir',
       path: '/mnt/away',
       shared: false,
       nodes: ['quorate-0', 'quorate-2'],
     });
+  });
+
+  it('creates a Ceph pool, and edits it without sending a key', async () => {
+    const ceph = { monitors: ['10.0.0.5', '10.0.0.6'], user: 'quorate' };
+    const secret = `${'A'.repeat(38)}==`;
+    await showPage('/storage?new=1');
+    await page.getByLabel('Name').fill('rbd');
+    await page.getByLabel('Type').selectOption('Ceph RBD');
+    await page.getByLabel('Ceph pool').fill('vms');
+    await page.getByLabel('Monitors').fill(ceph.monitors.join(', '));
+    await page.getByLabel('Ceph user').fill('client.quorate');
+    await page.getByRole('dialog').getByLabel('Key').fill(secret);
+    await saveScreenshot(page, 'page-pool-ceph');
+    await vmsPage.press('Check and create');
+    await page
+      .getByRole('row', { name: /Yes, Ceph RBD/ })
+      .getByRole('button')
+      .last()
+      .click();
+    expect(recordedInputs.at(-1)).toMatchObject({ type: 'rbd', path: 'vms', ceph: { ...ceph, secret } });
+    await page.getByRole('menuitem', { name: 'Edit…' }).click();
+    await vmsPage.press('Check and save');
+    await expect.poll(() => recordedInputs.at(-1)).toEqual({ name: 'rbd', nodes: expect.any(Array), ceph });
   });
 
   /**

@@ -16,6 +16,8 @@ export const FILES = {
   /** The channel to the QEMU guest agent. Hardware version 1 does not have it. */
   guestAgent: 'guest-agent.sock',
   incoming: 'incoming.sock',
+  /** Contains the key of an RBD pool while a running QEMU opens a volume in that pool. */
+  cephConfig: 'ceph.conf',
   consoleLog: 'console.log',
   /** QEMU's own output from its latest run. */
   log: 'qemu.log',

@@ -34,3 +34,12 @@ export const toImageOptions = (disk: DiskLocation): string => {
   const options = Object.entries(file).map(([key, value]) => `file.${key}=${value.replaceAll(',', ',,')}`);
   return [`driver=${driver}`, ...options].join(',');
 };
+
+/**
+ * Returns the options with which a VM opens a volume that is not a file. Ceph's client cache is off, so a write that
+ * the guest sees as complete is stored in Ceph.
+ */
+export const toUncachedOptions = (path: string) => ({
+  ...toBlockOptions({ path, format: 'raw' }),
+  cache: { direct: true },
+});

@@ -13,6 +13,13 @@ type Disk = { readonly path: string; readonly format: 'qcow2' | 'raw' };
  */
 type Base = { readonly name: string; readonly format: string };
 type NewDisk = Disk & { readonly sizeBytes: number; readonly base: Base | null; readonly clusterBytes?: number };
+/** `isTargetEmpty` means that `to` exists and reads as zeros, so it is not created again. */
+type Conversion = {
+  readonly from: Disk;
+  readonly to: Disk;
+  readonly base: Base | null;
+  readonly isTargetEmpty?: boolean;
+};
 type ProgressOptions = { readonly signal: AbortSignal; readonly onPercent?: (percent: number) => void };
 
 const SHORT_TIMEOUT_MS = 60_000;
@@ -23,6 +30,7 @@ const LOCK_ERROR = /Failed to get .* lock/;
 const EXIT_LEAKS_ONLY = 3;
 
 const InfoSchema = z.object({
+  'virtual-size': z.number(),
   'backing-filename': z.string().optional(),
   'format-specific': z.object({ data: z.object({ 'data-file': z.string().optional() }) }).optional(),
 });
@@ -67,29 +75,21 @@ export const createDiskTool = (searchPath: string) => {
      * Converts `from` to `to`, which is overwritten and flushed. With `base`, only the data above the backing file is
      * copied.
      */
-    convert: (
-      { from, to, base }: { readonly from: Disk; readonly to: Disk; readonly base: Base | null },
-      { signal, onPercent }: ProgressOptions,
-    ) => {
+    convert: ({ from, to, base, isTargetEmpty = false }: Conversion, { signal, onPercent }: ProgressOptions) => {
       const backing = base === null ? [] : ['-B', base.name, '-F', base.format];
       const onOutput = (_: unknown, chunk: Buffer): void => {
         const percent = /\(([\d.]+)\/100%\)\s*$/.exec(chunk.toString())?.[1];
         if (percent !== undefined) onPercent?.(Math.floor(Number(percent)));
       };
-      const args = [
-        'convert',
-        '-p',
-        '-t',
-        'writeback',
-        '-f',
-        from.format,
-        '-O',
-        to.format,
-        ...backing,
-        from.path,
-        to.path,
-      ];
+      const formats = ['-f', from.format, '-O', to.format, ...(isTargetEmpty ? ['-n', '--target-is-zero'] : [])];
+      const args = ['convert', '-p', '-t', 'writeback', ...formats, ...backing, from.path, to.path];
       return runQemuImg(args, { signal, timeoutMs: LONG_TIMEOUT_MS, onOutput });
+    },
+    /** Returns the size in bytes that a guest sees. */
+    readSize: async (disk: Disk, signal: AbortSignal): Promise<number> => {
+      const result = await info(disk, signal);
+      if (result.code !== 0) throw toToolError(result);
+      return InfoSchema.parse(JSON.parse(result.stdout))['virtual-size'];
     },
     /** Returns the size in bytes of a standalone qcow2 copy of the disk, including the data of its backing file. */
     measure: async ({ path, format }: Disk, signal: AbortSignal): Promise<number> => {

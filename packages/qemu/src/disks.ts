@@ -83,10 +83,10 @@ export const offlineDisks = (img: string, files: readonly DiskLocation[], stoppi
   };
 };
 
-/** Returns the disk operations for these block nodes of a running VM, which use QMP. */
-export const onlineDisks = (qmp: Qmp, devices: readonly string[]): Disks => {
+/** Returns the disk operations for these block nodes of a running VM, which use QMP. `vmstate` stores the memory. */
+export const onlineDisks = (qmp: Qmp, devices: readonly string[], vmstate = diskNode(0)): Disks => {
   const job = (command: string, tag: string) =>
-    runJob(qmp, command, { tag, devices, ...(command === 'snapshot-delete' ? {} : { vmstate: diskNode(0) }) });
+    runJob(qmp, command, { tag, devices, ...(command === 'snapshot-delete' ? {} : { vmstate }) });
   return {
     query: async () => {
       const blocks = BlocksSchema.parse(await qmp.run('query-block', {}, { timeoutMs: null }));

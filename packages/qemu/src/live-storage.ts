@@ -2,11 +2,16 @@
  * Changes the disks and CDs of a running QEMU process with hardware version 2. Each function can be repeated after it
  * was interrupted at any point.
  */
+
+import { chmod, copyFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { isRbdVolume } from '@quorate/core/compute/rbd';
 import type { DiskLimits, Volume } from '@quorate/core/compute/vm';
 import type { SlottedDisk } from '@quorate/core/compute/vm-disks';
 import type { SomeVmSettings } from '@quorate/core/compute/vm-settings';
 import { z } from 'zod';
-import { diskNode, withoutBackupPrefix } from './arguments';
+import { diskNode, FILES, withoutBackupPrefix } from './arguments';
+import { toUncachedOptions } from './disk-location';
 import { buildDiskDevice, cdDeviceId, cdNode, diskDeviceId } from './hardware/devices';
 import type { Properties } from './hardware/options';
 import { withPassedFiles } from './pass-file';
@@ -40,11 +45,43 @@ export const closeNode = async (qmp: Qmp, name: string): Promise<void> => {
     await qmp.run('blockdev-del', { 'node-name': name }, { timeoutMs: null });
 };
 
+type PlugRequest = {
+  readonly disk: SlottedDisk;
+  readonly base: Volume | null;
+  /** Must call `open`, which makes QEMU open the volume. The guest gets the disk only after this has resolved. */
+  readonly aroundOpen: (open: () => Promise<void>) => Promise<void>;
+};
 type NodeRequest = { readonly name: string; readonly volume: Volume; readonly base: Volume | null };
+
+/**
+ * Opens an RBD volume as a block node with the given properties. A confined QEMU cannot read the pool's configuration
+ * file, so it gets a temporary copy in the VM's directory, which other users cannot reach.
+ */
+export const openRbdNode = async (
+  { qmp, dir, getPath }: LiveProcess,
+  volume: Volume,
+  node: Properties,
+): Promise<void> => {
+  const options = toUncachedOptions(getPath(volume));
+  const copy = join(dir, FILES.cephConfig);
+  try {
+    await copyFile(options.file.conf ?? '', copy);
+    await chmod(copy, 0o644);
+    const file = { ...options.file, conf: FILES.cephConfig };
+    await qmp.run('blockdev-add', { ...options, file, ...node }, { timeoutMs: null });
+  } finally {
+    await rm(copy, { force: true });
+  }
+};
 
 /** Opens a volume as a block node. As on the command line, QEMU is not allowed to follow the volume's header. */
 const openNode = async (live: LiveProcess, { name, volume, base }: NodeRequest, isWritable: boolean): Promise<void> => {
   await closeNode(live.qmp, name);
+  if (isRbdVolume(volume))
+    return openRbdNode(live, volume, {
+      'node-name': name,
+      ...(isWritable ? { discard: 'unmap' } : { 'read-only': true }),
+    });
   await withPassedFiles(live, async (pass) => {
     const describe = async (entry: Volume, backing: Properties | null, writes: boolean): Promise<Properties> => ({
       driver: entry.format,
@@ -68,11 +105,11 @@ const openNode = async (live: LiveProcess, { name, volume, base }: NodeRequest, 
 export const plugDisk = async (
   live: LiveProcess,
   vm: SomeVmSettings,
-  { disk, base }: { readonly disk: SlottedDisk; readonly base: Volume | null },
+  { disk, base, aroundOpen }: PlugRequest,
 ): Promise<void> => {
   const name = diskNode(disk.slot);
-  await openNode(live, { name, volume: disk.volume, base }, true);
   try {
+    await aroundOpen(() => openNode(live, { name, volume: disk.volume, base }, true));
     await live.qmp.run('device_add', buildDiskDevice(vm, disk, disk.slot), { timeoutMs: null });
   } catch (error) {
     await closeNode(live.qmp, name).catch(() => undefined);

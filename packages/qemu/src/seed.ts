@@ -7,6 +7,7 @@ import { SEED_BYTES } from '@quorate/core/compute/seed-calls';
 import type { Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
+import { isFilePath, toLocation } from './disk-location';
 import { renderSeedFiles, STATE_FILE } from './seed-files';
 import { parseJson } from './seed-network';
 import { parseLegacySeed, type SeedState, SeedStateSchema } from './seed-state';
@@ -58,10 +59,12 @@ export const readSeed = async (
 ): Promise<{ readonly state: SeedState; readonly needsRewrite: boolean } | null> => {
   const read = (file: string) => buffer(createReadStream(file, { end: SEED_BYTES - 1, signal }));
   const readConverted = async (dir: string) => {
-    await convert(img, ['-f', format, '-O', 'raw', path, join(dir, 'raw')], signal);
+    await convert(img, ['-f', toLocation(path, format).format, '-O', 'raw', path, join(dir, 'raw')], signal);
     return read(join(dir, 'raw'));
   };
-  const image = await (format === 'raw' ? read(path) : inTemporaryDirectory(scratch, readConverted));
+  const image = await (format === 'raw' && isFilePath(path)
+    ? read(path)
+    : inTemporaryDirectory(scratch, readConverted));
   const stateFile = readFatFile(image, STATE_FILE);
   if (stateFile !== null) {
     const state = SeedStateSchema.safeParse(parseJson(stateFile.toString())).data;

@@ -6,6 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import { chmodSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { listRbdVolumes } from '@quorate/core/compute/rbd';
 import type { NetworkConfig, VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
@@ -23,6 +24,8 @@ const REQUEST_TIMEOUT_MS = 25_000;
 const GUEST_SHUTDOWN_SECONDS = 120;
 /** What QEMU may use in addition to the guest's memory. A limit that is too low would kill a healthy VM. */
 const QEMU_OVERHEAD = { bytes: 2 ** 30, memoryShare: 0.25, cpus: 1, tasks: 1_024 };
+/** A Ceph client buffers up to 100 MiB of requests (`objecter_inflight_op_bytes`), and has about 15 threads. */
+const CEPH_CLIENT_BYTES = 128 * 2 ** 20;
 
 const SANDBOX = [
   ...['NoNewPrivileges', 'LockPersonality', 'RestrictNamespaces', 'RestrictRealtime', 'RestrictSUIDSGID'].map(
@@ -228,20 +231,26 @@ const buildHelperUnit = (
   ],
 });
 
-/** Only a VM in a NAT network opens IP sockets. A VM on a bridge needs the host's network namespace to open its tap. */
-const getNetworkTypes = ({ nics }: Pick<VmSpec, 'nics'>): NetworkConfig['type'][] => {
+/**
+ * Only a VM in a NAT network or with an RBD volume opens IP sockets. A VM on a bridge needs the host's network namespace
+ * to open its tap.
+ */
+const getNetworkTypes = (spec: Pick<VmSpec, 'nics'> & Partial<VmSpec>): NetworkConfig['type'][] => {
+  const { nics } = spec;
+  if (listRbdVolumes(spec).length > 0) return ['bridge', 'nat'];
   if (nics.length === 0) return [];
   return nics.some(({ network }) => network.bridge === null) ? ['bridge', 'nat'] : ['bridge'];
 };
 
 const networkProperties = (spec: VmSpec): readonly string[] => {
+  if (listRbdVolumes(spec).length > 0) return ['RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6'];
   const types = getNetworkTypes(spec);
   if (types.length === 0) return NO_NETWORK;
   return [`RestrictAddressFamilies=${types.includes('nat') ? 'AF_UNIX AF_INET' : 'AF_UNIX'}`];
 };
 
-const resourceLimits = ({ cpus, memoryBytes }: VmSpec): string[] => [
-  `MemoryMax=${Math.ceil(memoryBytes * (1 + QEMU_OVERHEAD.memoryShare)) + QEMU_OVERHEAD.bytes}`,
+const resourceLimits = ({ cpus, memoryBytes, ...spec }: VmSpec): string[] => [
+  `MemoryMax=${Math.ceil(memoryBytes * (1 + QEMU_OVERHEAD.memoryShare)) + QEMU_OVERHEAD.bytes + listRbdVolumes(spec).length * CEPH_CLIENT_BYTES}`,
   `CPUQuota=${(cpus + QEMU_OVERHEAD.cpus) * 100}%`,
   `TasksMax=${cpus + QEMU_OVERHEAD.tasks}`,
   // No absolute I/O limit suits every disk. Equal weights divide a busy disk evenly between the VMs.

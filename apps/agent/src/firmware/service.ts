@@ -1,5 +1,5 @@
 /** Manages the UEFI variables and the TPM of this node's VMs. See DESIGN.md. */
-import { mkdir, readFile, rm, stat } from 'node:fs/promises';
+import { mkdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   type FirmwareVolumeKind,
@@ -126,7 +126,7 @@ const prepareRun = async (
   const args: string[] = [];
   if (firmware === 'uefi') {
     const path = getPath(requireVolume(spec, spec.firmwareVars, 'UEFI variables'));
-    const storeBytes = await inspectSmallVolume(path);
+    const storeBytes = await inspectSmallVolume(getTools(), path);
     args.push(...buildUefiArguments(requireUefiFirmware(listUefiFirmware(), { arch, secureBoot, storeBytes }), path));
     const setsSecureBoot = arch === 'x86_64' && !vm.isIncoming;
     const updated = setsSecureBoot ? withSecureBoot(await readSmallVolume(getTools(), path), secureBoot) : null;
@@ -139,15 +139,15 @@ const prepareRun = async (
   return args;
 };
 
-/** Reads a variable store that the guest may be writing, and retries until the file did not change during the read. */
+/** Reads a variable store that the guest may be writing, and retries until two consecutive reads are equal. */
 const readVariableStore = async ({ getTools }: Context, path: string, qmp: Qmp | null): Promise<Buffer> => {
   if (qmp === null) return readSmallVolume(getTools(), path);
-  const readChangeTime = async () => (await stat(path, { bigint: true })).mtimeNs;
+  let previous: Buffer | undefined;
   for (let attempt = 0; attempt < MAX_READ_ATTEMPTS; attempt += 1) {
-    const before = await readChangeTime();
     await flushVariableStore(qmp);
     const content = await readSmallVolume(getTools(), path);
-    if ((await readChangeTime()) === before) return content;
+    if (previous?.equals(content)) return content;
+    previous = content;
   }
   throw new AppError('VM_BUSY', {
     message: 'the guest is changing its UEFI variables, so they cannot be copied now',
@@ -176,7 +176,7 @@ const copyVolumes = async (context: Context, vm: LockedVm, to: FirmwareVolumes):
 const createSnapshotOperations = ({ getPath, getTools, tpms }: Context) => {
   const openOfflineStore = async (volume: Volume) => {
     const { img, signal } = getTools();
-    await inspectSmallVolume(getPath(volume));
+    await inspectSmallVolume(getTools(), getPath(volume));
     return offlineDisks(img, [{ path: getPath(volume), format: 'qcow2' }], signal);
   };
   const openStore = async ({ spec: { firmwareVars }, qmp }: LockedVm) =>

@@ -31,6 +31,8 @@ import { connectSocket } from '@quorate/qemu/sockets';
 import { createTestLauncher, installedQemu } from '@quorate/qemu/testing/installed';
 import { encrypt } from 'unixcrypt';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { createCephConnections } from '../pools/rbd/connections';
+import { createRbdFencing } from '../pools/rbd/fencing';
 import { startSeedService } from '../seeds';
 import { linkInMemory } from '../testing/link-in-memory';
 import { attachConsole, findQemusUnder, killQemusUnder, signal } from '../testing/test-node';
@@ -132,6 +134,8 @@ describe.skipIf(installedQemu === null || !existsSync(IMAGE))('guest networking'
       createVolume: async () => undefined,
       replaceVolume: async () => undefined,
       removeVolume: async () => undefined,
+      withVolumeFile: async () => undefined,
+      fencing: createRbdFencing(link.context, createCephConnections(link.context)),
       updateSeed: seeds.update,
       networks,
       launcher,

@@ -33,6 +33,8 @@ const WORKSPACE_PREFIX = '.quorate-import-';
 const RESERVE_BYTES = 16 * 2 ** 20;
 /** The share of a file system that an import leaves free in every pool, and the upper limit of that amount. */
 const IMPORT_RESERVE = { fraction: 0.05, maxBytes: 2 * 2 ** 30 };
+/** The number of volume headers that are read concurrently. */
+const DESCRIBE_CONCURRENCY = 16;
 const HEADER_BYTES = 1_024;
 
 /** Creates the driver for a directory pool. */
@@ -130,7 +132,7 @@ export const createDirectoryDriver = (
 const createDiskAccess = (
   { getPath, create }: Pick<PoolDriver, 'getPath' | 'create'>,
   tool: DriverContext['tool'],
-): Pick<PoolDriver, 'locate' | 'createDisk' | 'withFile'> => ({
+): Pick<PoolDriver, 'locate' | 'createDisk' | 'withFile' | 'describeAll' | 'isInUse'> => ({
   locate: ({ name, format }) => ({ path: getPath(name), format }),
   createDisk: ({ name, format, sizeBytes, base = null, needsBytes, fill }, signal) => {
     const write = async (path: string): Promise<void> => {
@@ -140,6 +142,20 @@ const createDiskAccess = (
     return create(name, write, needsBytes);
   },
   withFile: ({ name }, use) => use(getPath(name)),
+  describeAll: async (names, signal) => {
+    const found: FoundVolume[] = [];
+    for (let start = 0; start < names.length; start += DESCRIBE_CONCURRENCY) {
+      signal.throwIfAborted();
+      const batch = names.slice(start, start + DESCRIBE_CONCURRENCY).map((name) => describeFile(getPath(name), name));
+      found.push(...(await Promise.all(batch)).filter((entry) => entry !== null));
+    }
+    return found;
+  },
+  // If QEMU is not installed, no VM can be running here.
+  isInUse: ({ name, format }, signal) =>
+    tool
+      .isLocked({ path: getPath(name), format }, signal)
+      .catch((error: unknown) => (isAppError(error, 'QEMU_MISSING') ? false : Promise.reject(error))),
 });
 
 type SpaceContext = Pick<DriverContext, 'dir' | 'pendingBytes'> & {

@@ -4,6 +4,7 @@
  */
 import type { FoundVolume } from '@quorate/core/compute/pool-calls';
 import type { Volume } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
 import type { DiskTool } from '@quorate/qemu/disk-tool';
 
@@ -37,30 +38,37 @@ export type PoolDriver = {
   readonly withFile: <T>(volume: PoolEntry, use: (path: string) => Promise<T>, signal: AbortSignal) => Promise<T>;
   /**
    * Writes the marker file. Returns true if the directory was already marked for this pool. Throws `CONFLICT` if it
-   * belongs to another pool.
+   * belongs to another pool. An RBD pool has no marker, and is only tested.
    */
   readonly mark: () => Promise<boolean>;
+  /** Removes the marker file, or this node's copy of the Ceph key. */
   readonly unmark: () => Promise<void>;
   readonly space: () => Promise<{ readonly freeBytes: number; readonly totalBytes: number }>;
   /** Throws `POOL_FULL` if writing this many more bytes would use the space that is reserved for running VMs. */
   readonly requireSpace: (bytes: number) => Promise<void>;
   /** Returns the sorted file names, including those of incomplete volumes. */
   readonly names: () => Promise<readonly string[]>;
-  /** Returns a volume's file size in bytes, or null if the volume does not exist. */
+  /** Returns a volume's file size or RBD image size in bytes, or null if the volume does not exist. */
   readonly fileSize: (name: string) => Promise<number | null>;
   /**
    * Reads a volume's header without locking the volume or opening any other file. Returns null if the name is not a
    * regular file.
    */
   readonly describe: (name: string) => Promise<FoundVolume | null>;
+  /** Describes those of the volumes that exist. */
+  readonly describeAll: (names: readonly string[], signal: AbortSignal) => Promise<FoundVolume[]>;
+  /** Returns true if a process has the volume open and may write to it. */
+  readonly isInUse: (volume: PoolEntry, signal: AbortSignal) => Promise<boolean>;
+  /** Copies a volume within the pool, and keeps its base image. Absent if `qemu-img convert` can do that. */
+  readonly copy?: (names: { readonly from: string; readonly to: string }, signal: AbortSignal) => Promise<void>;
   /**
    * Creates a volume atomically. If the volume exists, it is kept and `fill` is not called. `fill` must flush what it
    * writes. Throws `POOL_FULL`.
    */
   readonly create: (name: string, fill: (path: string) => Promise<void>, needsBytes?: number) => Promise<void>;
   /**
-   * Replaces a volume atomically with what `fill` writes to disk. A process that has the volume open keeps the old one.
-   * Throws `POOL_FULL`.
+   * Replaces a volume atomically with what `fill` writes to disk. In a directory, a process that has the volume
+   * open keeps the old one. Throws `POOL_FULL`.
    */
   readonly replace: (name: string, fill: (path: string) => Promise<void>) => Promise<void>;
   /** Provides an empty temporary file while `use` runs. Throws `POOL_FULL`. */
@@ -90,4 +98,10 @@ export type DriverContext = {
   readonly agentStartMs: number;
   /** The bytes reserved for volumes that are being created, by the device number of the file system. */
   readonly pendingBytes: Map<number, number>;
+};
+
+/** Throws `IN_USE` if a process may be writing to the volume. */
+export const requireIdleVolume = async (driver: PoolDriver, volume: PoolEntry, signal: AbortSignal): Promise<void> => {
+  if (await driver.isInUse(volume, signal))
+    throw new AppError('IN_USE', { message: `volume ${volume.name} is in use by another process` });
 };

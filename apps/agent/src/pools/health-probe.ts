@@ -32,7 +32,7 @@ export const createHealthProbe = (
     } catch (error) {
       if (signal.aborted || !isTimeout(error)) throw error;
       throw new AppError('POOL_UNUSABLE', {
-        message: `the file system of storage pool ${pool.name} did not respond within ${timeoutMs / 1_000} s`,
+        message: `the ${pool.type === 'rbd' ? 'Ceph cluster' : 'file system'} of storage pool ${pool.name} did not respond within ${timeoutMs / 1_000} s`,
         cause: error,
       });
     }

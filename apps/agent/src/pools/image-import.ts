@@ -30,7 +30,7 @@ import { detectDiskFirmware, detectIsoFirmware, HEAD_BYTES } from '@quorate/qemu
 import { detectCompression, detectImage, invalidImageError, requireLength } from '@quorate/qemu/import/formats';
 import { type ImageTools, openImageTools } from '@quorate/qemu/import/image-tools';
 import type { AgentContext } from '../context';
-import type { PoolDriver, Workspace } from './driver';
+import { type PoolDriver, requireIdleVolume, type Workspace } from './driver';
 import { hashFile, withImageFile, writeSparseFile } from './import-files';
 import { createDuplex } from './streams';
 
@@ -147,13 +147,14 @@ const receiveVerified = async (task: Import, { sizeBytes, content }: Content, wo
   return digest;
 };
 
-/** Copies a VM's disk together with its base image. QEMU's file lock makes this fail if the VM is running. */
+/** Copies a VM's disk together with its base image. Throws `IN_USE` if the VM is running. */
 const mergeDisk = async ({ getDriver, tool, workspace, path, report, signal }: Import, volume: Volume) => {
   const driver = getDriver(volume.pool);
   if ((await driver.fileSize(volume.name)) === null)
     throw new AppError('NOT_FOUND', { message: `volume ${volume.name} does not exist` });
-  const from = { ...volume, path: driver.getPath(volume.name) };
+  const from = { ...volume, ...driver.locate(volume) };
   await validateDiskHeader(from);
+  await requireIdleVolume(driver, volume, signal);
   await workspace.claim(withMargin(await tool.measure(from, signal)));
   const onPercent = (percent: number) => report('copying the disk', percent);
   await tool.convert({ from, to: { path, format: 'qcow2' }, base: null }, { signal, onPercent });

@@ -1,41 +1,40 @@
 /**
- * Handles the calls for this node's storage pools and their volumes. The service stores no pool configuration, because
- * each call describes its pool.
+ * Handles the calls for this node's storage pools and their volumes. Each call describes its pool, so the service stores only
+ * the connection settings of RBD pools.
  *
  * The service never overwrites a volume other than a cloud-init seed or TPM state, never removes or reads a volume that a process
  * has locked, and never lets QEMU guess a format.
  */
 
 import { open } from 'node:fs/promises';
-import {
-  type FoundVolume,
-  poolCalls,
-  poolStreams,
-  VOLUMES_PER_PAGE,
-  volumeCalls,
-} from '@quorate/core/compute/pool-calls';
+import { LOCAL_POOL } from '@quorate/core/api/pools';
+import { poolCalls, poolStreams, VOLUMES_PER_PAGE, volumeCalls } from '@quorate/core/compute/pool-calls';
+import { isRbdVolume, testRbdPoolCall } from '@quorate/core/compute/rbd';
 import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { AppError } from '@quorate/core/errors/app-error';
 import { untilAborted } from '@quorate/kit/abort';
 import { DIRECT, type ProxySettings } from '@quorate/kit/proxy-settings';
 import { validateDiskHeader } from '@quorate/qemu/disk-header';
+import type { DiskLocation } from '@quorate/qemu/disk-location';
 import { createDiskTool, type DiskTool } from '@quorate/qemu/disk-tool';
 import type { AgentContext, CallContext } from '../context';
 import { createDirectoryDriver } from './directory';
-import type { PoolDriver } from './driver';
+import { type PoolDriver, requireIdleVolume } from './driver';
 import { createHealthProbe } from './health-probe';
 import { registerImageBackups } from './image-backup';
 import { registerImageImport } from './image-import';
+import { createCephTools } from './rbd/ceph-tools';
+import { createCephConnections } from './rbd/connections';
+import { createRbdDriver, testRbdPool } from './rbd/driver';
+import { createRbdFencing } from './rbd/fencing';
 import { createDuplex, registerVolumeStreams } from './streams';
 
-type PoolContext = Pick<AgentContext, 'channels' | 'clock' | 'dir' | 'handle' | 'searchPath' | 'serve'>;
+type PoolContext = Pick<
+  AgentContext,
+  'callReplica' | 'logger' | 'signal' | 'channels' | 'clock' | 'dir' | 'handle' | 'searchPath' | 'serve'
+>;
 type Fill = (path: string) => Promise<void>;
 type PoolDeps = { readonly getDriver: (pool: PoolLocation) => PoolDriver; readonly tool: DiskTool };
-
-/** The driver for each pool type. */
-const DRIVERS = { dir: createDirectoryDriver } satisfies Record<PoolLocation['type'], unknown>;
-/** The number of volume headers that are read concurrently. */
-const DESCRIBE_CONCURRENCY = 16;
 
 /** Registers the pool and volume calls, and returns the pool functions that the agent's other services use. */
 export const createPoolService = (context: PoolContext, proxySettings: ProxySettings = DIRECT) => {
@@ -48,19 +47,24 @@ export const createPoolService = (context: PoolContext, proxySettings: ProxySett
     agentStartMs: context.clock.now() - 100,
     pendingBytes: new Map<number, number>(),
   };
-  const getDriver = (pool: PoolLocation): PoolDriver => DRIVERS[pool.type](pool, driverContext);
+  const connections = createCephConnections(context);
+  const fencing = createRbdFencing(context, connections);
+  const staging = createDirectoryDriver({ name: LOCAL_POOL, type: 'dir', path: null }, driverContext);
+  const getDriver = (pool: PoolLocation): PoolDriver =>
+    pool.type === 'rbd'
+      ? createRbdDriver(pool, { ...context, ...driverContext, connections, fencing, staging })
+      : createDirectoryDriver(pool, driverContext);
   const deps = { getDriver, tool };
   const getPath = ({ pool, name }: Volume): string => getDriver(pool).getPath(name);
-  /**
-   * Throws `IN_USE` if a process has locked the volume. Deleting or copying a file would ignore that lock. If QEMU is
-   * not installed, no VM can be running here.
-   */
-  const requireIdle = async (volume: Volume, signal: AbortSignal): Promise<void> => {
-    const isLocked = await tool
-      .isLocked({ path: getPath(volume), format: volume.format }, signal)
-      .catch((error: unknown) => (isAppError(error, 'QEMU_MISSING') ? false : Promise.reject(error)));
-    if (isLocked) throw new AppError('IN_USE', { message: `volume ${volume.name} is in use by another process` });
-  };
+  const requireIdle = (volume: Volume, signal: AbortSignal) =>
+    requireIdleVolume(getDriver(volume.pool), volume, signal);
+  context.handle(testRbdPoolCall, ({ pool, connection }) =>
+    connections.withTemporaryLogin(connection, async (login) => {
+      const ceph = createCephTools(pool, context.searchPath, () => login);
+      await testRbdPool(pool, ceph);
+      return { fsid: await ceph.readFsid() };
+    }),
+  );
   registerPoolCalls(context, deps);
   registerVolumeStreams(context, { ...deps, requireIdle });
   registerImageBackups(context, { ...deps, proxySettings });
@@ -86,12 +90,15 @@ export const createPoolService = (context: PoolContext, proxySettings: ProxySett
     const driver = getDriver(volume.pool);
     // Include incomplete volumes. Match by substring, because a manually created clone may name its backing file by any
     // path.
-    const volumes = await describeAll(driver, await driver.names(), signal);
+    const volumes = await driver.describeAll(await driver.names(), signal);
     return { names: volumes.flatMap(({ name, base }) => (base?.includes(volume.name) ? [name] : [])) };
   });
-  context.handle(volumeCalls.copy, (input, call) => copyVolume(deps, input, call));
+  context.handle(volumeCalls.copy, (input, call) =>
+    (isRbdVolume(input.from) || isRbdVolume(input.to) ? copyRbdVolume : copyVolume)(deps, input, call),
+  );
   return {
     getPath,
+    fencing,
     locate: (volume: Volume) => getDriver(volume.pool).locate(volume),
     freeBytes: async (pool: PoolLocation): Promise<number> => (await getDriver(pool).space()).freeBytes,
     /**
@@ -137,7 +144,7 @@ const registerPoolCalls = ({ handle, serve }: PoolContext, { getDriver, tool }: 
     const remaining = (await driver.names()).filter((name) => isFinished(name) && name > after);
     const page = remaining.slice(0, VOLUMES_PER_PAGE);
     const isComplete = page.length === remaining.length;
-    return { volumes: await describeAll(driver, page, signal), isComplete, next: isComplete ? undefined : page.at(-1) };
+    return { volumes: await driver.describeAll(page, signal), isComplete, next: isComplete ? undefined : page.at(-1) };
   });
   // A "trial" is a probe that tests whether nodes share a pool. Each node creates and locks a probe file for as long as
   // its stream is open. The `witness` call then reports which probe files this node sees, and whether they are locked.
@@ -181,23 +188,9 @@ const registerPoolCalls = ({ handle, serve }: PoolContext, { getDriver, tool }: 
   });
 };
 
-const describeAll = async (
-  driver: PoolDriver,
-  names: readonly string[],
-  signal: AbortSignal,
-): Promise<FoundVolume[]> => {
-  const found: FoundVolume[] = [];
-  for (let start = 0; start < names.length; start += DESCRIBE_CONCURRENCY) {
-    signal.throwIfAborted();
-    for (const entry of await Promise.all(names.slice(start, start + DESCRIBE_CONCURRENCY).map(driver.describe)))
-      if (entry !== null) found.push(entry);
-  }
-  return found;
-};
-
 const copyVolume = async (
   { getDriver, tool }: PoolDeps,
-  { from, to }: { readonly from: Volume; readonly to: Volume },
+  { from, to }: { readonly from: Volume; readonly to: Volume; readonly isQuiescent?: boolean | undefined },
   { signal, progress }: CallContext,
 ) => {
   const source = getDriver(from.pool);
@@ -214,5 +207,33 @@ const copyVolume = async (
     );
   };
   await getDriver(to.pool).create(to.name, fill, (await source.describe(from.name))?.sizeBytes);
+  return {};
+};
+
+/** Copies a volume from or to an RBD pool. A copy in another pool includes the data of the base image. */
+const copyRbdVolume: typeof copyVolume = async (
+  { getDriver, tool },
+  { from, to, isQuiescent },
+  { signal, progress },
+) => {
+  const source = getDriver(from.pool);
+  if ((await source.fileSize(from.name)) === null)
+    throw new AppError('NOT_FOUND', {
+      message: `volume ${from.name} does not exist in storage pool ${from.pool.name}`,
+    });
+  if (!isQuiescent) await requireIdleVolume(source, from, signal);
+  const words = `copying ${from.name}`;
+  progress({ percent: null, words });
+  if (from.pool.name === to.pool.name && source.copy !== undefined) {
+    await source.copy({ from: from.name, to: to.name }, signal);
+    return {};
+  }
+  const disk = source.locate(from);
+  await validateDiskHeader({ ...from, ...disk });
+  const [sizeBytes, needsBytes] = await Promise.all([tool.readSize(disk, signal), tool.measure(disk, signal)]);
+  const onPercent = (percent: number) => progress({ percent, words });
+  const fill = (target: DiskLocation) =>
+    tool.convert({ from: disk, to: target, base: null, isTargetEmpty: true }, { signal, onPercent });
+  await getDriver(to.pool).createDisk({ ...to, sizeBytes, needsBytes, fill }, signal);
   return {};
 };

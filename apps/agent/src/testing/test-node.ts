@@ -22,6 +22,8 @@ import { TINY_GREETING, tinyGuestImage } from '@quorate/qemu/tiny-guest';
 import { expect, onTestFinished } from 'vitest';
 import type { z } from 'zod';
 import type { AgentContext } from '../context';
+import { createCephConnections } from '../pools/rbd/connections';
+import { createRbdFencing } from '../pools/rbd/fencing';
 import type { VmDeps } from '../vms/deps';
 import { startVmService, type VmService } from '../vms/service';
 import { linkInMemory } from './link-in-memory';
@@ -86,6 +88,8 @@ export const openTestNode = async (
       replaceVolume: (volume, fill) =>
         fill(`${getPath(volume)}.new`).then(() => renameSync(`${getPath(volume)}.new`, getPath(volume))),
       removeVolume: async (volume) => rmSync(getPath(volume)),
+      withVolumeFile: (volume, use) => use(getPath(volume)),
+      fencing: createRbdFencing(link.context, createCephConnections(link.context)),
       updateSeed: async () => undefined,
       networks,
       launcher: detachedLauncher(link.context.searchPath),
@@ -148,7 +152,8 @@ export const openTestNode = async (
   };
 };
 
-const createSpec = (specOverrides: Partial<VmSpec>, pool: string): VmSpec => {
+/** Returns the spec of a tiny VM with one disk in a directory pool. */
+export const createSpec = (specOverrides: Partial<VmSpec>, pool: string): VmSpec => {
   const id = randomUUID();
   const volume = { pool: { name: pool, type: 'dir', path: null }, name: `${id}.qcow2`, format: 'qcow2' } as const;
   const disks = [{ volume, sizeBytes: 2 ** 20, image: 'tiny' }];

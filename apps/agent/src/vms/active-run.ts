@@ -117,6 +117,7 @@ export const releaseRunResources = async (
       ),
     () => networks.release(spec),
     () => spec.ha && claims?.release(spec),
+    () => record.run && context.fencing.release(record.run),
     // A killed QEMU leaves these files behind.
     () => {
       for (const file of [
@@ -128,6 +129,7 @@ export const releaseRunResources = async (
         FILES.guestAgent,
         FILES.incoming,
         FILES.pid,
+        FILES.cephConfig,
       ])
         rmSync(join(dir, file), { force: true });
     },

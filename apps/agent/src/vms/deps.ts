@@ -8,6 +8,7 @@ import type { QemuProcess } from '@quorate/qemu/process';
 import type { AgentContext } from '../context';
 import type { FirmwareService } from '../firmware/service';
 import type { NicHotPlug } from '../networks/hot-plug';
+import type { RbdFencing } from '../pools/rbd/fencing';
 import type { RecordStore } from './record';
 
 /** A QEMU process that needs a claim. `name` is the name of this run, which is also its unit name under systemd. */
@@ -20,6 +21,8 @@ export type Claims = {
    * resolves. If this throws, for example `VM_BUSY` or `NO_QUORUM`, the caller terminates the process.
    */
   readonly hold: (spec: VmSpec, process: ClaimedProcess, signal: AbortSignal) => Promise<void>;
+  /** Throws like `hold` unless this node could acquire the claim now. The VM must have no process on this node. */
+  readonly verify: (spec: VmSpec, signal: AbortSignal) => Promise<void>;
   /** Resumes renewing the claim of a process that a restarted agent found running. */
   readonly resume: (spec: VmSpec, process: ClaimedProcess) => void;
   /** Called after the process has exited, whether or not it ever held a claim. Must not wait for a replica. */
@@ -35,6 +38,9 @@ export type VmDeps = {
   /** Like `createVolume`, but atomically replaces an existing volume. */
   readonly replaceVolume: VmDeps['createVolume'];
   readonly removeVolume: (volume: Volume) => Promise<void>;
+  /** Provides a volume as a read-only file while `use` runs. */
+  readonly withVolumeFile: (volume: Volume, use: (path: string) => Promise<void>, signal: AbortSignal) => Promise<void>;
+  readonly fencing: RbdFencing;
   /** Updates the VM's cloud-init seed to match its NICs, and applies a change of its settings. */
   readonly updateSeed: (spec: VmSpec, signal: AbortSignal, change?: SeedChange) => Promise<void>;
   readonly networks: {

@@ -4,6 +4,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { possibleMemorySizes } from '@quorate/core/compute/guest-memory';
+import { isRbdVolume } from '@quorate/core/compute/rbd';
 import { getNicAddresses, type VmDisk, type VmSnapshot, type VmSpec } from '@quorate/core/compute/vm';
 import {
   findDisk,
@@ -33,10 +34,12 @@ import type { Qmp } from '@quorate/qemu/qmp';
 import { toFirmwareVm } from './firmware-sync';
 import { poolFullError, withPoolFullError } from './full-pool';
 import type { ManagedVm } from './managed-vm';
-import { acquireClaim, launch, requireQemu } from './power';
+import { acquireExclusiveUse, fencePreviousRuns, launch, requireQemu } from './power';
+import { deleteSnapshotMemory, loadSnapshotWithMemory, saveSnapshotWithMemory } from './snapshot-memory';
 
 /** Returns access to disks that no process has open. */
-const openOffline = async ({ context }: ManagedVm, disks: readonly VmDisk[]): Promise<Disks> => {
+const openOffline = async ({ context, record }: ManagedVm, disks: readonly VmDisk[]): Promise<Disks> => {
+  if (disks.some(({ volume }) => isRbdVolume(volume))) await context.fencing.connect(record.spec);
   // Validate the headers first, because qemu-img also opens the files that a header names.
   for (const disk of disks) await resolveBacking(disk, context.getPath);
   const files = disks.map(({ volume }) => ({ path: context.getPath(volume), format: volume.format }));
@@ -134,7 +137,9 @@ export const createSnapshot = async (vm: ManagedVm, name: string, signal: AbortS
     : {};
   const captured = activeRun?.run.spec ?? record.spec;
   try {
-    await withPoolFullError(vm, () => disks.snapshot(name));
+    await withPoolFullError(vm, () =>
+      activeRun === null ? disks.snapshot(name) : saveSnapshotWithMemory(vm, name, signal),
+    );
     await withPoolFullError(vm, () => context.firmware.snapshot(toFirmwareVm(vm), name));
     signal.throwIfAborted();
   } catch (error) {
@@ -156,6 +161,7 @@ export const deleteSnapshot = async (vm: ManagedVm, name: string): Promise<void>
   for (const disks of [await openDisks(vm), await openOffline(vm, others)])
     if ((await disks.query()).some((image) => findSnapshot(image, name) !== undefined))
       await withPoolFullError(vm, () => disks.deleteSnapshot(name));
+  await deleteSnapshotMemory(vm, name);
   await withPoolFullError(vm, () => vm.context.firmware.deleteSnapshot(toFirmwareVm(vm), name));
 };
 
@@ -212,12 +218,13 @@ export const revertToSnapshot = async (
   signal.throwIfAborted();
   await vm.terminate({ state: 'stopped' });
   await vm.trySave({ spec });
+  await fencePreviousRuns(vm, spec, signal);
   await withPoolFullError(vm, () => vm.context.firmware.revert(toFirmwareVm(vm), name));
-  const revertDisks = async (disks: Disks): Promise<void> => {
+  const revertDisks = async (disks: Disks, specs = spec.disks): Promise<void> => {
     await withPoolFullError(vm, () => disks.revert(name));
     // A snapshot also restores the disk size, but disks must never shrink.
     for (const [index, image] of (await disks.query()).entries()) {
-      const sizeBytes = spec.disks[index]?.sizeBytes ?? 0;
+      const sizeBytes = specs[index]?.sizeBytes ?? 0;
       if (image['virtual-size'] < sizeBytes) await disks.resize(index, sizeBytes);
     }
   };
@@ -231,10 +238,14 @@ export const revertToSnapshot = async (
       detail: `The VM booted from the disks of snapshot ${name} without the saved memory, because its network configuration has changed.`,
     });
   }
+  // A running QEMU would not notice that the rollback of an RBD image has changed the image's size.
+  const rbdDisks = spec.disks.filter(({ volume }) => isRbdVolume(volume));
+  await revertDisks(await openOffline(vm, rbdDisks), rbdDisks);
   const onStarted = async (qmp: Qmp): Promise<void> => {
     // Reverting writes to the disks, so an HA VM needs its claim first.
-    await acquireClaim(vm, signal);
-    await revertDisks(onlineDisks(qmp, getAttachedSlots(spec).map(diskNode)));
+    await acquireExclusiveUse(vm, signal);
+    const disks = onlineDisks(qmp, getAttachedSlots(spec).map(diskNode));
+    await revertDisks({ ...disks, revert: () => loadSnapshotWithMemory(vm, name) });
     await resumeGuest(qmp, signal);
   };
   try {

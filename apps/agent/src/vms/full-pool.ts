@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { appendFileSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { isRbdVolume } from '@quorate/core/compute/rbd';
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { VmContext } from './deps';
@@ -20,6 +21,8 @@ const fileSize = (path: string): number => statSync(path, { throwIfNoEntry: fals
 
 /** Returns true if the pool that holds `volume` is full. Throws the file system's error if the pool cannot be read. */
 export const isPoolFull = async ({ context }: Vm, volume: Volume): Promise<boolean> => {
+  // Ceph blocks writes to a full pool instead of failing them.
+  if (isRbdVolume(volume)) return false;
   const { bavail, bsize } = await statfs(dirname(context.getPath(volume)));
   return bavail * bsize < MIN_FREE_BYTES;
 };

@@ -3,7 +3,8 @@
  * process has. See "Disks and CDs" in DESIGN.md.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { MAX_DISKS, type VmIso, type VmSpec } from '@quorate/core/compute/vm';
+import { isRbdVolume } from '@quorate/core/compute/rbd';
+import { MAX_DISKS, type VmIso, type VmSpec, type Volume } from '@quorate/core/compute/vm';
 import { getAllDisks, getAttachedDisks, getDiskBus, type SlottedDisk } from '@quorate/core/compute/vm-disks';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { isTimeout, withTimeout } from '@quorate/kit/abort';
@@ -29,6 +30,9 @@ const RELEASE_WAIT_MS = 5_000;
 const ALL_SLOTS = Array.from({ length: MAX_DISKS }, (_, slot) => slot);
 
 type Target = LiveProcess & { readonly vm: ManagedVm; readonly activeRun: ActiveRun };
+
+const canOpen = ({ activeRun }: Target, volume: Volume): boolean =>
+  !isRbdVolume(volume) || activeRun.run.canReachCeph !== false;
 
 const canChangeLive = (spec: VmSpec): boolean => getVmSettings(spec).hardwareVersion >= 2;
 
@@ -113,12 +117,18 @@ const applyDisks = async (target: Target): Promise<void> => {
 
   for (const disk of wanted) {
     const current = present.find(({ slot }) => slot === disk.slot);
-    if (current === undefined && getDiskBus(spec, disk) === 'sata') continue;
+    if (current === undefined && (getDiskBus(spec, disk) === 'sata' || !canOpen(target, disk.volume))) continue;
     signal.throwIfAborted();
     if (current === undefined) {
       const plugged = { ...disk, bus: 'virtio' } as const;
       const base = await resolveBacking(disk, target.getPath);
-      await plugDisk(target, activeRun.run.spec, { disk: plugged, base });
+      const aroundOpen = async (open: () => Promise<void>): Promise<void> => {
+        const { run, process } = activeRun;
+        await vm.context.fencing.record(run, [disk.volume], open);
+        // If the claim has expired, another node may have fenced this process before the new client was recorded.
+        if (run.spec.ha) await vm.context.claims?.hold(run.spec, { ...process, name: run.name, dir: vm.dir }, signal);
+      };
+      await plugDisk(target, activeRun.run.spec, { disk: plugged, base, aroundOpen });
       await recordPresentDisks(target);
     }
     await setDiskLimits(qmp, disk.slot, disk.limits);
@@ -181,7 +191,7 @@ const applyCd = async (target: Target, drive: 0 | 1): Promise<void> => {
   if (drive === 0) await updateRun(target, { bootIso: undefined });
   await record(null);
   await ejectCd(qmp, drive);
-  if (wanted === null) return;
+  if (wanted === null || !canOpen(target, wanted.volume)) return;
   await resolveBacking({ volume: wanted.volume, image: null }, target.getPath);
   await insertCd(target, drive, wanted.volume);
   await record(wanted);

@@ -224,6 +224,7 @@ describe.skipIf(installedQemu === null)('VM lifecycle', () => {
         steps.push(`hold ${((await runOnSpareMonitor(dir, 'query-status')) as { status: string }).status}`);
         if (name === 'taken') throw new AppError('JOB_LEASE_LOST', { message: 'another node has it' });
       },
+      verify: async () => undefined,
       resume: () => void steps.push('resume'),
       release: () => void steps.push('release'),
     };
@@ -290,7 +291,12 @@ describe.skipIf(installedQemu === null)('agent restart', () => {
   });
 
   it('restarts VMs in start order after a power failure, except HA VMs and stopped VMs', async () => {
-    const claims: Claims = { hold: async () => undefined, resume: () => undefined, release: () => undefined };
+    const claims: Claims = {
+      hold: async () => undefined,
+      verify: async () => undefined,
+      resume: () => undefined,
+      release: () => undefined,
+    };
     const node = await openTestNode({ claims });
     const vms = [
       { name: 'late', startOrder: 9 },

@@ -3,12 +3,15 @@ import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { bootMemoryBytes } from '@quorate/core/compute/guest-memory';
+import { listRbdVolumes } from '@quorate/core/compute/rbd';
 import type { ProcessState, VmIso, VmSpec } from '@quorate/core/compute/vm';
 import { findDisk } from '@quorate/core/compute/vm-disks';
+import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { isTimeout, raceAbort, withTimeout } from '@quorate/kit/abort';
 import { FILES } from '@quorate/qemu/arguments';
 import { resolveBackingVolumes } from '@quorate/qemu/disk-chain';
+import { isFilePath } from '@quorate/qemu/disk-location';
 import { findFailedDisk } from '@quorate/qemu/disks';
 import { describeExit, lastOutput } from '@quorate/qemu/exit-report';
 import { buildQemuArguments } from '@quorate/qemu/hardware/command-line';
@@ -74,8 +77,14 @@ export const launch = async (
       message: `this node cannot hold the HA lease that VM ${spec.name} requires`,
     });
   const bootIso = isIncoming ? vm.record.move?.bootIso : options.bootIso;
-  const run = { name: `quorate-vm-${spec.name}-${randomBytes(3).toString('hex')}`, boot: context.boot, spec, bootIso };
-  const disks = [...spec.disks.map(({ volume }) => volume), spec.firmwareVars ?? []].flat().map(context.getPath);
+  const canReachCeph = context.launcher.getNetworkTypes?.(spec).includes('nat') ?? true;
+  const run = {
+    name: `quorate-vm-${spec.name}-${randomBytes(3).toString('hex')}`,
+    boot: context.boot,
+    spec,
+    bootIso,
+    canReachCeph,
+  };
   const others = context.runs();
   vm.setTransientState('starting');
   let isLaunched = false;
@@ -83,12 +92,14 @@ export const launch = async (
     rmSync(join(dir, FILES.hostShutdownMarker), { force: true });
     // The record is flushed before QEMU starts, so that the next agent finds the process if this agent dies.
     await vm.save({ spec, run, ...vm.stateFields({ state: isIncoming ? 'migrating' : 'running' }) });
+    // The source of a migration still uses the volumes, and its clients stay recorded until it exits.
+    await (isIncoming ? context.fencing.connect(spec) : fencePreviousRuns(vm, spec, signal));
     const bases = await resolveBackingVolumes(withBootIso(spec, bootIso), context.getPath);
     // A guest that is migrated here keeps the seed that it booted with.
     if (!isIncoming) await context.updateSeed(spec, signal);
     const { args } = await context.networks.connect(spec, { dir, uid: null }, signal);
     signal.throwIfAborted();
-    const startsImmediately = onStarted === undefined && !spec.ha;
+    const startsImmediately = onStarted === undefined && !spec.ha && listRbdVolumes(spec).length === 0;
     const sized = { ...spec, memoryBytes: memoryBytes ?? bootMemoryBytes({ accel, version }, spec) };
     const command = [
       system,
@@ -105,18 +116,24 @@ export const launch = async (
         startsImmediately,
       }),
     ];
-    const qemuProcess = await launchQemu(context.launcher, {
-      spec,
-      name: run.name,
-      dir,
-      command,
-      disks,
-      others,
-      signal,
+    const firmwareVars = getVmSettings(spec).firmware === 'uefi' ? spec.firmwareVars : undefined;
+    const writable = [...spec.disks.map(({ volume }) => volume), firmwareVars ?? []].flat();
+    const disks = writable.map(context.getPath).filter(isFilePath);
+    const qmp = await context.fencing.record(run, [...writable, spec.seed ?? []].flat(), async () => {
+      const qemuProcess = await launchQemu(context.launcher, {
+        spec,
+        name: run.name,
+        dir,
+        command,
+        disks,
+        others,
+        signal,
+      });
+      isLaunched = true;
+      const monitor = qemuProcess === null ? null : await waitForFirstResponse(vm.attach(qemuProcess, run), signal);
+      if (monitor === null) throw new AppError('QEMU_FAILED', { message: 'QEMU has exited' });
+      return monitor;
     });
-    isLaunched = true;
-    const qmp = qemuProcess === null ? null : await waitForFirstResponse(vm.attach(qemuProcess, run), signal);
-    if (qmp === null) throw new AppError('QEMU_FAILED', { message: 'QEMU has exited' });
     await applyInitialDiskLimits(qmp, spec);
     watchStorage(vm, qmp, { isReattached: false });
     if (!startsImmediately) await (onStarted === undefined ? claimAndResume(vm, signal) : onStarted(qmp));
@@ -168,8 +185,18 @@ const rollBackLaunch = async (vm: ManagedVm, spec: VmSpec, error: unknown): Prom
 /** Resumes the guest of a new process, after acquiring the claim if the VM needs one. */
 const claimAndResume = async (vm: ManagedVm, signal: AbortSignal): Promise<void> => {
   const qmp = vm.requireMonitor('the QEMU process has exited');
-  await acquireClaim(vm, signal);
+  await acquireExclusiveUse(vm, signal);
   await resumeGuest(qmp, signal);
+};
+
+/** Blocklists the Ceph clients of the VM's earlier processes. Throws `POOL_UNUSABLE`, `IN_USE` or `VM_BUSY`. */
+export const fencePreviousRuns = ({ context }: ManagedVm, spec: VmSpec, signal: AbortSignal): Promise<void> =>
+  context.fencing.fence(spec, async () => context.claims?.verify(spec, signal));
+
+/** Acquires the claim of a new process, and checks that no other process can write to the VM's RBD volumes. */
+export const acquireExclusiveUse = async (vm: ManagedVm, signal: AbortSignal): Promise<void> => {
+  await acquireClaim(vm, signal);
+  if (vm.activeRun !== null) await vm.context.fencing.requireNoOtherRun(vm.activeRun.run);
 };
 
 /** Acquires the claim (HA lease) for an HA VM's process. Does nothing for other VMs. */

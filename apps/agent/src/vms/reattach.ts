@@ -1,3 +1,4 @@
+import { listRbdVolumes } from '@quorate/core/compute/rbd';
 import { errorChain } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { removePointInTime } from '@quorate/qemu/backup/point-in-time';
@@ -50,8 +51,9 @@ export const reattach = async (vm: ManagedVm): Promise<boolean> => {
       .catch((err: unknown) => context.logger.warn({ vm: run.spec.name, err }, 'failed to clean up after a backup'));
     watchStorage(vm, qmp, { isReattached: true });
     if (status !== 'prelaunch' || vm.record.move !== null) return;
-    // The previous agent died during a start. It is unknown whether that agent had acquired the claim.
-    await (run.spec.ha
+    // The previous agent died during a start. It is unknown whether that agent had acquired the claim, and
+    // whether it had recorded the Ceph clients.
+    await (run.spec.ha || listRbdVolumes(run.spec).length > 0
       ? vm.terminate({ state: 'stopped', detail: 'the VM was interrupted while starting', isNews: true })
       : qmp.run('cont'));
   };

@@ -26,9 +26,18 @@ const RecordSchema = z.object({
   /**
    * The current run. It is written before a process starts, and cleared when the process is known to have exited.
    * `boot` is the host's boot ID at the start. `spec` describes the process. `bootIso` is in the first CD drive instead
-   * of the spec's image, and comes first in the boot order.
+   * of the spec's image, and comes first in the boot order. `canReachCeph` is false if the sandbox of the process
+   * allows no IP connections.
    */
-  run: z.object({ name: z.string(), boot: z.string(), spec: VmSpecSchema, bootIso: VmIsoSchema.optional() }).nullable(),
+  run: z
+    .object({
+      name: z.string(),
+      boot: z.string(),
+      spec: VmSpecSchema,
+      bootIso: VmIsoSchema.optional(),
+      canReachCeph: z.boolean().optional(),
+    })
+    .nullable(),
   /**
    * The last observed state. While a process exists, QEMU is queried for the state, and the record only tells when the
    * state began and whether it was reported.

@@ -47,9 +47,9 @@ export const loadSavedMemory = (
   { volume, board, memoryBytes }: SavedMemory,
   signal: AbortSignal,
 ): Promise<void> => {
-  const copyToQemu = async (): Promise<void> => {
+  const copyToQemu = async (path: string): Promise<void> => {
     const socket = await connectSocket(join(vm.dir, FILES.incoming));
-    const file = await open(vm.context.getPath(volume), constants.O_RDONLY | constants.O_NOFOLLOW);
+    const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW);
     await pipeline(file.createReadStream(), socket, { signal }).catch((error: NodeJS.ErrnoException) => {
       // QEMU closes the socket as soon as it has read the last section, which can be before the file stream ends.
       // `receiveGuest` reports whether the load succeeded.
@@ -58,7 +58,7 @@ export const loadSavedMemory = (
   };
   const load = async (qmp: Qmp): Promise<void> => {
     await prepareIncomingMigration(qmp, { disks: [], isDirect: false });
-    await copyToQemu().catch((cause: unknown) => {
+    await vm.context.withVolumeFile(volume, copyToQemu, signal).catch((cause: unknown) => {
       signal.throwIfAborted();
       throw new AppError('QEMU_FAILED', {
         message: `failed to load the saved memory of VM ${vm.record.spec.name}`,

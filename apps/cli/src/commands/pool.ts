@@ -1,5 +1,6 @@
-// Implements `quorate pool`, which manages storage pools (the directories on the nodes that store VM disks).
+// Implements `quorate pool`, which manages storage pools (the directories and Ceph pools that store VM disks).
 
+import { readFile } from 'node:fs/promises';
 import {
   CreatePoolInputSchema,
   EditPoolInputSchema,
@@ -13,8 +14,9 @@ import {
   PoolTaskSchema,
   type PoolVolume,
 } from '@quorate/core/api/pools';
+import { AppError } from '@quorate/core/errors/app-error';
 import { withoutTrailingSlashes } from '@quorate/core/text/strings';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import type { Session } from '../session';
 import { count, formatBytes, formatTimeAgo } from '../view/format';
 import { formatSelected, getLabelLines, LABELS_COLUMN } from '../view/labels';
@@ -24,18 +26,60 @@ import { defineLabelCommand, SELECTOR_OPTION, type SelectorOptions } from './lab
 import { followTask, YES_OPTION } from './vm-task';
 
 type PoolNode = Pool['nodes'][number];
-type NodeOptions = { readonly node: string[] };
+type CephOptions = { readonly monitor?: string[]; readonly cephUser?: string; readonly cephKeyFile?: string };
+type SetOptions = CephOptions & { readonly node?: string[] };
+type CreateOptions = CephOptions & {
+  readonly node: string[];
+  readonly type: Pool['type'];
+  readonly path?: string;
+  readonly cephPool?: string;
+  readonly shared?: boolean;
+};
 
 const NAME_ARGUMENT = ['<pool>', 'name of the storage pool'] as const;
 
 const OWNER_KINDS = { vm: 'VM', image: 'image', backup: 'backup' } as const;
 
-const withNodeOption = (command: Command): Command =>
-  command.requiredOption(
-    '--node <node>',
-    "node that has the pool's directory; repeat the option for each node",
-    (node, before: string[] | undefined) => [...(before ?? []), node],
-  );
+const collect = (value: string, before: string[] | undefined): string[] => [...(before ?? []), value];
+const NODE_OPTION = ['--node <node>', 'node that uses the pool; repeat the option for each node', collect] as const;
+
+const withCephOptions = (command: Command): Command =>
+  command
+    .option('--monitor <address>', 'Ceph monitor as HOST or HOST:PORT; repeat the option for each monitor', collect)
+    .option('--ceph-user <name>', 'Ceph user, such as client.quorate')
+    .option('--ceph-key-file <file>', `file with the Ceph user's key or keyring, or "-" for standard input`);
+
+const readCephKey = async ({ terminal }: Session, file: string): Promise<string> => {
+  // The message does not name the file, because the user may have passed the key itself.
+  const text = await (file === '-' ? terminal.readInput() : readFile(file, 'utf8')).catch(({ code }) => {
+    throw new AppError('INVALID_INPUT', { message: `cannot read the file in --ceph-key-file (${code})` });
+  });
+  return /^[ \t]*key *= *(\S+)/m.exec(text)?.[1] ?? text.trim();
+};
+
+/** Returns the Ceph settings in the options, or undefined if there are none. */
+const readCephOptions = async (session: Session, { monitor, cephUser, cephKeyFile }: CephOptions) =>
+  (monitor ?? cephUser ?? cephKeyFile) === undefined
+    ? undefined
+    : {
+        monitors: monitor?.flatMap((list) => list.split(',')),
+        user: cephUser?.replace(/^client\./, ''),
+        secret: cephKeyFile && (await readCephKey(session, cephKeyFile)),
+      };
+
+/** Returns the directory or the Ceph pool. Throws `INVALID_INPUT` unless the options are those of the pool's type. */
+const requirePoolPath = ({ type, path, cephPool, monitor, cephUser, cephKeyFile }: CreateOptions): string => {
+  const cephOptions = [cephPool, monitor, cephUser, cephKeyFile];
+  if (type === 'dir' && path !== undefined && !cephOptions.some(Boolean)) return withoutTrailingSlashes(path);
+  if (type === 'rbd' && path === undefined && cephPool && cephOptions.every(Boolean)) return cephPool;
+  throw new AppError('INVALID_INPUT', {
+    message:
+      type === 'rbd'
+        ? 'an RBD pool requires --ceph-pool, --monitor, --ceph-user and --ceph-key-file, and has no --path'
+        : 'a directory pool requires --path, and the Ceph options require --type rbd',
+    hint: 'Run "quorate pool create --help" for examples.',
+  });
+};
 
 const formatSize = (amount: number | null): string => (amount === null ? '-' : formatBytes(amount));
 
@@ -64,7 +108,7 @@ const formatPools = (pools: readonly Pool[], session: Session): string => {
     [
       { title: 'NAME', cell: ({ pool }) => pool.name },
       { title: 'NODE', cell: ({ poolNode }) => poolNode.node },
-      { title: 'PATH', cell: ({ pool }) => pool.path ?? '-', extra: 1 },
+      { title: 'PATH', cell: ({ pool }) => (pool.type === 'rbd' ? `rbd:${pool.path}` : (pool.path ?? '-')), extra: 1 },
       { title: 'SHARED', cell: ({ pool }) => formatShared(pool) },
       { title: 'FREE', cell: ({ poolNode }) => formatSize(poolNode.freeBytes), align: 'right' },
       { title: 'VOLUMES', cell: ({ poolNode }) => String(poolNode.volumes ?? '-'), align: 'right' },
@@ -79,12 +123,24 @@ const formatPools = (pools: readonly Pool[], session: Session): string => {
   );
 };
 
+const getLocationLines = (pool: Pool): (readonly [string, string])[] =>
+  pool.ceph === undefined
+    ? [
+        ['Directory', pool.path ?? "inside each node's data directory"],
+        ['Shared', describeSharing(pool)],
+      ]
+    : [
+        ['Ceph pool', `${pool.path}`],
+        ['Ceph cluster', pool.ceph.fsid],
+        ['Monitors', pool.ceph.monitors.join(', ')],
+        ['Ceph user', `client.${pool.ceph.user}`],
+      ];
+
 const formatPool = (pool: Pool, session: Session): string =>
   formatKeyValues([
     ['Name', pool.name],
     ...getLabelLines(pool),
-    ['Directory', pool.path ?? "inside each node's data directory"],
-    ['Shared', describeSharing(pool)],
+    ...getLocationLines(pool),
     ...pool.nodes.map(
       (poolNode) =>
         [
@@ -141,54 +197,60 @@ const showCommand: CommandFactory = (run) =>
     );
 
 const createCommand: CommandFactory = (run) =>
-  withNodeOption(
+  withCephOptions(
     defineCommand(
       'create',
-      'Create a storage pool from an existing directory. If the pool has several nodes, Quorate tests whether they share the directory and whether file locking works. Requires the admin role.',
+      'Create a storage pool from an existing directory or Ceph pool. Quorate tests the pool on each node. For a directory, it also tests whether the nodes share it and whether file locking works. Requires the admin role.',
       [
         'quorate pool create fast --node n1 --path /srv/fast',
         'quorate pool create nas --node n1 --node n2 --path /mnt/nas --shared',
+        'quorate pool create ceph --type rbd --node n1 --node n2 --ceph-pool vms --monitor 10.0.0.5 --ceph-user quorate --ceph-key-file quorate.key',
       ],
     ),
   )
     .argument('<name>', 'name of the new storage pool')
-    .requiredOption('--path <directory>', 'absolute path of the directory, which must already exist on each node')
+    .option('--ceph-pool <pool>', 'Ceph pool that stores the images, or POOL/NAMESPACE')
+    .addOption(new Option('--type <type>', 'a directory, or Ceph RBD').choices(['dir', 'rbd']).default('dir'))
+    .requiredOption(...NODE_OPTION)
+    .option('--path <directory>', 'absolute path of the directory, which must already exist on each node')
     .option(
       '--shared',
       'mark the pool as shared; its directory must be on storage that all of its nodes mount, such as NFS',
     )
     .action(
-      run(
-        async (
-          session,
-          { node: nodes, path, shared = false }: NodeOptions & { readonly path: string; readonly shared?: boolean },
-          [name = ''],
-        ) => {
-          const input = validateInput(
-            CreatePoolInputSchema,
-            { name, nodes, path: withoutTrailingSlashes(path), shared },
-            'pool create',
-          );
-          const pool = await (await session.connect()).request(PoolSchema, (api, callOptions) =>
-            api.pools.create.mutate(input, callOptions),
-          );
-          printResult(session, pool, () => formatPool(pool, session));
-        },
-      ),
+      run(async (session, options: CreateOptions, [name = '']) => {
+        const { type, node: nodes, shared = false } = options;
+        const path = requirePoolPath(options);
+        const { monitors = [], user = '', secret = '' } = (await readCephOptions(session, options)) ?? {};
+        const input = validateInput(
+          CreatePoolInputSchema,
+          { name, nodes, type, path, shared, ...(type === 'rbd' && { ceph: { monitors, user, secret } }) },
+          'pool create',
+        );
+        const pool = await (await session.connect()).request(PoolSchema, (api, callOptions) =>
+          api.pools.create.mutate(input, callOptions),
+        );
+        printResult(session, pool, () => formatPool(pool, session));
+      }),
     );
 
 const setCommand: CommandFactory = (run) =>
-  withNodeOption(
+  withCephOptions(
     defineCommand(
       'set',
-      'Replace the list of nodes in a storage pool. Quorate tests the directory and file locking again. Requires the admin role.',
-      ['quorate pool set nas --node n1 --node n2 --node n3'],
+      'Replace the list of nodes in a storage pool, or change its Ceph monitors, user or key. Quorate tests the pool again. Requires the admin role.',
+      [
+        'quorate pool set nas --node n1 --node n2 --node n3',
+        'quorate pool set ceph --ceph-user quorate2 --ceph-key-file new.key',
+      ],
     ),
   )
     .argument(...NAME_ARGUMENT)
+    .option(...NODE_OPTION)
     .action(
-      run(async (session, { node: nodes }: NodeOptions, [name = '']) => {
-        const input = validateInput(EditPoolInputSchema, { name, nodes }, 'pool set');
+      run(async (session, { node: nodes, ...options }: SetOptions, [name = '']) => {
+        const ceph = await readCephOptions(session, options);
+        const input = validateInput(EditPoolInputSchema, { name, nodes, ceph }, 'pool set');
         const pool = await (await session.connect()).request(PoolSchema, (api, callOptions) =>
           api.pools.edit.mutate(input, callOptions),
         );
@@ -224,7 +286,7 @@ const scanCommand: CommandFactory = (run) =>
 const deleteCommand: CommandFactory = (run) =>
   defineCommand(
     'delete',
-    'Delete an unused storage pool from the cluster. The directory and its files are not deleted. Requires the admin role.',
+    'Delete an unused storage pool from the cluster. The data in its directory or Ceph pool is not deleted. Requires the admin role.',
     ['quorate pool delete fast --yes'],
   )
     .argument(...NAME_ARGUMENT)
@@ -251,12 +313,8 @@ const deleteCommand: CommandFactory = (run) =>
     );
 
 /** The `quorate pool` command group. */
-export const poolCommand = defineCommandGroup('pool', 'Manage storage pools, the directories that store VM disks.', [
-  listCommand,
-  showCommand,
-  createCommand,
-  setCommand,
-  defineLabelCommand('pool', 'nas'),
-  scanCommand,
-  deleteCommand,
-]);
+export const poolCommand = defineCommandGroup(
+  'pool',
+  'Manage storage pools, the directories and Ceph pools that store VM disks.',
+  [listCommand, showCommand, createCommand, setCommand, defineLabelCommand('pool', 'nas'), scanCommand, deleteCommand],
+);

@@ -4,7 +4,8 @@
  */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
-import { ComputeNameSchema } from '../compute/vm';
+import { CephConnectionSchema, RbdPathSchema } from '../compute/rbd';
+import { ComputeNameSchema, PoolLocationSchema } from '../compute/vm';
 import { LABEL_FIELDS } from '../resources/metadata';
 import { JobIdSchema } from './jobs';
 
@@ -14,14 +15,16 @@ export const LOCAL_POOL = 'local';
 export const PoolSchema = z.object({
   name: z.string(),
   ...LABEL_FIELDS,
-  type: z.literal('dir'),
-  /** The pool's directory. Null for the `local` pool, which cannot be changed or deleted. */
+  type: PoolLocationSchema.shape.type,
+  /** The directory or the Ceph pool. Null for the `local` pool, which cannot be changed or deleted. */
   path: z.string().nullable(),
+  /** The Ceph cluster of an RBD pool. `fsid` is that cluster's ID. */
+  ceph: z.object({ fsid: z.string(), monitors: z.array(z.string()), user: z.string() }).optional(),
   /** True if Quorate verified that all of the pool's nodes see the same directory. */
   isShared: z.boolean(),
   /**
    * Whether file locks work across nodes: QEMU on one node could not open a disk that was open on another. Null if the
-   * pool is not shared or has only one node.
+   * pool is not a shared directory or has only one node.
    */
   supportsLocks: z.boolean().nullable(),
   /**
@@ -86,27 +89,44 @@ const PoolNodesSchema = z
   .max(MAX_POOL_NODES)
   .refine((nodes) => new Set(nodes).size === nodes.length, 'must not contain duplicate nodes');
 
+const DirectoryPathSchema = z
+  .string()
+  .regex(
+    /^(\/(?!\.\.?(\/|$))[\w.+@ =:-]+)+$/,
+    'must be an absolute directory path without a trailing slash, containing only letters, digits, spaces and . _ + @ = : -',
+  );
+
 export const CreatePoolInputSchema = NamedPoolSchema.extend({
+  type: PoolLocationSchema.shape.type.default('dir').describe('A directory, or RBD images in a Ceph cluster.'),
   path: z
     .string()
     .max(512)
-    .regex(
-      /^(\/(?!\.\.?(\/|$))[\w.+@ =:-]+)+$/,
-      'must be an absolute directory path without a trailing slash, containing only letters, digits, spaces and . _ + @ = : -',
-    )
-    .describe('Path of a directory that exists on each of the nodes.'),
+    .describe(
+      'Path of a directory that exists on each of the nodes. For the type rbd, the Ceph pool or POOL/NAMESPACE.',
+    ),
+  ceph: CephConnectionSchema.strict().optional().describe('How to connect to Ceph. Required for the type rbd.'),
   nodes: PoolNodesSchema,
   shared: z
     .boolean()
     .default(false)
     .describe(
-      'Whether all nodes mount the same shared directory at this path. Quorate verifies this setting by writing a test file.',
+      'Whether all nodes mount the same shared directory at this path. Quorate verifies this setting by writing a test file. An RBD pool is always shared.',
     ),
+}).superRefine(({ type, path, ceph }, context) => {
+  for (const { message } of (type === 'rbd' ? RbdPathSchema : DirectoryPathSchema).safeParse(path).error?.issues ?? [])
+    context.addIssue({ code: 'custom', path: ['path'], message });
+  if ((type === 'rbd') !== (ceph !== undefined))
+    context.addIssue({
+      code: 'custom',
+      path: ['ceph'],
+      message: 'must be set for the type rbd, and only for that type',
+    });
 });
 export type CreatePoolInput = z.output<typeof CreatePoolInputSchema>;
 export const EditPoolInputSchema = NamedPoolSchema.extend({
-  nodes: PoolNodesSchema.describe(
-    'The complete new list of nodes for the pool. Quorate tests the directory on these nodes again.',
+  ceph: CephConnectionSchema.partial().strict().optional().describe('The Ceph settings to change in an RBD pool.'),
+  nodes: PoolNodesSchema.optional().describe(
+    'The complete new list of nodes for the pool. Quorate tests the pool on these nodes again.',
   ),
 });
 export type EditPoolInput = z.output<typeof EditPoolInputSchema>;

@@ -138,6 +138,7 @@ const KINDS = {
   },
   'compute/pools': {
     refusal: 'is a storage pool, which must be checked on its nodes; create the pool again to access its volumes',
+    secrets: ['encryptedSecret'],
   },
   'compute/vm-backups': {
     refusal: 'describes the current contents of a storage pool or bucket; use "quorate vm backup scan" instead',

@@ -5,7 +5,8 @@
 import { compareNatural } from '../cluster/natural-order';
 import { FIRMWARE_VARS_SLOT, FIRMWARE_VOLUME_SUFFIXES, listFirmwareKinds, mapFirmwareKinds } from './firmware';
 import type { MigrationHost } from './migration-calls';
-import { getSlot, type PoolLocation, type VmSpec, type Volume } from './vm';
+import { isRbdVolume } from './rbd';
+import { getSlot, type PoolLocation, type VmDisk, type VmSpec, type Volume } from './vm';
 import { getVmSettings } from './vm-settings';
 
 /** A volume to copy. `disk` is the slot of an attached disk or variable store, or null if QEMU does not write to it. */
@@ -42,12 +43,14 @@ export const planMigration = (
     copies.push({ disk, from, to });
     return to;
   };
-  const disks = spec.disks.map((disk, index) => ({ ...disk, volume: planVolume(disk.volume, getSlot(disk, index)) }));
+  const planDisk = <D extends VmDisk>(disk: D, slot: number | null, label?: string): D => {
+    const volume = planVolume(disk.volume, slot, label);
+    // QEMU cannot tell the data of an RBD image from that of its parent, so the copy is a standalone disk.
+    return { ...disk, volume, image: volume !== disk.volume && isRbdVolume(disk.volume) ? null : disk.image };
+  };
+  const disks = spec.disks.map((disk, index) => planDisk(disk, getSlot(disk, index)));
   const unused = spec.unusedDisks && {
-    unusedDisks: spec.unusedDisks.map((disk) => ({
-      ...disk,
-      volume: planVolume(disk.volume, null, `disk${disk.slot}`),
-    })),
+    unusedDisks: spec.unusedDisks.map((disk) => planDisk(disk, null, `disk${disk.slot}`)),
   };
   // QEMU mirrors the variable store like a disk while it has the store open. The TPM's state is also part of the memory.
   const varsSlot = getVmSettings(spec).firmware === 'uefi' ? FIRMWARE_VARS_SLOT : null;

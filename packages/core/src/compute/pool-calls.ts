@@ -129,8 +129,15 @@ export const volumeCalls = {
   /**
    * Copies the guest-visible content of a volume, without its snapshots. The copy keeps the backing file, which must
    * exist in the pool of `to`. Throws `IN_USE` while a process has the source open, or `POOL_FULL`.
+   *
+   * A copy between an RBD pool and another pool is standalone. Ceph does not tell readers from writers, so the caller
+   * sets `isQuiescent` if a process may have the source open but cannot write to it.
    */
-  copy: nodeCall('volume.copy', z.object({ from: VolumeSchema, to: VolumeSchema }), EmptySchema),
+  copy: nodeCall(
+    'volume.copy',
+    z.object({ from: VolumeSchema, to: VolumeSchema, isQuiescent: z.boolean().optional() }),
+    EmptySchema,
+  ),
 };
 
 /**

@@ -26,18 +26,18 @@ const BoundedTextSchema = z.string().max(256);
 
 /**
  * The information that a node needs to find a pool. `path` is null for the local pool, which is in each node's data
- * directory.
+ * directory. For an RBD pool, `path` is the Ceph pool, or `POOL/NAMESPACE`.
  */
 export const PoolLocationSchema = z.object({
   name: ComputeNameSchema,
-  type: z.literal('dir'),
+  type: z.enum(['dir', 'rbd']),
   path: z.string().max(1_024).nullable(),
 });
 export type PoolLocation = z.infer<typeof PoolLocationSchema>;
 
 /**
  * A volume in a pool. The format is always explicit, because a guest could influence a format that is guessed from the
- * content.
+ * content. `format` is the format of the volume as a file. An RBD pool stores every volume as a raw image.
  */
 export const VolumeSchema = z.object({
   pool: PoolLocationSchema,

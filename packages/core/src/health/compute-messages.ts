@@ -118,7 +118,7 @@ export const computeMessages = {
     why: 'A node cannot start VMs from a storage pool that it cannot access, and its running VMs may hang or be paused.',
     evidence: describeFirst(directories, (entry) => `${describeDirectory(entry)}: ${shorten(entry.reason)}`),
     remedy:
-      "On the node, check that the pool's file system is mounted and responds, and that Quorate can access the directory. The pool then becomes usable automatically.",
+      "On the node, check that the pool's file system is mounted and responds, and that Quorate can access the directory. For an RBD pool, check Ceph's status, the key and the node's packages. The pool then becomes usable automatically.",
     subject: null,
   }),
   VM_BACKUP_REPOSITORY_CORRUPT: (repositories) => ({

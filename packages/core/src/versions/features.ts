@@ -53,6 +53,8 @@ export const features = {
   'vm-hardware-2': '0.4.0',
   /** Images that nodes import: an older replica cannot read the record of an image without a replicated file. */
   'node-images': '0.4.0',
+  /** Ceph RBD pools: an older replica or node cannot read the record of such a pool, or of a VM in it. */
+  'rbd-pools': '0.4.0',
   /** The VLAN, MTU and DNS options of networks: an older replica would leave them out of a VM's NICs. */
   'network-options': '0.4.0',
 } as const satisfies Record<string, string>;

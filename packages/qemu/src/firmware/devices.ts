@@ -3,6 +3,7 @@ import { FIRMWARE_VARS_SLOT } from '@quorate/core/compute/firmware';
 import type { GuestArchitecture } from '@quorate/core/compute/vm-settings';
 import { z } from 'zod';
 import { diskNode } from '../arguments';
+import { isFilePath, toUncachedOptions } from '../disk-location';
 import { toDiskError } from '../disks';
 import { jsonOption } from '../hardware/options';
 import type { Qmp } from '../qmp';
@@ -18,7 +19,7 @@ const NodesSchema = z.array(
   }),
 );
 
-/** Returns the arguments that boot this firmware with the qcow2 variable store at `varsPath`. */
+/** Returns the arguments that boot this firmware with the variable store at `varsPath`. */
 export const buildUefiArguments = ({ code, features }: UefiFirmware, varsPath: string): string[] => [
   // QEMU would lock the code, which all VMs share and which can be on a file system without locks.
   ...jsonOption('-blockdev', {
@@ -30,9 +31,9 @@ export const buildUefiArguments = ({ code, features }: UefiFirmware, varsPath: s
   }),
   ...jsonOption('-blockdev', {
     'node-name': VARS_NODE,
-    driver: 'qcow2',
-    file: { driver: 'file', filename: varsPath },
-    backing: null,
+    ...(isFilePath(varsPath)
+      ? { driver: 'qcow2', file: { driver: 'file', filename: varsPath }, backing: null }
+      : toUncachedOptions(varsPath)),
     // QEMU rewrites the whole store after a migration. For aarch64, nearly all of its 64 MiB are zeros.
     'detect-zeroes': 'on',
   }),

@@ -1,11 +1,12 @@
-/** Reads and writes small qcow2 volumes as a whole: UEFI variable stores and TPM state. */
+/** Reads and writes small volumes as a whole: UEFI variable stores and TPM state. */
 import { mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { IMAGE_HEADER_BYTES, readQcow2Header } from '@quorate/core/compute/image-header';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
 import { findStandaloneQcow2Problem } from '../disk-header';
-import { toDiskError } from '../disks';
+import { isFilePath, toLocation } from '../disk-location';
+import { offlineDisks, toDiskError } from '../disks';
 
 /** The largest such volume is the variable store of aarch64 firmware. */
 const MAX_BYTES = 64 * 2 ** 20;
@@ -18,15 +19,20 @@ export type SmallVolumeTools = { readonly img: string; readonly scratch: string;
  *
  * @throws AppError `IMAGE_INVALID`, or `POOL_UNUSABLE` if the file is missing or unreadable.
  */
-export const inspectSmallVolume = async (path: string): Promise<number> => {
+export const inspectSmallVolume = async ({ img, signal }: SmallVolumeTools, path: string): Promise<number> => {
   const invalid = (problem: string) =>
     new AppError('IMAGE_INVALID', { message: `volume ${basename(path)} ${problem}` });
-  try {
+  const readSize = async () => {
+    if (!isFilePath(path))
+      return (await offlineDisks(img, [{ path, format: 'raw' }], signal).query())[0]?.['virtual-size'];
     const problem = await findStandaloneQcow2Problem(path);
     if (problem !== null) throw invalid(problem);
     const file = await open(path);
     const { buffer } = await file.read(Buffer.alloc(IMAGE_HEADER_BYTES)).finally(() => file.close());
-    const bytes = readQcow2Header(buffer)?.virtualBytes ?? Number.POSITIVE_INFINITY;
+    return readQcow2Header(buffer)?.virtualBytes;
+  };
+  try {
+    const bytes = (await readSize()) ?? Number.POSITIVE_INFINITY;
     if (bytes > MAX_BYTES) throw invalid('is too large for firmware variables or TPM state');
     return bytes;
   } catch (cause) {
@@ -55,9 +61,9 @@ const withRawFile = async <T>({ scratch }: SmallVolumeTools, use: (path: string)
 
 /** Returns a volume's content, even if a VM has it open. Throws the errors of `inspectSmallVolume`, or `QEMU_FAILED`. */
 export const readSmallVolume = async (tools: SmallVolumeTools, path: string): Promise<Buffer> => {
-  await inspectSmallVolume(path);
+  await inspectSmallVolume(tools, path);
   return withRawFile(tools, async (raw) => {
-    await convert(tools, ['--force-share', '-f', 'qcow2', '-O', 'raw', path, raw]);
+    await convert(tools, ['--force-share', '-f', toLocation(path, 'qcow2').format, '-O', 'raw', path, raw]);
     return readFile(raw);
   });
 };
@@ -74,5 +80,5 @@ export const updateSmallVolume = (tools: SmallVolumeTools, path: string, content
   withRawFile(tools, async (raw) => {
     await writeFile(raw, content);
     // Without `-t`, qemu-img does not flush its output.
-    await convert(tools, ['-n', '-t', 'writeback', '-f', 'raw', '-O', 'qcow2', raw, path]);
+    await convert(tools, ['-n', '-t', 'writeback', '-f', 'raw', '-O', toLocation(path, 'qcow2').format, raw, path]);
   });

@@ -2,8 +2,11 @@
  * Formats QEMU options. QEMU treats a comma as an option separator, so paths are passed only as JSON. Options that do
  * not accept JSON use fixed file names relative to QEMU's working directory.
  */
+
+import { isRbdVolume } from '@quorate/core/compute/rbd';
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { diskNode } from '../arguments';
+import { toUncachedOptions } from '../disk-location';
 
 /** The properties of a device or block node, as the command line and QMP both take them. */
 export type Properties = Readonly<Record<string, unknown>>;
@@ -25,11 +28,16 @@ export type HardwareInput = {
 /** Formats an option whose value is JSON. Undefined properties are left out. */
 export const jsonOption = (option: string, value: Properties): string[] => [option, JSON.stringify(value)];
 
-const describeVolume = (getPath: HardwareInput['getPath'], volume: Volume, base?: Volume | null): Properties => ({
-  driver: volume.format,
-  file: { driver: 'file', filename: getPath(volume) },
-  ...(volume.format === 'raw' || base === undefined ? {} : { backing: base && describeVolume(getPath, base, null) }),
-});
+const describeVolume = (getPath: HardwareInput['getPath'], volume: Volume, base?: Volume | null): Properties =>
+  isRbdVolume(volume)
+    ? toUncachedOptions(getPath(volume))
+    : {
+        driver: volume.format,
+        file: { driver: 'file', filename: getPath(volume) },
+        ...(volume.format === 'raw' || base === undefined
+          ? {}
+          : { backing: base && describeVolume(getPath, base, null) }),
+      };
 
 /** Returns the `-blockdev` option of a read-only volume. */
 export const readOnlyNodeOption = ({ getPath }: HardwareInput, node: string, volume: Volume): string[] =>

@@ -97,7 +97,7 @@ export const fakePools = (hasSampleData = false, job = defaultJob): ApiServices[
   return {
     list: async () => ({ pools: [...pools.values()] }),
     get: async (name) => ({ pool: find(pools, name), volumes: name === 'shared' ? VOLUMES : [], isComplete: true }),
-    create: async ({ name, path, nodes, shared }) => {
+    create: async ({ name, type, path, nodes, shared, ceph }) => {
       requireNew(pools, name);
       if (path.endsWith('/away'))
         throw new AppError('POOL_UNUSABLE', { message: `${nodes[0]}: directory ${path} does not exist` });
@@ -107,11 +107,15 @@ export const fakePools = (hasSampleData = false, job = defaultJob): ApiServices[
         name,
         path,
         nodes: readyOnNodes(nodes),
-        isShared: shared,
+        type,
+        ...(ceph && {
+          ceph: { fsid: '6f1c0a52-7d0e-4b7b-9a55-3c1f0f6f2a10', monitors: ceph.monitors, user: ceph.user },
+        }),
+        isShared: shared || type === 'rbd',
         supportsLocks: shared && nodes.length > 1 ? true : null,
       });
     },
-    edit: async ({ name, nodes }) => save({ ...find(pools, name), nodes: readyOnNodes(nodes) }),
+    edit: async ({ name, nodes }) => save({ ...find(pools, name), ...(nodes && { nodes: readyOnNodes(nodes) }) }),
     remove: async ({ name, confirm }) => {
       requireUnused(find(pools, name), confirm);
       pools.delete(name);

@@ -6,50 +6,133 @@ import type { Pool } from '@quorate/core/api/pools';
 import { CreatePoolInputSchema, EditPoolInputSchema } from '@quorate/core/api/pools';
 import { HardDrive, Trash2 } from 'lucide-react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { FormCheckbox, FormCheckboxList, FormText } from '../../components/form/fields';
+import { FormCheckbox, FormCheckboxList, FormSelect, FormText } from '../../components/form/fields';
 import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useNodes } from '../../lib/compute-queries';
 
-/** Creates a storage pool if `pool` is null. Otherwise, changes which nodes have the pool. */
-export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; readonly onClose: () => void }) => {
-  const api = useApi();
-  const allNodes = useNodes().data?.nodes ?? [];
-  const aliveNodes = allNodes.filter(({ isAlive }) => isAlive).map(({ name }) => name);
-  const { form, control, values } = useApiForm({
+type PoolInput = { readonly nodes: string[]; readonly ceph: ReturnType<typeof toCephInput> | undefined };
+
+const TYPE_OPTIONS = [
+  { value: 'dir', label: 'Directory' },
+  { value: 'rbd', label: 'Ceph RBD' },
+];
+const DESCRIPTIONS = {
+  dir: 'Quorate checks that each node can write to the directory. For a shared pool, Quorate also checks that all nodes see the same files and that file locking works between them.',
+  rbd: 'Quorate checks that each node can write to the Ceph pool and can blocklist a client, which high availability (HA) requires.',
+};
+
+const toCephInput = ({ monitors, user, secret }: Record<'monitors' | 'user' | 'secret', string>) => ({
+  monitors: monitors.split(/[\s,]+/).filter(Boolean),
+  user: user.trim().replace(/^client\./, ''),
+  secret: secret.trim() || undefined,
+});
+
+const usePoolForm = (pool: Pool | null, aliveNodes: string[]) =>
+  useApiForm({
     schema: pool ? EditPoolInputSchema : CreatePoolInputSchema,
     // For a new pool, `nodes` is null until the user changes the selection, because the nodes may still be loading.
     defaultValues: {
       name: pool?.name ?? '',
+      type: pool?.type ?? 'dir',
+      ceph: { monitors: pool?.ceph?.monitors.join(', ') ?? '', user: pool?.ceph?.user ?? '', secret: '' },
       path: '',
       shared: false,
       nodes: pool?.nodes.map(({ node }) => node) ?? null,
     },
     toInput: (draft) => ({
       ...draft,
+      ceph: draft.type === 'rbd' ? toCephInput(draft.ceph) : undefined,
       path: draft.path.trim().replace(/(?<=.)\/+$/, ''),
       nodes: draft.nodes ?? aliveNodes,
     }),
   });
+
+type FieldsProps = Pick<ReturnType<typeof usePoolForm>, 'control'>;
+
+const DirectoryFields = ({ control }: FieldsProps) => (
+  <>
+    <FormText
+      control={control}
+      name="path"
+      label="Directory"
+      mono
+      required
+      placeholder="/srv/vms"
+      hint="The directory must exist on each selected node and be writable by Quorate."
+    />
+    <FormCheckbox control={control} name="shared">
+      Shared storage, such as NFS or CephFS
+      <span className="block text-xs text-soft">
+        VMs on shared storage can migrate without copying their disks, and can use high availability (HA).
+      </span>
+    </FormCheckbox>
+  </>
+);
+
+const CephFields = ({ control, isNew }: FieldsProps & { readonly isNew: boolean }) => (
+  <>
+    {isNew && (
+      <FormText
+        control={control}
+        name="path"
+        label="Ceph pool"
+        mono
+        required
+        placeholder="vms"
+        hint="An existing pool, or POOL/NAMESPACE."
+      />
+    )}
+    <FormText
+      control={control}
+      name="ceph.monitors"
+      label="Monitors"
+      mono
+      required
+      placeholder="10.0.0.5, 10.0.0.6, 10.0.0.7"
+    />
+    <FormText control={control} name="ceph.user" label="Ceph user" mono required placeholder="quorate" />
+    <FormText
+      control={control}
+      name="ceph.secret"
+      label="Key"
+      type="password"
+      autoComplete="new-password"
+      required={isNew}
+      hint={
+        isNew
+          ? 'The output of "ceph auth get-key". The key is stored encrypted.'
+          : 'Leave this field empty to keep the current key.'
+      }
+    />
+  </>
+);
+
+/** Creates a storage pool if `pool` is null. Otherwise, changes the pool's nodes and Ceph settings. */
+export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; readonly onClose: () => void }) => {
+  const api = useApi();
+  const allNodes = useNodes().data?.nodes ?? [];
+  const aliveNodes = allNodes.filter(({ isAlive }) => isAlive).map(({ name }) => name);
+  const { form, control, values } = usePoolForm(pool, aliveNodes);
   const nodes = values.nodes ?? aliveNodes;
   const nodeOptions = [...new Set([...allNodes.map(({ name }) => name), ...nodes])].map((name) => ({
     value: name,
     label: name,
   }));
   const save = useComputeMutation({
-    run: async (input: typeof values & { nodes: string[] }, idempotency): Promise<unknown> =>
+    run: async (input: PoolInput, idempotency): Promise<unknown> =>
       pool
-        ? api.pools.edit.mutate({ name: pool.name, nodes: input.nodes }, idempotency)
-        : api.pools.create.mutate(input, idempotency),
+        ? api.pools.edit.mutate({ name: pool.name, nodes: input.nodes, ceph: input.ceph }, idempotency)
+        : api.pools.create.mutate(CreatePoolInputSchema.parse(input), idempotency),
     onSuccess: onClose,
   });
   return (
     <FormDialog
       form={form}
-      title={pool ? `Select nodes for storage pool ${pool.name}` : 'Create storage pool'}
-      description="Quorate checks that each node can write to the directory. For a shared pool, Quorate also checks that all nodes see the same files and that file locking works between them."
+      title={pool ? `${pool.ceph ? 'Edit' : 'Select nodes for'} storage pool ${pool.name}` : 'Create storage pool'}
+      description={DESCRIPTIONS[values.type]}
       verb={pool ? 'Check and save' : 'Check and create'}
       icon={HardDrive}
       rule="admin"
@@ -62,23 +145,11 @@ export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; read
       {pool === null && (
         <>
           <NameField control={control} name="name" />
-          <FormText
-            control={control}
-            name="path"
-            label="Directory"
-            mono
-            required
-            placeholder="/srv/vms"
-            hint="The directory must exist on each selected node and be writable by Quorate."
-          />
-          <FormCheckbox control={control} name="shared">
-            Shared storage, such as NFS or CephFS
-            <span className="block text-xs text-soft">
-              VMs on shared storage can migrate without copying their disks, and can use high availability (HA).
-            </span>
-          </FormCheckbox>
+          <FormSelect control={control} name="type" label="Type" options={TYPE_OPTIONS} />
+          {values.type === 'dir' && <DirectoryFields control={control} />}
         </>
       )}
+      {values.type === 'rbd' && <CephFields control={control} isNew={pool === null} />}
       <fieldset className="flex flex-col gap-2">
         <legend className="mb-1 text-sm font-medium">Nodes</legend>
         <FormCheckboxList control={control} name="nodes" options={nodeOptions} fallback={aliveNodes} />
@@ -107,7 +178,7 @@ export const DeletePoolDialog = ({ name, onClose }: { readonly name: string; rea
       onConfirm={() => remove.mutate(undefined)}
       onClose={onClose}
     >
-      <p>The storage pool will be deleted from the cluster. Its directory and files stay on the nodes.</p>
+      <p>The storage pool will be deleted from the cluster. The data in its directory or Ceph pool is kept.</p>
     </ConfirmDialog>
   );
 };

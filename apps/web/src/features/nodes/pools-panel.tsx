@@ -164,7 +164,8 @@ const PoolRow = ({ pool, onAction }: { readonly pool: Pool; readonly onAction: (
   );
 };
 
-const SharingStatus = ({ isShared, supportsLocks }: Pool) => {
+const SharingStatus = ({ type, isShared, supportsLocks }: Pool) => {
+  if (type === 'rbd') return <StatusLabel tone="ok">Yes, Ceph RBD</StatusLabel>;
   if (!isShared) return <span className="block min-w-32 text-soft">No, local to each node</span>;
   const explanation = supportsLocks
     ? 'File locking prevents a second node from opening a disk that is in use.'
@@ -189,7 +190,7 @@ const SharingStatus = ({ isShared, supportsLocks }: Pool) => {
  * Shows a pool's free space, once for a shared pool and per node for a local pool, and the nodes on which the pool is
  * not ready.
  */
-const PoolCapacity = ({ name, isShared, nodes }: Pool) => {
+const PoolCapacity = ({ name, type, isShared, nodes }: Pool) => {
   const ready = nodes.filter(({ state }) => state === 'ready');
   return (
     <div className="flex flex-col gap-2">
@@ -213,7 +214,9 @@ const PoolCapacity = ({ name, isShared, nodes }: Pool) => {
         .map(({ node, state, problem }) => (
           <div key={node}>
             <StatusLabel tone={state === 'unusable' ? 'critical' : 'warning'}>
-              {state === 'unusable' ? `unusable on ${node}` : `${node} is not responding`}
+              {state === 'unusable'
+                ? `unusable on ${node}`
+                : `${node} ${type === 'rbd' ? 'or Ceph ' : ''}is not responding`}
             </StatusLabel>
             {state === 'unusable' && <span className="block text-xs text-soft">{problem}</span>}
           </div>

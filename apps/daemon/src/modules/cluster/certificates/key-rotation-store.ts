@@ -9,6 +9,7 @@ import {
 } from '@quorate/core/cluster/key-rotation';
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
+import { z } from 'zod';
 import { keys, keysForKind } from '../../../platform/store/keys';
 import {
   createCodec,
@@ -24,6 +25,14 @@ import { CHANNELS, channelCodec } from '../alerts/store';
 import { ClusterKeyRecordSchema } from './cluster-key-store';
 
 const clusterKeyCodec = createCodec(ClusterKeyRecordSchema);
+/** The part of a storage pool's record that a rotation needs. The compute module, a higher layer, defines the rest. */
+const poolSecretCodec = createCodec(
+  z.looseObject({
+    v: z.literal(1),
+    place: z.looseObject({ name: z.string() }),
+    encryptedSecret: z.string().optional(),
+  }),
+);
 const PAGE_SIZE = 200;
 
 /** Yields an item whenever the rotation record or a report changes, until the signal is aborted. */
@@ -38,6 +47,7 @@ export type Reencryptors = {
   readonly secondFactor: (ciphertext: string, userId: string) => string;
   readonly payload: (ciphertext: string, kind: string) => string;
   readonly channel: (ciphertext: string, name: string) => string;
+  readonly cephSecret: (ciphertext: string, pool: string) => string;
 };
 
 /**
@@ -103,7 +113,8 @@ export const createKeyRotationStore = (etcd: RecordsEtcd) => {
         await reports.replace(report.memberId, { value: report, expected: existing.modRevision }, write);
     },
     /**
-     * Re-encrypts the long-lived secrets: 2FA secrets, schedule payloads and alert channels. A record that is modified
+     * Re-encrypts the long-lived secrets: 2FA secrets, schedule payloads, alert channels and Ceph keys.
+     * A record that is modified
      * concurrently is left unchanged, and the next call processes it.
      *
      * @returns The number of records that needed re-encryption.
@@ -131,7 +142,13 @@ export const createKeyRotationStore = (etcd: RecordsEtcd) => {
         const ciphertext = reencryptors.channel(value.sealed, value.name);
         return ciphertext === value.sealed ? null : channelCodec.encode({ ...value, sealed: ciphertext });
       });
-      return credentials + schedules + channels;
+      const pools = await reencryptPrefix(keysForKind('compute/pools').prefix, (kv) => {
+        const { value } = poolSecretCodec.decode(kv);
+        const encryptedSecret =
+          value.encryptedSecret && reencryptors.cephSecret(value.encryptedSecret, value.place.name);
+        return encryptedSecret === value.encryptedSecret ? null : poolSecretCodec.encode({ ...value, encryptedSecret });
+      });
+      return credentials + schedules + channels + pools;
 
       async function reencryptPrefix(prefix: string, reencrypt: (kv: KeyValue) => Uint8Array | null): Promise<number> {
         let changed = 0;

@@ -14,7 +14,7 @@ import {
   saveClusterKey,
 } from '@quorate/pki/cluster-key';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { keys } from '../../../platform/store/keys';
+import { keys, keysForKind } from '../../../platform/store/keys';
 import { type CredentialsRecord, credentialsCodec } from '../../access/users/store';
 import { type ScheduleRecord, scheduleCodec } from '../../jobs/schedules/store';
 import { createClusterKeyStore } from './cluster-key-store';
@@ -191,6 +191,22 @@ describe('rotating the cluster key', () => {
       now: null,
       replicas: [{ isStepComplete: true }, { isStepComplete: true }, { isStepComplete: true }],
     });
+  });
+
+  it("re-encrypts the key of an RBD pool, and keeps the pool's other fields", async () => {
+    const key = keysForKind('compute/pools').getKey('fast');
+    const pool = { v: 1, place: { name: 'fast', type: 'rbd', path: 'vms' }, nodes: ['n1'] };
+    const value = Buffer.from(
+      JSON.stringify({ ...pool, encryptedSecret: initialKey.key.cipher.encrypt('cephx', 'ceph/fast') }),
+    );
+    await server.client.txn({ compares: [], then: [{ kind: 'put', key, value }] });
+    const { to } = await start();
+    await runUntilDone();
+    const { encryptedSecret, ...rest } = JSON.parse(
+      Buffer.from((await server.client.get(key))?.value ?? []).toString(),
+    );
+    expect([rest, encryptedSecret.split('.')[1]]).toEqual([pool, to]);
+    expect(voters[1]?.activeKeys.key.cipher.decrypt(encryptedSecret, 'ceph/fast').toString()).toBe('cephx');
   });
 
   it('re-encrypts 2FA secrets and schedule secrets, and does not modify users without 2FA', async () => {

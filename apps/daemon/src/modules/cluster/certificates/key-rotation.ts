@@ -11,6 +11,7 @@ import {
   type KeyRotationReport,
   planKeyRotation,
 } from '@quorate/core/cluster/key-rotation';
+import { cephSecretContext } from '@quorate/core/compute/rbd';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { Clock } from '@quorate/kit/clock';
@@ -46,7 +47,7 @@ export type KeyRotationDeps = {
    * The encryption context for each kind of secret, as a function of the user ID, the job kind or the alert channel
    * name.
    */
-  readonly contexts: Readonly<Record<keyof Reencryptors, (owner: string) => string>>;
+  readonly contexts: Readonly<Record<Exclude<keyof Reencryptors, 'cephSecret'>, (owner: string) => string>>;
   readonly clock: Pick<Clock, 'now'>;
   readonly logger: Pick<Logger, 'info'>;
   readonly failpoint: Failpoint;
@@ -184,6 +185,7 @@ const reencryptAndFinish = async (
     secondFactor: (ciphertext: string, userId: string) => reencrypt(ciphertext, contexts.secondFactor(userId)),
     payload: (ciphertext: string, kind: string) => reencrypt(ciphertext, contexts.payload(kind)),
     channel: (ciphertext: string, name: string) => reencrypt(ciphertext, contexts.channel(name)),
+    cephSecret: (ciphertext: string, pool: string) => reencrypt(ciphertext, cephSecretContext(pool)),
   };
   // Finish only after a pass finds nothing to re-encrypt, so that concurrently modified records are processed too.
   if ((await store.reencryptAll(reencryptors, signal)) > 0) return;

@@ -14,7 +14,7 @@ import type { PoolRecord, PoolsStore } from './store';
 /** The part of the service context that the storage pool service uses. */
 export type PoolsContext = Pick<
   ServiceContext,
-  'clock' | 'config' | 'etcd' | 'resources' | 'events' | 'gate' | 'observer' | 'proxySettings' | 'signal'
+  'clock' | 'clusterKey' | 'config' | 'etcd' | 'resources' | 'events' | 'gate' | 'observer' | 'proxySettings' | 'signal'
 >;
 
 /** The other services that the storage pool service uses. */
@@ -29,7 +29,7 @@ export type PoolsDeps = PoolsContext &
   PoolsServiceDeps & { readonly store: PoolsStore; readonly vms: VmsStore; readonly backups: VmBackupsStore };
 
 /** A pool that has a record, or the built-in local pool. */
-export type KnownPool = Pick<PoolRecord, 'metadata' | 'place' | 'nodes' | 'isShared' | 'locksHold'> & {
+export type KnownPool = Pick<PoolRecord, 'metadata' | 'place' | 'nodes' | 'isShared' | 'locksHold' | 'ceph'> & {
   readonly createdAt: string | null;
   readonly createdBy: string | null;
 };

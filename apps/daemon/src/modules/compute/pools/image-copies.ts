@@ -23,6 +23,8 @@ export const lookUpCopies = async function* (
   signal: AbortSignal,
 ): AsyncGenerator<Lookup> {
   const directories = (await listPools(deps, signal))
+    // A base image in Ceph has been converted, so it cannot be verified and is not a source for other pools.
+    .filter(({ place }) => place.type === 'dir')
     .flatMap((pool) =>
       getDirectories(pool).map((directory) => ({ ...directory, pool: pool.place.name, at: pool.place })),
     )

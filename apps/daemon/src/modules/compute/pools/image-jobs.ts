@@ -17,7 +17,7 @@ import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import { isRetryableVmJobError } from '../vm-job';
 import { formatNames, getDirectories, listPools, type PoolsDeps, queryDirectory } from './deps';
-import { chooseImportTarget, importOnNode, isNodeImportAvailable } from './node-import';
+import { chooseImportTarget, importOnNode, isNodeImportAvailable, toImportPool } from './node-import';
 import { baseImageVolume, type ReadyImage, readImageBytes, toReadyImage } from './ready-image';
 import type { ImageRecord } from './store';
 import { type VolumeBytes, writeVolume } from './volume-transfer';
@@ -117,7 +117,7 @@ const importIntoPool = async (
   const target =
     disk === undefined
       ? await chooseImportTarget(deps, record.target ?? {}, run.signal)
-      : { node: disk.node, pool: disk.volume.pool };
+      : { node: disk.node, pool: toImportPool(disk.volume.pool) };
   const imported = await importOnNode(deps, { ...target, record, url }, run);
   const { sha256, baseSha256, firmware, ...content } = imported;
   run.log(`stored the image in storage pool ${target.pool.name} on node ${target.node}`, 'note');

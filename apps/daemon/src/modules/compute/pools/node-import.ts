@@ -36,6 +36,10 @@ export const isNodeImportAvailable = async ({ observer, nodes }: PoolsDeps, sign
   return findMembersWithoutFeature('node-images', known).length === 0 && (await nodes(signal)).some(canImport);
 };
 
+/** Returns the pool that stores the first copy of an image for `pool`. That copy must be a file with a checksum. */
+export const toImportPool = (pool: PoolLocation): PoolLocation =>
+  pool.type === 'dir' ? pool : { name: LOCAL_POOL, type: 'dir', path: null };
+
 /**
  * Chooses where an image is imported. A node that cannot import is replaced with one that can. Without a preference,
  * this replica's own node comes first, because an uploaded file then does not cross the network.
@@ -53,7 +57,7 @@ export const chooseImportTarget = async (
   const [best] = (await deps.nodes(signal))
     .filter((node) => canImport(node) && isInService(node) && pool.nodes.includes(node.name))
     .sort((a, b) => rank(a) - rank(b));
-  if (best !== undefined) return { node: best.name, pool: pool.place };
+  if (best !== undefined) return { node: best.name, pool: toImportPool(pool.place) };
   throw new AppError('NODE_UNREACHABLE', {
     message: `no node of storage pool ${pool.place.name} is ready to import an image`,
     hint: 'An import requires a ready node with QEMU and Quorate 0.4.0 or later. Run "quorate node list".',

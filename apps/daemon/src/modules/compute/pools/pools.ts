@@ -21,6 +21,7 @@ import type { StoredVm } from '../vms/store';
 import { findPool, formatNames, type KnownPool, listPools, type PoolsDeps, poolNotFoundError } from './deps';
 import { findImagesOnlyIn } from './image-copies';
 import { probePool, unmarkPool } from './probe';
+import { type CephFields, verifyRbdPool } from './rbd';
 import { listPoolVolumes } from './scan';
 import { createSpaceCache, type ReadSpace } from './space-cache';
 import { type PoolRecord, type ScanRecord, toScanId } from './store';
@@ -35,8 +36,9 @@ export const createPools = (deps: PoolsDeps) => {
   const describe = async (pools: readonly KnownPool[], readSpace: ReadSpace, signal: AbortSignal): Promise<Pool[]> => {
     const [{ vms }, scans] = await Promise.all([deps.vms.inventory(signal), store.scans.all(signal)]);
     return Promise.all(
-      pools.map(async ({ metadata, place: location, nodes, isShared, locksHold, createdAt, createdBy }) => ({
+      pools.map(async ({ metadata, place: location, nodes, isShared, locksHold, ceph, createdAt, createdBy }) => ({
         ...location,
+        ...(ceph && { ceph }),
         ...getLabelFields(metadata),
         ...{ isShared, supportsLocks: locksHold, createdAt, createdBy },
         nodes: await Promise.all(nodes.map((node) => readSpace(location, node))),
@@ -85,8 +87,8 @@ export const createPools = (deps: PoolsDeps) => {
     create: (input: CreatePoolInput, mutation: AuditedMutationContext): Promise<Pool> =>
       create(deps, input, mutation).then(() => show(input.name, mutation.signal)),
     /**
-     * Changes the nodes of a pool. Throws `NOT_FOUND`, `INVALID_INPUT`, `IN_USE`, `STALE_EDIT`, and the errors of
-     * `probePool`.
+     * Changes the nodes or Ceph settings of a pool. Throws `NOT_FOUND`, `INVALID_INPUT`, `IN_USE`, `STALE_EDIT`, and the
+     * errors of `probePool` or `verifyRbdPool`.
      */
     edit: (input: EditPoolInput, mutation: AuditedMutationContext): Promise<Pool> =>
       edit(deps, input, mutation).then(() => show(input.name, mutation.signal)),
@@ -139,11 +141,13 @@ const requireNodes = async (deps: PoolsDeps, nodes: readonly string[], signal: A
 };
 
 const describePool = ({ place: location, nodes, isShared, locksHold }: PoolRecord): string =>
-  `${isShared ? 'Shared directory' : 'Directory'} ${location.path} on ${formatNames(nodes)}${locksHold === null ? '' : `; file locks ${locksHold ? 'work' : 'do not work'} across nodes`}`;
+  location.type === 'rbd'
+    ? `Ceph pool ${location.path} on ${formatNames(nodes)}`
+    : `${isShared ? 'Shared directory' : 'Directory'} ${location.path} on ${formatNames(nodes)}${locksHold === null ? '' : `; file locks ${locksHold ? 'work' : 'do not work'} across nodes`}`;
 
 const create = async (
   deps: PoolsDeps,
-  { name, path, nodes, shared: isShared }: CreatePoolInput,
+  { name, type, path, nodes, shared, ceph }: CreatePoolInput,
   { actor, audit, idempotency, signal }: AuditedMutationContext,
 ) => {
   const { store } = deps;
@@ -162,14 +166,16 @@ const create = async (
       message: `the limit of ${MAX_POOLS} storage pools has been reached`,
       hint: 'Delete a pool with "quorate pool delete NAME".',
     });
-  const location = { name, type: 'dir', path } as const;
-  const save = async (locksHold: boolean | null): Promise<void> => {
+  const location = { name, type, path };
+  const isShared = shared || type === 'rbd';
+  const save = async (locksHold: boolean | null, cephFields: CephFields = {}): Promise<void> => {
     const record: PoolRecord = {
       v: 1,
       place: location,
       nodes,
       isShared,
       locksHold,
+      ...cephFields,
       createdAt: new Date(deps.clock.now()).toISOString(),
       createdBy: actor.name,
     };
@@ -182,6 +188,7 @@ const create = async (
     audit.change({ after: record });
     deps.events.record({ type: 'pool.created', subject: name, detail: describePool(record) });
   };
+  if (type === 'rbd') return save(null, await verifyRbdPool(deps, { place: location, nodes, changes: ceph }, signal));
   await probePool(deps, { place: location, nodes, isShared, save }, signal);
 };
 
@@ -235,16 +242,46 @@ const requireUnused = async (
 
 const edit = async (
   deps: PoolsDeps,
-  { name, nodes }: EditPoolInput,
+  { name, ceph, ...input }: EditPoolInput,
   { audit, signal }: AuditedMutationContext,
 ): Promise<void> => {
   const { store } = deps;
   const found = await findEditablePool(deps, name, signal);
   if (found === null) throw poolNotFoundError(name);
   const before = found.value;
+  if (ceph !== undefined && before.place.type !== 'rbd')
+    throw new AppError('INVALID_INPUT', { message: `storage pool ${name} is a directory, so it has no Ceph settings` });
+  const nodes = input.nodes ?? (await findPool(deps, name, signal)).nodes;
   const removedNodes = before.nodes.filter((node) => !nodes.includes(node));
   await requireNodes(deps, nodes, signal);
   await requireUnused(deps, { name, nodes: removedNodes }, signal);
+  const save = async (locksHold: boolean | null, cephFields: CephFields = {}): Promise<void> => {
+    // The record is read again, because its labels may have changed while the directory was tested.
+    const current = await store.pools.get(name, signal);
+    if (current?.createRevision !== found.createRevision || current.metadata.generation !== found.metadata.generation)
+      throw new AppError('STALE_EDIT', { message: `storage pool ${name} was modified concurrently` });
+    const record = { ...current.value, nodes, locksHold, ...cephFields };
+    const allocationGuard = await requireUnused(deps, { name, nodes: removedNodes }, signal);
+    const scans = removedNodes.map((node) => store.scans.remove(toScanId({ pool: name, node })));
+    const txn = {
+      compares: [store.pools.unchanged(name, current.modRevision), ...allocationGuard.compares],
+      then: [...allocationGuard.then, store.pools.put(record), ...scans],
+    };
+    if (!(await commit(deps, txn, { signal })).ok) return save(locksHold, cephFields);
+    audit.change({ target: name, before, after: record });
+    deps.events.record({ type: 'pool.changed', subject: name, detail: describePool(record) });
+  };
+  if (before.place.type === 'rbd') {
+    // A node that is down must not prevent the replacement of a key. It fetches the new key when it returns.
+    const connected = deps.links.connectedNodes();
+    const tested = nodes.filter((node) => connected.includes(node) || !before.nodes.includes(node));
+    await save(
+      null,
+      await verifyRbdPool(deps, { ...before, nodes: tested.length > 0 ? tested : nodes, changes: ceph }, signal),
+    );
+    await unmarkPool(deps, { pool: before.place, nodes: removedNodes });
+    return;
+  }
   // Check that the remaining nodes still see the pool, so that an unmounted directory is not marked again. A shared
   // pool needs at least one such node, so that it cannot become a different directory.
   const remainingNodes = before.nodes.filter((node) => nodes.includes(node));
@@ -258,22 +295,6 @@ const edit = async (
       deps.links.call({ node, call: poolCalls.space }, { pool: before.place }, checkOptions),
     ),
   );
-  const save = async (locksHold: boolean | null): Promise<void> => {
-    // The record is read again, because its labels may have changed while the directory was tested.
-    const current = await store.pools.get(name, signal);
-    if (current?.createRevision !== found.createRevision || current.metadata.generation !== found.metadata.generation)
-      throw new AppError('STALE_EDIT', { message: `storage pool ${name} was modified concurrently` });
-    const record = { ...current.value, nodes, locksHold };
-    const allocationGuard = await requireUnused(deps, { name, nodes: removedNodes }, signal);
-    const scans = removedNodes.map((node) => store.scans.remove(toScanId({ pool: name, node })));
-    const txn = {
-      compares: [store.pools.unchanged(name, current.modRevision), ...allocationGuard.compares],
-      then: [...allocationGuard.then, store.pools.put(record), ...scans],
-    };
-    if (!(await commit(deps, txn, { signal })).ok) return save(locksHold);
-    audit.change({ target: name, before, after: record });
-    deps.events.record({ type: 'pool.changed', subject: name, detail: describePool(record) });
-  };
   await probePool(deps, { ...before, nodes, save }, signal);
   if (!before.isShared) await unmarkPool(deps, { pool: before.place, nodes: removedNodes });
 };
@@ -304,7 +325,7 @@ const remove = async (
     deps.events.record({
       type: 'pool.deleted',
       subject: name,
-      detail: `The directory ${location.path} and its contents were not deleted`,
+      detail: `The ${location.type === 'rbd' ? 'Ceph pool' : 'directory'} ${location.path} and its contents were not deleted`,
     });
     // A suspended clone leaves the marker files alone, because the original cluster still uses the pool.
     if (deps.gate.isOpen()) await unmarkPool(deps, { pool: location, nodes });

@@ -66,7 +66,7 @@ export const probePool = async (
   await save(locksWork);
 };
 
-/** Removes the pool's marker file on the nodes that respond. */
+/** Removes the pool's marker file or Ceph key on the nodes that respond. */
 export const unmarkPool = (
   { links }: ProbeDeps,
   { pool, nodes }: { readonly pool: PoolLocation; readonly nodes: readonly string[] },
@@ -78,7 +78,7 @@ export const unmarkPool = (
   );
 
 /** Adds the node's name to the error of a call. */
-const withNodeName = <T>(node: string, call: Promise<T>): Promise<T> =>
+export const withNodeName = <T>(node: string, call: Promise<T>): Promise<T> =>
   call.catch((thrown: unknown) => {
     const { code, message, hint, data } = toAppError(thrown);
     throw new AppError(code === 'TIMEOUT' ? 'NODE_UNREACHABLE' : code, {

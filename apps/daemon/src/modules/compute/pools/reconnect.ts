@@ -3,6 +3,7 @@ import { withTimeout } from '@quorate/kit/abort';
 import { commit } from '../../../platform/store/txn';
 import { formatNames, type PoolsDeps } from './deps';
 import { probePool, unmarkPool } from './probe';
+import { verifyRbdPool } from './rbd';
 
 const CALL_TIMEOUT_MS = 25_000;
 
@@ -27,13 +28,17 @@ export const reconnectPool = async (
     .map((node) => links.call({ node, call: poolCalls.space }, { pool }, getOptions()));
   if ((await Promise.allSettled(checks)).some(({ status }) => status === 'fulfilled')) return;
 
+  const test = async (node: string): Promise<void> => {
+    if (pool.type === 'rbd') return void (await verifyRbdPool(deps, { ...record, nodes: [node], changes: {} }, signal));
+    const { wasMarked } = await links.call({ node, call: poolCalls.mark }, { pool }, getOptions());
+    // Only a successful probe may leave a marker, because the directory could be an empty mount point.
+    if (!wasMarked) await unmarkPool(deps, { pool, nodes: [node] });
+  };
   const candidates: string[] = [];
   const errors: unknown[] = [];
   for (const node of nodes) {
     try {
-      const { wasMarked } = await links.call({ node, call: poolCalls.mark }, { pool }, getOptions());
-      // Only a successful probe may leave a marker, because the directory could be an empty mount point.
-      if (!wasMarked) await unmarkPool(deps, { pool, nodes: [node] });
+      await test(node);
       candidates.push(node);
     } catch (error) {
       errors.push(error);
@@ -53,5 +58,6 @@ export const reconnectPool = async (
     const detail = `A site restore connected the pool to ${formatNames(candidates)}`;
     deps.events.record({ type: 'pool.changed', subject: name, detail });
   };
-  await probePool(deps, { ...record, nodes: candidates, save }, signal);
+  if (pool.type === 'dir') return probePool(deps, { ...record, nodes: candidates, save }, signal);
+  await save(null);
 };

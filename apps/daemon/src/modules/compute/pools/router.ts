@@ -60,7 +60,7 @@ export const poolsRouter = t.router({
         method: 'POST',
         path: '/v1/storage-pools',
         status: 201,
-        summary: 'Create a storage pool from a directory on one or more nodes',
+        summary: 'Create a storage pool from a directory or a Ceph pool on one or more nodes',
       },
     })
     .input(CreatePoolInputSchema.strict())
@@ -69,14 +69,18 @@ export const poolsRouter = t.router({
 
   edit: adminProcedure
     .meta({
-      rest: { ...rest, method: 'PATCH', summary: 'Change the nodes of a storage pool and test its directory again' },
+      rest: {
+        ...rest,
+        method: 'PATCH',
+        summary: 'Change the nodes or the Ceph settings of a storage pool and test it again',
+      },
     })
     .input(EditPoolInputSchema.strict())
     .output(PoolSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.pools.edit(input, toMutationContext(ctx, signal))),
 
   delete: adminProcedure
-    .meta({ rest: { ...rest, method: 'DELETE', summary: 'Delete an unused storage pool, keeping its directory' } })
+    .meta({ rest: { ...rest, method: 'DELETE', summary: 'Delete an unused storage pool, keeping its data' } })
     .input(DeletePoolInputSchema.strict())
     .output(NamedPoolSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.pools.remove(input, toMutationContext(ctx, signal))),

@@ -17,6 +17,7 @@ import { deleteImage, importImage } from './image-jobs';
 import { createImagesApi, type EnsureImageRequest, ensureImage } from './images';
 import { importDisk } from './node-import';
 import { createPools } from './pools';
+import { serveCephConnections } from './rbd';
 import type { ReadyImage } from './ready-image';
 import { reconnectPool } from './reconnect';
 import { scanPool } from './scan';
@@ -35,6 +36,7 @@ export const createPoolsService = (context: PoolsContext, services: PoolsService
     backups: createVmBackupsStore(context.etcd),
   };
   const { links } = deps;
+  serveCephConnections(deps);
   const { usable, getFreeBytes, ...pools } = createPools(deps);
   const provider = createImageProvider(deps);
   return {

@@ -29,7 +29,7 @@ export const createSpaceCache = ({ clock, links }: Deps) => {
     const options = { signal: withTimeout(undefined, links.statusTimeoutMs(node)) };
     const status = await links.call({ node, call: poolCalls.space }, { pool }, options).then(
       (space): PoolNodeStatus => ({ node, state: 'ready', problem: null, ...space }),
-      (error: unknown) => toFailedStatus(node, error),
+      (error: unknown) => toFailedStatus(pool, node, error),
     );
     cache.set(toKey(pool, node), { status, atMs: clock.monotonic() });
     return status;
@@ -62,10 +62,15 @@ export const createSpaceCache = ({ clock, links }: Deps) => {
   };
 };
 
-const toFailedStatus = (node: string, error: unknown): PoolNodeStatus => {
+const toFailedStatus = (pool: PoolLocation, node: string, error: unknown): PoolNodeStatus => {
   const { code, message } = toAppError(error);
   const sizes = { freeBytes: null, totalBytes: null, volumes: null };
   return code === 'POOL_UNUSABLE'
     ? { node, state: 'unusable', problem: message, ...sizes }
-    : { node, state: 'unknown', problem: 'the node is not responding', ...sizes };
+    : {
+        node,
+        state: 'unknown',
+        problem: `the node ${pool.type === 'rbd' ? 'or Ceph ' : ''}is not responding`,
+        ...sizes,
+      };
 };

@@ -4,6 +4,7 @@
  */
 import { Sha256Schema } from '@quorate/core/api/files';
 import { ImageDefaultsSchema, ImageFormatSchema, SourceFormatSchema } from '@quorate/core/api/images';
+import { PoolSchema } from '@quorate/core/api/pools';
 import { PoolLocationSchema, VolumeSchema } from '@quorate/core/compute/vm';
 import type { Compare, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
@@ -23,6 +24,9 @@ const PoolRecordSchema = z.object({
   nodes: z.array(z.string()),
   isShared: z.boolean(),
   locksHold: z.boolean().nullable(),
+  ceph: PoolSchema.shape.ceph,
+  /** The cephx key of an RBD pool, encrypted with the cluster key. */
+  encryptedSecret: z.string().optional(),
   createdAt: z.string(),
   createdBy: z.string(),
 });
@@ -39,7 +43,13 @@ export const poolResource = {
   schema: PoolRecordSchema,
   reportSchema: PoolReportSchema,
   getName: ({ place }) => place.name,
-  getSpec: ({ place: { type, path }, nodes, isShared }) => ({ type, path, nodes, isShared }),
+  getSpec: ({ place: { type, path }, nodes, isShared, ceph }) => ({
+    type,
+    path,
+    nodes,
+    isShared,
+    ...(ceph && { ceph }),
+  }),
   indexes: {},
 } satisfies ResourceDefinition<PoolRecord, PoolReport, never>;
 

@@ -1,7 +1,9 @@
 // Tests the check of the base images before a migration, with a stubbed source node.
-import type { Volume } from '@quorate/core/compute/vm';
+
+import { planMigration } from '@quorate/core/compute/migration-plan';
+import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { describe, expect, it } from 'vitest';
-import { requireSameBases } from './migration-bases';
+import { planConversions, requireSameBases } from './migration-bases';
 import type { TaskContext } from './tasks';
 
 const toVolume = (name: string): Volume => ({
@@ -30,5 +32,24 @@ describe('the base images of a migration', () => {
     await expect(check(TARGET_BASE)).resolves.toBeUndefined();
     await expect(check(undefined)).resolves.toBeUndefined();
     await expect(check(OTHER_BASE, { isCopied: false })).resolves.toBeUndefined();
+  });
+});
+
+describe('a migration out of an RBD pool', () => {
+  const local = toVolume('web.qcow2');
+  const place = { name: 'ceph', type: 'rbd', path: 'vms' } as const;
+  const disks = [{ volume: { ...local, pool: place }, image: 'golden' }];
+  const spec = { id: '1', name: 'web', disks, seed: null, snapshots: [] } as unknown as VmSpec;
+  const plan = planMigration(spec, { attempt: '1', isSameNode: false, pool: local.pool, isShared: () => false });
+
+  it('creates a disk without a base image', () => {
+    expect(plan.spec.disks).toMatchObject([{ image: null }]);
+  });
+
+  it('requires a node that can access both pools', () => {
+    const choose = (nodes: string[]) =>
+      planConversions(plan, { from: 'a', to: 'b' }, [{ place, isShared: true, nodes }]);
+    expect([...choose(['a', 'b']).values()]).toEqual(['b']);
+    expect(() => choose(['a'])).toThrow('neither node a nor node b');
   });
 });

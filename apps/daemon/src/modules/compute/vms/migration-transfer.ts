@@ -35,7 +35,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { VmsDeps } from './deps';
 import { provideIso, withInsertedIsos } from './isos';
 import { type TransferMeasurements, transferLive } from './live-transfer';
-import { requireSameBases } from './migration-bases';
+import { planConversions, requireSameBases } from './migration-bases';
 import { readPlacementState } from './placement-state';
 import { type TaskContext, updateTaskRecord } from './tasks';
 
@@ -100,6 +100,7 @@ export const transferVm = async (
     pool: poolName === null ? null : pool(poolName).place,
     isShared: (name) => pool(name).isShared,
   });
+  const converters = planConversions(plan, migration, await pools.known(signal));
   const { spec, bases } = await provideImages(deps, { spec: plan.spec, node: to }, run);
   await requireSameBases(source, { spec: record.spec, copies: plan.copies, bases });
   const provideBootIso = (image: string) => provideIso(deps, { record: { spec, node: to }, run }, image);
@@ -137,7 +138,11 @@ export const transferVm = async (
   }
   for (const copy of plan.copies) {
     const { disk, to: volume } = copy;
-    if (!isLive || disk === null) {
+    const isMirrored = isLive && disk !== null;
+    const converter = converters.get(volume.name);
+    if (!isMirrored && converter !== undefined)
+      await createNodeCaller(links, converter, run)(volumeCalls.copy, { ...copy, isQuiescent: true });
+    else if (!isMirrored) {
       const volumes = { from: { node: from, volume: copy.from }, to: { node: to, volume } };
       relayReason = (await pools.transferVolume({ ...volumes, bytesPerSecond }, run)) ?? relayReason;
     } else if (disk === FIRMWARE_VARS_SLOT) {

@@ -1,0 +1,142 @@
+/** Implements a storage pool as raw RBD images in a Ceph cluster. See DESIGN.md. */
+import { stat, truncate } from 'node:fs/promises';
+import type { PoolLocation } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
+import { randomHex } from '@quorate/kit/ids';
+import { findStandaloneQcow2Problem } from '@quorate/qemu/disk-header';
+import type { DiskLocation } from '@quorate/qemu/disk-location';
+import type { DriverContext, PoolDriver } from '../driver';
+import { type CephTools, createCephTools } from './ceph-tools';
+import type { CephConnections } from './connections';
+import type { RbdFencing } from './fencing';
+import {
+  copyImage,
+  createImage,
+  describeImage,
+  describeImages,
+  growImage,
+  type ImageContext,
+  listNames,
+  OBJECT_BYTES,
+  readInfo,
+  removeImage,
+  requireSpace,
+  sweepImages,
+} from './images';
+
+type RbdContext = Pick<DriverContext, 'nowMs' | 'tool'> & {
+  readonly connections: CephConnections;
+  readonly fencing: Pick<RbdFencing, 'waitForReleases'>;
+  readonly searchPath: string;
+  /** The node's local pool, which stores the temporary files. */
+  readonly staging: Pick<PoolDriver, 'scratch' | 'withWorkspace'>;
+  /** Aborts when the agent stops. */
+  readonly signal: AbortSignal;
+};
+type Context = RbdContext & ImageContext;
+
+/** An address from a range for documentation (RFC 5737), which no real client has. */
+const UNUSED_CLIENT_ADDRESS = '192.0.2.1:0/1';
+
+/** Verifies that this node can write to the pool and can blocklist a client. Throws `POOL_UNUSABLE`. */
+export const testRbdPool = async (pool: PoolLocation, ceph: CephTools): Promise<void> => {
+  await ceph.requireQemuDriver();
+  // The timeout is shorter than the replica's, so that the user learns that Ceph is the cause.
+  await ceph.rbd(['ls', `${pool.path}`], { timeoutMs: 15_000 });
+  const object = `quorate.test.${randomHex(8)}`;
+  await ceph.rados(['setomapval', object, 'test', '1']);
+  await ceph.rados(['rm', object]);
+  await ceph.blocklist(UNUSED_CLIENT_ADDRESS, 1);
+};
+
+/** Creates the driver for an RBD pool. */
+export const createRbdDriver = (pool: PoolLocation, rbdContext: RbdContext): PoolDriver => {
+  const { connections, searchPath, staging, tool } = rbdContext;
+  const ceph = createCephTools(pool, searchPath, () => connections.getLogin(pool));
+  const context = { ...rbdContext, pool, ceph };
+  const withPool = <T>(work: () => Promise<T>): Promise<T> => connections.refresh(pool).then(work);
+  const afterReleases = <T>(work: () => Promise<T>): Promise<T> =>
+    rbdContext.fencing.waitForReleases().then(() => withPool(work));
+  const locate: PoolDriver['locate'] = ({ name }) => ({ path: ceph.getPath(name), format: 'raw' });
+  return {
+    getPath: ceph.getPath,
+    locate,
+    mark: () => withPool(() => testRbdPool(pool, ceph).then(() => true)),
+    unmark: () => connections.forget(pool),
+    space: () =>
+      withPool(async () => {
+        await ceph.requireQemuDriver();
+        // The monitors report the space even if no OSD responds, so an object is read too.
+        await ceph.rados(['stat', 'rbd_directory'], { allowsMissing: true });
+        return ceph.readSpace();
+      }),
+    requireSpace: (bytes) => withPool(() => requireSpace(context, bytes)),
+    names: () => withPool(() => listNames(context)),
+    fileSize: (name) => withPool(async () => (await readInfo(context, name))?.size ?? null),
+    describe: (name) => withPool(() => describeImage(context, name)),
+    describeAll: (names) => withPool(() => describeImages(context, names)),
+    isInUse: ({ name }) => afterReleases(async () => (await ceph.listWatchers(name)).length > 0),
+    createDisk: (disk, signal) => withPool(() => createImage(context, disk, signal)),
+    copy: (names, signal) => withPool(() => copyImage(context, names, signal)),
+    create: (name, fill, needsBytes) =>
+      withPool(async () => {
+        if ((await readInfo(context, name)) !== null) return;
+        await staging.scratch((path) => fill(path).then(() => importFile(context, path, name)), needsBytes);
+      }),
+    replace: (name, fill) =>
+      withPool(() => staging.scratch((path) => fill(path).then(() => overwriteImage(context, path, name)))),
+    withFile: (volume, use, signal) =>
+      withPool(async () => {
+        const from = locate(volume);
+        const exportAndUse = async (path: string) => {
+          await tool.convert({ from, to: { path, format: volume.format }, base: null }, { signal });
+          return use(path);
+        };
+        return staging.scratch(exportAndUse, await tool.measure(from, signal));
+      }),
+    scratch: staging.scratch,
+    withWorkspace: (use) =>
+      withPool(() =>
+        staging.withWorkspace((workspace) =>
+          use({ ...workspace, publish: (path, name) => importFile(context, path, name) }),
+        ),
+      ),
+    remove: (name) => afterReleases(() => removeImage(context, name)),
+    sweep: () => withPool(() => sweepImages(context)),
+  };
+};
+
+/** Validates the file from which a volume is created. The volume's name determines the format, never the content. */
+const toSource = async (path: string, name: string): Promise<DiskLocation> => {
+  if (!name.endsWith('.qcow2')) return { path, format: 'raw' };
+  const problem = await findStandaloneQcow2Problem(path);
+  if (problem !== null) throw new AppError('IMAGE_INVALID', { message: `${name} ${problem}` });
+  return { path, format: 'qcow2' };
+};
+
+const importFile = async (context: Context, path: string, name: string): Promise<void> => {
+  const { tool, signal } = context;
+  const from = await toSource(path, name);
+  const [sizeBytes, needsBytes] = await Promise.all([tool.readSize(from, signal), tool.measure(from, signal)]);
+  const fill = (to: DiskLocation) => tool.convert({ from, to, base: null, isTargetEmpty: true }, { signal });
+  await createImage(context, { name, format: from.format, sizeBytes, needsBytes, fill }, signal);
+};
+
+/** Ceph cannot replace an image atomically, but a seed or a TPM state fits into one atomic write. */
+const overwriteImage = async (context: Context, path: string, name: string): Promise<void> => {
+  const { ceph, staging, tool, signal } = context;
+  const info = await readInfo(context, name);
+  if (info === null) return importFile(context, path, name);
+  await staging.scratch(async (raw) => {
+    await tool.convert({ from: await toSource(path, name), to: { path: raw, format: 'raw' }, base: null }, { signal });
+    const sizeBytes = Math.max(info.size, (await stat(raw)).size);
+    if (sizeBytes > OBJECT_BYTES)
+      throw new AppError('QUOTA_EXCEEDED', {
+        message: `volume ${name} would exceed 4 MiB, which is the limit for TPM state in an RBD pool`,
+        hint: "Delete some of the VM's snapshots.",
+      });
+    await truncate(raw, sizeBytes);
+    if (sizeBytes > info.size) await growImage(context, name, sizeBytes);
+    await ceph.writeOnce(name, raw, sizeBytes);
+  });
+};

@@ -1,0 +1,179 @@
+/** Lists, creates and deletes the RBD images of one pool. An image has a temporary name until it is complete. */
+import type { FoundVolume } from '@quorate/core/compute/pool-calls';
+import type { PoolLocation } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
+import { randomHex } from '@quorate/kit/ids';
+import { z } from 'zod';
+import type { NewDisk } from '../driver';
+import { type CephTools, toVolumeName } from './ceph-tools';
+
+export type ImageContext = { readonly pool: PoolLocation; readonly ceph: CephTools; readonly nowMs: () => number };
+
+/** The size of the RADOS objects that make up an image. A write within one object is atomic. */
+export const OBJECT_BYTES = 4 * 2 ** 20;
+/** How long a client whose process has exited stays blocklisted. Only requests that are in transit can still arrive. */
+export const EXITED_CLIENT_SECONDS = 3_600;
+const INCOMPLETE_PREFIX = '.quorate-part-';
+/** The snapshot of a base image from which disks are cloned. */
+const BASE_SNAPSHOT = 'base';
+const LONG_TIMEOUT_MS = 24 * 3_600_000;
+const ABANDONED_MS = 25 * 3_600_000;
+/** Ceph blocks writes to a full pool instead of failing them, so no volume is created when less is free. */
+const RESERVE_BYTES = 16 * 2 ** 20;
+const SECTOR_BYTES = 512;
+
+const InfoSchema = z.object({ size: z.number(), parent: z.object({ image: z.string() }).optional() });
+const ListSchema = z.array(InfoSchema.extend({ image: z.string(), snapshot: z.string().optional() }));
+const UsageSchema = z.object({ images: z.array(z.object({ name: z.string(), used_size: z.number() })) });
+
+/** Returns the name of the hidden volume that stores the memory of a snapshot. It is deleted with the disk. */
+export const toMemoryVolumeName = (disk: string, snapshot: string): string => `.${disk}.memory-${snapshot}`;
+
+/** Returns the sorted names of all volumes. */
+export const listNames = async ({ pool, ceph }: ImageContext): Promise<string[]> => {
+  const output = await ceph.rbd(['ls', '--format=json', `${pool.path}`]);
+  return z.array(z.string()).parse(JSON.parse(output)).map(toVolumeName).sort();
+};
+
+/** Returns a volume's size in bytes and its parent, or null if the volume does not exist. */
+export const readInfo = async ({ ceph }: ImageContext, name: string) => {
+  const output = await ceph.rbd(['info', '--format=json', ceph.toSpec(name)], { allowsMissing: true });
+  return output === '' ? null : InfoSchema.parse(JSON.parse(output));
+};
+
+/** Returns the bytes that each image uses, including its snapshots. `scope` selects one image or the pool. */
+const readUsage = async ({ ceph }: ImageContext, scope: readonly string[]): Promise<Map<string, number>> => {
+  // The command fails if an image is deleted while it runs.
+  const output = await ceph.rbd(['du', '--format=json', ...scope], { allowsMissing: true });
+  const usage = new Map<string, number>();
+  for (const { name, used_size } of output === '' ? [] : UsageSchema.parse(JSON.parse(output)).images)
+    usage.set(toVolumeName(name), (usage.get(toVolumeName(name)) ?? 0) + used_size);
+  return usage;
+};
+
+const toFoundVolume = (name: string, info: z.infer<typeof InfoSchema>, usage: Map<string, number>): FoundVolume => ({
+  name,
+  format: 'raw',
+  sizeBytes: usage.get(name) ?? info.size,
+  virtualBytes: info.size,
+  base: info.parent === undefined ? null : toVolumeName(info.parent.image),
+});
+
+/** Implements `PoolDriver.describe`. */
+export const describeImage = async (context: ImageContext, name: string): Promise<FoundVolume | null> => {
+  const info = await readInfo(context, name);
+  return info && toFoundVolume(name, info, await readUsage(context, [context.ceph.toSpec(name)]));
+};
+
+/** Implements `PoolDriver.describeAll` with two commands for the whole pool. */
+export const describeImages = async (context: ImageContext, names: readonly string[]): Promise<FoundVolume[]> => {
+  const [pool = '', namespace = ''] = `${context.pool.path}`.split('/');
+  const scope = ['--pool', pool, '--namespace', namespace];
+  const [output, usage] = await Promise.all([
+    context.ceph.rbd(['ls', '--long', '--format=json', ...scope]),
+    readUsage(context, scope),
+  ]);
+  const heads = ListSchema.parse(JSON.parse(output)).filter(({ snapshot }) => snapshot === undefined);
+  const images = new Map(heads.map((info) => [toVolumeName(info.image), info]));
+  return names.flatMap((name) => {
+    const info = images.get(name);
+    return info === undefined ? [] : [toFoundVolume(name, info, usage)];
+  });
+};
+
+const deleteImage = async ({ ceph }: ImageContext, name: string): Promise<void> => {
+  const options = { allowsMissing: true, timeoutMs: LONG_TIMEOUT_MS };
+  await ceph.rbd(['snap', 'purge', '--no-progress', ceph.toSpec(name)], options);
+  await ceph.rbd(['rm', '--no-progress', ceph.toSpec(name)], options);
+};
+
+/** Deletes a volume with its snapshots and their memory. Throws `IN_USE` for a base image that has clones. */
+export const removeImage = async (context: ImageContext, name: string): Promise<void> => {
+  const { ceph } = context;
+  if ((await ceph.rbd(['children', ceph.toSpec(name)], { allowsMissing: true })).trim() !== '')
+    throw new AppError('IN_USE', { message: `volume ${name} has clones in Ceph` });
+  const memoryVolumes = (await listNames(context)).filter((entry) => entry.startsWith(toMemoryVolumeName(name, '')));
+  for (const entry of [...memoryVolumes, name]) await deleteImage(context, entry);
+};
+
+/** Deletes an incomplete image. A tool that was killed still counts as a client, which would prevent the deletion. */
+const discardImage = async (context: ImageContext, name: string): Promise<void> => {
+  for (const address of await context.ceph.listWatchers(name))
+    await context.ceph.blocklist(address, EXITED_CLIENT_SECONDS);
+  await deleteImage(context, name);
+};
+
+/** Deletes the incomplete images that a dead agent left behind. Their names contain the time of their creation. */
+export const sweepImages = async (context: ImageContext): Promise<void> => {
+  for (const name of await listNames(context)) {
+    const ageMs = context.nowMs() - Number.parseInt(name.slice(INCOMPLETE_PREFIX.length), 10);
+    if (name.startsWith(INCOMPLETE_PREFIX) && ageMs > ABANDONED_MS) await discardImage(context, name);
+  }
+};
+
+/** Implements `PoolDriver.requireSpace`. */
+export const requireSpace = async ({ ceph, pool }: ImageContext, needsBytes: number): Promise<void> => {
+  const { freeBytes } = await ceph.readSpace();
+  if (freeBytes < needsBytes + RESERVE_BYTES)
+    throw new AppError('POOL_FULL', {
+      message: `storage pool ${pool.name} has ${formatBytes(freeBytes)} free, but this operation requires ${formatBytes(needsBytes + RESERVE_BYTES)}`,
+    });
+};
+
+/** Has `build` create an image under a temporary name, and then renames it. Ceph never renames over another image. */
+const publishImage = async (
+  context: ImageContext,
+  { name, needsBytes = 0 }: Pick<NewDisk, 'name' | 'needsBytes'>,
+  build: (temporaryName: string) => Promise<void>,
+): Promise<void> => {
+  const { ceph } = context;
+  if ((await readInfo(context, name)) !== null) return;
+  await requireSpace(context, needsBytes);
+  const temporaryName = `${INCOMPLETE_PREFIX}${Math.floor(context.nowMs())}-${randomHex(8)}`;
+  const temporary = ceph.toSpec(temporaryName);
+  try {
+    await build(temporaryName);
+    if (/^image-.+@/.test(name)) await ceph.rbd(['snap', 'create', `${temporary}@${BASE_SNAPSHOT}`]);
+    await ceph.rbd(['rename', temporary, ceph.toSpec(name)]);
+  } catch (error) {
+    // An image that cannot be deleted now is deleted by a later sweep.
+    await discardImage(context, temporaryName).catch(() => undefined);
+    // Another node may have created the same volume concurrently.
+    if ((await readInfo(context, name).catch(() => null)) === null) throw error;
+  }
+};
+
+const toSizeOption = (bytes: number): string => `--size=${Math.ceil(bytes / SECTOR_BYTES) * SECTOR_BYTES}B`;
+
+/** Enlarges a volume that is smaller than `sizeBytes`. */
+export const growImage = async (context: ImageContext, name: string, sizeBytes: number): Promise<void> => {
+  if (((await readInfo(context, name))?.size ?? 0) < sizeBytes)
+    await context.ceph.rbd(['resize', '--no-progress', toSizeOption(sizeBytes), context.ceph.toSpec(name)]);
+};
+
+/** Implements `PoolDriver.createDisk`. */
+export const createImage = (context: ImageContext, disk: NewDisk, signal: AbortSignal): Promise<void> =>
+  publishImage(context, disk, async (name) => {
+    const { rbd, toSpec, getPath } = context.ceph;
+    if (disk.base) {
+      // Clone format 2 does not require a protected snapshot.
+      await rbd(['clone', '--rbd-default-clone-format=2', `${toSpec(disk.base.name)}@${BASE_SNAPSHOT}`, toSpec(name)]);
+      await growImage(context, name, disk.sizeBytes);
+    } else await rbd(['create', toSizeOption(disk.sizeBytes), `--object-size=${OBJECT_BYTES}B`, toSpec(name)]);
+    await disk.fill?.({ path: getPath(name), format: 'raw' });
+    signal.throwIfAborted();
+  });
+
+/** Copies a volume within its pool, without its snapshots. The copy is a clone of the same base image. */
+export const copyImage = async (
+  context: ImageContext,
+  { from, to }: { readonly from: string; readonly to: string },
+  signal: AbortSignal,
+): Promise<void> =>
+  publishImage(context, { name: to, needsBytes: (await describeImage(context, from))?.sizeBytes }, async (name) => {
+    const { rbd, toSpec } = context.ceph;
+    const options = { signal, timeoutMs: LONG_TIMEOUT_MS };
+    await rbd(['deep', 'cp', '--no-progress', '--rbd-default-clone-format=2', toSpec(from), toSpec(name)], options);
+    await rbd(['snap', 'purge', '--no-progress', toSpec(name)], options);
+  });

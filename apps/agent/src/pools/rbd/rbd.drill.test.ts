@@ -1,0 +1,79 @@
+import { poolCalls, volumeCalls } from '@quorate/core/compute/pool-calls';
+import { testRbdPoolCall } from '@quorate/core/compute/rbd';
+import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { hasCeph, startTestCeph, type TestCeph } from '@quorate/qemu/testing/ceph';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { openPoolNode, testVms, testVolumes } from '../../testing/pool-suite';
+import { createCephTools } from './ceph-tools';
+
+describe.runIf(hasCeph)('an RBD pool', { timeout: 120_000 }, () => {
+  let ceph: TestCeph;
+  const pool = { name: 'ceph', type: 'rbd', path: 'vms/tenant' } as const;
+  const open = () => openPoolNode(pool, () => ceph.connection);
+  const unusable = (reason: string) => ({ code: 'POOL_UNUSABLE', message: expect.stringContaining(reason) });
+  beforeAll(async () => {
+    ceph = await startTestCeph();
+    await ceph.run('rbd', 'namespace', 'create', pool.path);
+  }, 180_000);
+  afterAll(() => ceph?.stop());
+
+  testVolumes(open);
+  testVms(open);
+
+  it('takes a snapshot of a VM that also has a disk in a directory', async () => {
+    const { call, createVm, newVolume, boot, attach } = await open();
+    const vm = await createVm();
+    const volume = { ...newVolume(), pool: { name: 'local', type: 'dir', path: null } } as const;
+    await call(volumeCalls.create, { volume, sizeBytes: 2 ** 20, base: null });
+    vm.spec.disks.push({ volume, sizeBytes: 2 ** 20, image: null });
+    await (await boot(vm)).type('CW', 'disk 1');
+    const snapshot = await call(vmCalls.snapshot, { ...vm, name: 'mixed' });
+    await call(vmCalls.define, { ...vm, spec: { ...vm.spec, snapshots: [snapshot] } });
+    await call(vmCalls.revert, { ...vm, ...snapshot });
+    await (await attach(vm)).type('C', 'count 2');
+  });
+
+  it('does not start a VM without HA while another node runs it', async () => {
+    const first = await open();
+    const second = await open();
+    const vm = await first.createVm();
+    const terminal = await first.boot(vm);
+    await expect(second.call(vmCalls.start, vm)).rejects.toMatchObject({ code: 'IN_USE' });
+    await terminal.type('CW', 'disk 1');
+  });
+
+  it('explains why the settings of a pool do not work', async () => {
+    const { call } = await open();
+    const reader = await ceph.createUser('no-blocklist', 'allow r');
+    const expectFailure = (changes: object, reason: string, path: string = pool.path) =>
+      expect(
+        call(testRbdPoolCall, { pool: { ...pool, path }, connection: { ...ceph.connection, ...changes } }),
+      ).rejects.toMatchObject(unusable(reason));
+    await Promise.all([
+      expectFailure({ secret: reader.secret }, 'Ceph rejected the user or its key'),
+      expectFailure({ secret: 'Z'.repeat(40) }, 'Ceph rejected the user or its key'),
+      expectFailure({ monitors: ['127.0.0.1:1'] }, 'no Ceph monitor responded'),
+      expectFailure(reader, 'lacks a required permission'),
+      expectFailure({}, 'does not exist', 'missing'),
+      expectFailure({}, 'does not exist', 'vms/missing'),
+    ]);
+    const withoutPackages = createCephTools(pool, '/nonexistent', () => ({ conf: '', user: '' }));
+    await expect(withoutPackages.rbd(['ls'])).rejects.toMatchObject(unusable('rbd is not installed'));
+  });
+
+  it('fails starts and health checks while Ceph is frozen, and loses no write of a running guest', async () => {
+    const { call, createVm, boot } = await open();
+    const terminal = await boot(await createVm());
+    const stopped = await createVm();
+    ceph.signal('SIGSTOP');
+    onTestFinished(() => ceph.signal('SIGCONT'));
+    await terminal.type('CW', 'count 1');
+    await Promise.all([
+      expect(call(poolCalls.health, { pool })).rejects.toMatchObject(unusable('respond')),
+      expect(call(vmCalls.start, stopped)).rejects.toMatchObject(unusable('respond')),
+    ]);
+    expect(terminal.text()).not.toContain('disk 1');
+    ceph.signal('SIGCONT');
+    await terminal.type('D', 'disk 1\r\ndisk 1');
+  });
+});

@@ -1,0 +1,56 @@
+// Tests the replica's decisions about RBD pools with stubbed nodes. The drill `ceph` uses real ones.
+import { CreatePoolInputSchema } from '@quorate/core/api/pools';
+import { describe, expect, it, vi } from 'vitest';
+import type { PoolsDeps } from './deps';
+import { serveCephConnections, verifyRbdPool } from './rbd';
+
+const { signal } = new AbortController();
+const connection = { monitors: ['10.0.0.5'], user: 'quorate', secret: `${'A'.repeat(38)}==` };
+const pool = {
+  place: { name: 'ceph', type: 'rbd' as const, path: 'vms' },
+  nodes: ['n1'],
+  ceph: { fsid: 'first', monitors: connection.monitors, user: connection.user },
+};
+
+const setUp = ({ replica = '0.4.0', node = '0.4.0', fsid = 'first' }) => {
+  const handle = vi.fn();
+  const deps = {
+    observer: { feed: { get: () => ({ members: [{ name: 'r1', quorateVersion: replica }] }) } },
+    nodes: async () => [{ name: 'n1', quorateVersion: node }],
+    links: { call: async () => ({ fsid }), handle },
+    gate: { pass: () => signal },
+    clusterKey: () => ({ cipher: { decrypt: () => connection.secret } }),
+    store: { pools: { get: async () => ({ value: pool }), read: async () => ({ all: () => [{ value: pool }] }) } },
+  } as unknown as PoolsDeps;
+  return { deps, handle };
+};
+
+describe('RBD pools', () => {
+  it.each([
+    [{ replica: '0.3.2' }, 'r1 runs 0.3.2'],
+    [{ node: '0.3.2' }, 'on these nodes: n1'],
+    [{ fsid: 'second' }, "do not belong to the pool's Ceph cluster"],
+    [{}, 'already used by storage pool ceph'],
+  ])('are rejected with %o: %s', async (cluster, message) => {
+    const request = { ...pool, place: { ...pool.place, name: 'other' }, changes: connection };
+    await expect(verifyRbdPool(setUp(cluster).deps, request, signal)).rejects.toThrow(message);
+  });
+
+  it('give their key only to their own nodes', async () => {
+    const { deps, handle } = setUp({});
+    serveCephConnections(deps);
+    const request = (node: string) => handle.mock.calls[0]?.[1]({ pool: 'ceph' }, { node, signal });
+    expect(await request('n1')).toEqual(connection);
+    await expect(request('n2')).rejects.toMatchObject({ code: 'NOT_FOUND' });
+  });
+
+  it('accept no settings that would add an option to a configuration file or a command', () => {
+    const isValid = (ceph: object, path = 'vms') =>
+      CreatePoolInputSchema.strict().safeParse({ ...pool.place, nodes: ['n1'], path, ceph: { ...connection, ...ceph } })
+        .success;
+    expect(isValid({})).toBe(true);
+    expect([isValid({ monitors: ['a\nlog_file=/x'] }), isValid({ user: 'a]' }), isValid({}, '--help')]).not.toContain(
+      true,
+    );
+  });
+});

@@ -1,0 +1,96 @@
+/** Verifies the connection settings of Ceph RBD pools, encrypts their keys, and gives the keys to the pools' nodes. */
+import type { EditPoolInput } from '@quorate/core/api/pools';
+import {
+  type CephConnection,
+  cephConnectionRequest,
+  cephSecretContext,
+  testRbdPoolCall,
+} from '@quorate/core/compute/rbd';
+import { AppError } from '@quorate/core/errors/app-error';
+import { findMembersWithoutFeature, requireFeature } from '@quorate/core/versions/features';
+import { withTimeout } from '@quorate/kit/abort';
+import { formatNames, listPools, type PoolsDeps, poolNotFoundError } from './deps';
+import { withNodeName } from './probe';
+import type { PoolRecord } from './store';
+
+/** The fields that only the record of an RBD pool has. */
+export type CephFields = Pick<PoolRecord, 'ceph' | 'encryptedSecret'>;
+type RbdPool = Pick<PoolRecord, 'place' | 'nodes'> & CephFields;
+
+const TEST_TIMEOUT_MS = 25_000;
+
+const requireCipher = ({ clusterKey }: PoolsDeps) => {
+  const key = clusterKey();
+  if (key !== null) return key.cipher;
+  throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not have the cluster key' });
+};
+
+/** Returns a pool's stored settings, with the given changes. */
+const resolveConnection = (deps: PoolsDeps, pool: RbdPool, changes: EditPoolInput['ceph'] = {}): CephConnection => ({
+  monitors: changes.monitors ?? pool.ceph?.monitors ?? [],
+  user: changes.user ?? pool.ceph?.user ?? '',
+  secret:
+    changes.secret ??
+    requireCipher(deps)
+      .decrypt(pool.encryptedSecret ?? '', cephSecretContext(pool.place.name))
+      .toString(),
+});
+
+/** Registers the request with which a node fetches the key of one of its pools. */
+export const serveCephConnections = (deps: PoolsDeps): void =>
+  deps.links.handle(cephConnectionRequest, async ({ pool: name }, { node, signal }) => {
+    const pool = (await deps.store.pools.get(name, deps.gate.pass(signal)))?.value;
+    if (pool?.ceph === undefined || !pool.nodes.includes(node)) throw poolNotFoundError(name);
+    return resolveConnection(deps, pool);
+  });
+
+const requireSupport = async (deps: PoolsDeps, nodes: readonly string[], signal: AbortSignal): Promise<void> => {
+  requireFeature('rbd-pools', deps.observer.feed.get().members);
+  const versions = (await deps.nodes(signal)).map(({ name, quorateVersion }) => ({ name, version: quorateVersion }));
+  const old = findMembersWithoutFeature('rbd-pools', versions).filter(({ name }) => nodes.includes(name));
+  if (old.length > 0)
+    throw new AppError('CONFLICT', {
+      message: `RBD pools require Quorate 0.4.0 on these nodes: ${formatNames(old.map(({ name }) => name))}`,
+      hint: 'Upgrade the nodes, or leave them out of the pool.',
+    });
+};
+
+/**
+ * Tests a new or changed RBD pool on `nodes`, and returns the fields for its record. The nodes store nothing.
+ *
+ * @throws AppError `POOL_UNUSABLE`, `NODE_UNREACHABLE`, `CLUSTER_KEY_MISSING`, or `CONFLICT` if a version is too old,
+ *   if the settings lead to another Ceph cluster, or if another storage pool uses the same Ceph pool.
+ */
+export const verifyRbdPool = async (
+  deps: PoolsDeps,
+  { changes, ...pool }: RbdPool & { readonly changes: EditPoolInput['ceph'] },
+  signal: AbortSignal,
+): Promise<CephFields> => {
+  const { place, nodes } = pool;
+  await requireSupport(deps, nodes, signal);
+  const connection = resolveConnection(deps, pool, changes);
+  const options = { signal: withTimeout(signal, TEST_TIMEOUT_MS) };
+  const test = (node: string) =>
+    withNodeName(node, deps.links.call({ node, call: testRbdPoolCall }, { pool: place, connection }, options));
+  const results = await Promise.all(nodes.map(test));
+  const fsid = pool.ceph?.fsid ?? results[0]?.fsid ?? '';
+  const strayNodes = nodes.filter((_, index) => results[index]?.fsid !== fsid);
+  if (strayNodes.length > 0)
+    throw new AppError('CONFLICT', {
+      message: `on ${formatNames(strayNodes)}, the monitors do not belong to the pool's Ceph cluster ${fsid}`,
+      hint: 'Check the addresses of the monitors. To use another Ceph cluster, create another storage pool.',
+    });
+  const duplicate = (await listPools(deps, signal)).find(
+    (other) => other.place.name !== place.name && other.place.path === place.path && other.ceph?.fsid === fsid,
+  );
+  if (duplicate !== undefined)
+    throw new AppError('CONFLICT', {
+      message: `Ceph pool ${place.path} is already used by storage pool ${duplicate.place.name}`,
+      hint: 'Choose another Ceph pool or an RBD namespace.',
+    });
+  const { secret, ...settings } = connection;
+  return {
+    ceph: { fsid, ...settings },
+    encryptedSecret: requireCipher(deps).encrypt(secret, cephSecretContext(place.name)),
+  };
+};

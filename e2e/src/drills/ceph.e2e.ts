@@ -1,0 +1,283 @@
+/**
+ * Runs VMs in a real Ceph. The fencing tests freeze a whole node, wait for the failover, and then thaw only QEMU, so
+ * that nothing except Ceph can stop the old guest. The tiny guest's keys C, W and D count, write and read a number.
+ */
+import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { closeSync, openSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
+import path from 'node:path';
+import { ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
+import { hasCeph, startTestCeph, type TestCeph } from '@quorate/qemu/testing/ceph';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { findCommand, readDocumentedCommands } from '../documents/commands';
+import { createNodeHosts, createVmHelpers, type NodeHost } from '../harness/node-host';
+import { isAlive, sendSignal } from '../harness/processes';
+import { expectSuccess } from '../harness/run-command';
+import { useCluster } from '../harness/test-cluster';
+import { cutPower, hasQemu, sendQmpCommand } from '../harness/vm-processes';
+
+const POLL = { timeout: 60_000, interval: 250 };
+/** Longer than a client that is not blocklisted needs to take over the lock of an image. */
+const LOCK_TAKEOVER_MS = 35_000;
+const config = { node: { heartbeat: '2s', lease: '10s' } };
+
+const getVmDir = (pid: number): string => readlinkSync(`/proc/${pid}/cwd`);
+const readConsole = (pid: number): string => readFileSync(path.join(getVmDir(pid), 'console.log'), 'utf8');
+
+/** Types on the serial console of a QEMU process without its agent, and waits for the expected output. */
+const type = async (pid: number, keys: string, expected: string): Promise<void> => {
+  const before = readConsole(pid).length;
+  const fd = openSync(getVmDir(pid), 'r');
+  const socket = connect(`/proc/self/fd/${fd}/serial.sock`);
+  const getOutput = () => readConsole(pid).slice(before);
+  try {
+    await once(socket.resume(), 'connect');
+    // The guest echoes this character once it has booted.
+    await expect.poll(() => socket.write('~') && getOutput(), POLL).toContain('~');
+    socket.write(keys);
+    await expect.poll(getOutput, POLL).toContain(expected);
+  } finally {
+    socket.destroy();
+    closeSync(fd);
+  }
+};
+
+describe.runIf(hasCeph && hasQemu())('Ceph RBD pools', { timeout: 240_000 }, () => {
+  const getCluster = useCluster('ceph', { count: 1, founders: 1, block: 213, config });
+  const nodeHosts = createNodeHosts();
+  const hosts = new Map<string, NodeHost>();
+  let ceph: TestCeph;
+  const replica = () => getCluster().replica(0);
+  const api = () => createVmHelpers(replica());
+  const getHost = (name: string) => hosts.get(name) as NodeHost;
+  const tryCli = (args: string) => replica().quorate(args.split(' '), { timeoutMs: 120_000 });
+  const cli = async (args: string) => expectSuccess(args, await tryCli(args)).stdout;
+  const waitForNodes = () => Promise.all([...hosts.keys()].map((name) => api().waitForNodeState(name, 'ready')));
+  const waitForPid = async (name: string, node?: string): Promise<number> => {
+    await expect
+      .poll(() => api().vm(name), POLL)
+      .toMatchObject({ state: 'running', task: null, ...(node && { node }) });
+    return (await api().vm(name)).pid ?? 0;
+  };
+  const create = async (name: string, options: object = {}): Promise<number> => {
+    await waitForNodes();
+    await api().task('create', {
+      name,
+      node: 'a',
+      pool: 'ceph',
+      image: 'tiny',
+      memoryBytes: 2 ** 24,
+      nics: [],
+      ...options,
+    });
+    return waitForPid(name);
+  };
+  const remove = (name: string) => api().task('delete', { name, confirm: name });
+  const toKeyOptions = ({ user, secret }: TestCeph['connection']): string => {
+    const file = path.join(getCluster().dir, 'operator.keyring');
+    writeFileSync(file, `[client.${user}]\n\tkey = ${secret}\n`);
+    return `--ceph-user client.${user} --ceph-key-file ${file}`;
+  };
+  const listImages = async (vm: string) =>
+    (await ceph.run('rbd', 'ls', ceph.pool)).split('\n').filter((image) => image.includes(`${vm}-`));
+  const listClients = async (vm: string): Promise<string[]> => {
+    const statuses = await Promise.all(
+      (await listImages(vm)).map((image) => ceph.run('rbd', 'status', `${ceph.pool}/${image}`)),
+    );
+    return statuses.join().match(/(?<=watcher=)\S+/g) ?? [];
+  };
+  /** Freezes node a with its VMs and watchdogs. Returns a function that thaws the node and waits until it is clean. */
+  const freezeNode = (qemus: readonly number[]) => {
+    const host = getHost('a');
+    const pids = [...host.watchdogPids(), ...qemus];
+    host.agent().signal('SIGSTOP');
+    for (const pid of pids) sendSignal(pid, 'SIGSTOP');
+    const thaw = (): void => {
+      host.agent().signal('SIGCONT');
+      for (const pid of pids) sendSignal(pid, 'SIGCONT');
+    };
+    onTestFinished(thaw);
+    return async (): Promise<void> => {
+      thaw();
+      await expect.poll(() => qemus.some(isAlive), POLL).toBe(false);
+      await waitForNodes();
+    };
+  };
+
+  afterAll(() => nodeHosts.close().finally(() => ceph?.stop()));
+
+  it('creates a pool', async () => {
+    ceph = await startTestCeph();
+    await getCluster().bootstrap();
+    for (const name of ['a', 'b']) hosts.set(name, await nodeHosts.add(getCluster(), name));
+    await waitForNodes();
+    const documented = findCommand(readDocumentedCommands(), 'quorate pool create ceph').slice('quorate '.length);
+    await cli(documented.replace(/10\.0\.0\.5 .*/, `${ceph.connection.monitors} ${toKeyOptions(ceph.connection)}`));
+  });
+
+  it('fencing: no write of a thawed guest reaches Ceph, whether it had written or only read', async () => {
+    const writer = await create('writer', { ha: true });
+    await type(writer, 'CCW', 'disk 2');
+    await create('reader', { ha: true, node: 'b' });
+    await cli('vm migrate reader --node a --live-only');
+    await cli('vm disk add reader 16M');
+    const reader = await waitForPid('reader', 'a');
+    await type(reader, 'CCD', 'disk 0');
+    const clients = [...(await listClients('writer')), ...(await listClients('reader'))];
+    expect(clients.length).toBeGreaterThanOrEqual(3);
+
+    const frozenAtMs = Date.now();
+    const thawNode = freezeNode([writer, reader]);
+    const failOver = async (name: string, oldPid: number, stored: number): Promise<void> => {
+      const pid = await waitForPid(name, 'b');
+      const runningMs = Date.now() - frozenAtMs;
+      await type(pid, 'DCW', `disk ${stored}\r\ncount 1\r\ndisk 1`);
+      process.stderr.write(
+        `${name}: running ${runningMs} ms and first write ${Date.now() - frozenAtMs} ms after the freeze\n`,
+      );
+      sendSignal(oldPid, 'SIGCONT');
+      await type(oldPid, 'CW', 'count 3');
+      // The write of the lock's former owner fails. The write of the other client may wait for the lock indefinitely.
+      const untilMs = Date.now() + LOCK_TAKEOVER_MS;
+      const isSettled = async () => Date.now() > untilMs || (await sendQmpCommand(getVmDir(oldPid))) === 'io-error';
+      await expect.poll(isSettled, POLL).toBe(true);
+      expect(readConsole(oldPid)).not.toContain('disk 3');
+      await type(pid, 'D', 'disk 1');
+    };
+    await Promise.all([failOver('writer', writer, 2), failOver('reader', reader, 0)]);
+    const blocklist = await ceph.run('ceph', 'osd', 'blocklist', 'ls');
+    for (const client of clients)
+      expect(Number.parseInt(blocklist.split(`${client} `)[1] ?? '', 10)).toBeGreaterThan(new Date().getFullYear() + 3);
+    await thawNode();
+    for (const name of ['writer', 'reader']) {
+      await type(await waitForPid(name, 'b'), 'DCW', 'disk 1\r\ncount 2\r\ndisk 2');
+      await remove(name);
+    }
+  });
+
+  it('fencing: without the blocklist, the thawed guest overwrites the disk (control experiment)', async () => {
+    const oldPid = await create('control', { ha: true });
+    await type(oldPid, 'CC', 'count 2');
+    await ceph.run('rados', '-p', ceph.pool, 'rm', `quorate.clients.${(await api().vm('control')).id.slice(0, 2)}`);
+    const thawNode = freezeNode([oldPid]);
+    const pid = await waitForPid('control', 'b');
+    await type(pid, 'CW', 'disk 1');
+    sendSignal(oldPid, 'SIGCONT');
+    await type(oldPid, 'CW', 'disk 3');
+    await type(pid, 'D', 'disk 3');
+    await thawNode();
+    await api().task('stop', { name: 'control', force: true });
+  });
+
+  it('fencing: a VM does not start until its old client is blocklisted', async () => {
+    const setMonitorCaps = (caps: string) =>
+      ceph.run('ceph', 'auth', 'caps', 'client.quorate', 'mon', caps, 'osd', `profile rbd pool=${ceph.pool}`);
+    const oldPid = await create('blocked', { ha: true });
+    await setMonitorCaps('allow r');
+    const thawNode = freezeNode([oldPid]);
+    await expect
+      .poll(() => api().vm('blocked'), POLL)
+      .toMatchObject({ node: 'b', pid: null, detail: expect.stringContaining('failed to blocklist') });
+    await setMonitorCaps('profile rbd');
+    await type(await waitForPid('blocked', 'b'), 'CW', 'disk 1');
+    await thawNode();
+    await remove('blocked');
+  });
+
+  it('moves a VM between a directory and Ceph, live and stopped', async () => {
+    await type(await create('mover', { pool: 'local', tpm: true, cloudInit: { user: 'ada' } }), 'CW', 'disk 1');
+    for (const [index, target] of ['b --pool ceph', 'a', 'b --pool local'].entries()) {
+      await cli(`vm migrate mover --live-only --node ${target}`);
+      await type(await waitForPid('mover'), 'DCW', `disk ${index + 1}\r\ncount ${index + 2}\r\ndisk ${index + 2}`);
+    }
+    await cli('vm stop mover');
+    await cli('vm migrate mover --node a --pool ceph');
+    expect((await listImages('mover')).join()).toMatch(/disk0.*seed.*tpm/);
+    await cli('vm snapshot create mover kept');
+    expect((await tryCli('vm migrate mover --pool local')).stderr).toContain('snapshots cannot be copied');
+    await api().task('deleteSnapshot', { name: 'mover', snapshot: 'kept' });
+    await cli('vm migrate mover --node b --pool local');
+    await cli('vm start mover');
+    await type(await waitForPid('mover'), 'D', 'disk 4');
+    await expect.poll(() => listImages('mover'), POLL).toEqual([]);
+    await remove('mover');
+  });
+
+  it('moves a running VM with UEFI into, within and out of Ceph', async () => {
+    await create('uefi', { pool: 'local', firmware: 'uefi', memoryBytes: 2 ** 27 });
+    for (const target of ['b --pool ceph', 'a', 'b --pool local'])
+      await cli(`vm migrate uefi --live-only --node ${target}`);
+    await waitForPid('uefi', 'b');
+    await remove('uefi');
+  });
+
+  it('clones a VM, saves it as an image, and scans the pool', async () => {
+    await type(await create('golden'), 'CW', 'disk 1');
+    await cli('vm stop golden');
+    await cli('vm clone golden twin --start');
+    await type(await waitForPid('twin'), 'D', 'disk 1');
+    await cli('image create template --vm golden');
+    await type(await create('child', { image: 'template', node: 'b' }), 'D', 'disk 1');
+    await ceph.run('rbd', 'create', '--size=1M', `${ceph.pool}/foreign`);
+    expect(await cli('pool scan ceph --wait')).toContain('1 new, 0 missing');
+    await Promise.all(['golden', 'twin', 'child'].map(remove));
+    await cli('image delete template --yes');
+    expect(await ceph.run('rbd', 'ls', ceph.pool)).not.toMatch(/golden|twin|child|template/);
+  });
+
+  it('backs up a running and a stopped VM, and restores it', async () => {
+    const pid = await create('saved', { tpm: true, cloudInit: { user: 'ada' } });
+    const backUp = (option: string) => cli(`vm backup create saved --node b --pool local${option}`);
+    await backUp(' --no-verify');
+    await type(pid, 'CCW', 'disk 2');
+    await backUp('');
+    await type(pid, 'CW', 'disk 3');
+    await cli('vm stop saved');
+    await backUp(' --no-verify');
+    const [stopped, running] = ListVmBackupsOutputSchema.parse(await replica().query('vmBackups.list', {})).backups;
+    expect(running).toMatchObject({ isIncremental: true });
+    await cli(`vm backup restore ${stopped?.id} --name restored --pool ceph --start`);
+    await type(await waitForPid('restored'), 'D', 'disk 3');
+    await cli(`vm backup restore ${running?.id} --in-place --start --yes`);
+    await type(await waitForPid('saved'), 'D', 'disk 2');
+    await Promise.all(['saved', 'restored'].map(remove));
+    expect(await listImages('saved')).toEqual([]);
+  });
+
+  it('key: a VM starts after a reboot of its node while no replica runs', async () => {
+    const pid = await create('rebooted');
+    const dir = getVmDir(pid);
+    await type(pid, 'CW', 'disk 1');
+    await replica().stop();
+    getHost('a').agent().signal('SIGKILL');
+    await getHost('a').agent().exited;
+    await cutPower(getHost('a').dir);
+    getHost('a').start();
+    await expect.poll(() => sendQmpCommand(dir), POLL).toBe('running');
+    await type(
+      Number(readFileSync(path.join(dir, 'qemu.pid'), 'utf8')),
+      'DCCW',
+      'disk 1\r\ncount 1\r\ncount 2\r\ndisk 2',
+    );
+    await ceph.run('ceph', 'auth', 'rm', 'client.quorate');
+    replica().start();
+    await replica().waitReady({ timeoutMs: POLL.timeout });
+  });
+
+  it('key: a revoked key fails a health check, can be replaced, and is stored only in its configuration files', async () => {
+    const readStatus = async () => JSON.stringify(await replica().query('cluster.status', undefined));
+    await expect.poll(readStatus, POLL).toContain('Ceph rejected the user or its key');
+    const next = await ceph.createUser('next');
+    expect(await cli(`pool set ceph ${toKeyOptions(next)}`)).toContain('client.next');
+    await expect.poll(readStatus, POLL).not.toContain('POOL_UNUSABLE');
+    const pid = await create('rekeyed');
+    await type(pid, 'CW', 'disk 1');
+    const outputs = [readFileSync(`/proc/${pid}/cmdline`, 'utf8'), await cli('pool show ceph -o json')];
+    expect(outputs.join()).not.toContain(next.secret);
+    // This covers the logs, the nodes' records, and etcd's data with its jobs and audit entries.
+    const args = ['-rlF', '-D', 'skip', '-e', next.secret, '-e', ceph.connection.secret];
+    const files = spawnSync('grep', args, { cwd: getCluster().dir, encoding: 'utf8' }).stdout.trim().split('\n');
+    expect(files.sort()).toEqual(['a/node/ceph/ceph.conf', 'b/node/ceph/ceph.conf', 'operator.keyring']);
+  });
+});
