@@ -3,7 +3,7 @@
  * the restored disks, and the pool must contain no other volume of the VM.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdirSync, readdirSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { VmTaskSchema } from '@quorate/core/api/vms';
 import { afterAll, describe, expect, it } from 'vitest';
@@ -72,7 +72,7 @@ describe.skipIf(!hasQemu())('restore in place', { timeout: 180_000 }, () => {
     for (const name of ['node-a', 'node-b']) await helpers().waitForNodeState(name, 'ready');
     mkdirSync(poolPath());
     await helpers().createSharedPool('nas', { path: poolPath(), nodes: ['node-a', 'node-b'] });
-    await runCli('vm create web --image tiny --memory 16M --disk 32M --ha --node node-a --network none --no-start');
+    await runCli('vm create web --image tiny --memory 16M --disk 32M --ha --node node-a --user ada --no-start');
     await runCli('vm disk create web 32M');
     await fillDisks(BACKED_UP);
     backupId = JSON.parse(await runCli('vm backup create web --node node-b --no-verify --json')).id;
@@ -112,8 +112,11 @@ describe.skipIf(!hasQemu())('restore in place', { timeout: 180_000 }, () => {
     expect((await replica().quorate(['job', 'retry', jobId])).stderr).toContain('restore --in-place');
   });
 
-  it('restores and starts the VM on another node after its node is lost', async () => {
+  it('restores and starts the VM on another node after its node and its volumes are lost', async () => {
     await node.kill();
+    const files = readdirSync(poolPath()).filter((name) => name.startsWith('web-'));
+    expect(files).toContainEqual(expect.stringContaining('seed'));
+    for (const name of files) rmSync(poolPath(name));
     await expect.poll(() => helpers().getNodeState('node-a'), POLL).not.toBe('ready');
     await runCli(`vm backup restore ${backupId} --in-place --start --yes`);
     expect(await helpers().vm('web')).toMatchObject({ node: 'node-b', state: 'running', ha: true });

@@ -1,5 +1,6 @@
 // Implements `quorate vm backup restore --in-place`.
 
+import { VmBackupSchema } from '@quorate/core/api/vm-backups';
 import { RestoreInPlacePlanSchema } from '@quorate/core/api/vm-restore-in-place';
 import { describeDiskChange } from '@quorate/core/compute/describe-disk-change';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -44,10 +45,14 @@ export const restoreInPlace = async (session: Session, id: string, options: InPl
   // A request that cannot succeed is sent unconfirmed, so that the user sees the error without a prompt.
   const shouldPrompt = !yes && isStopped && (snapshots.length === 0 || deleteSnapshots === true);
   if (shouldPrompt) {
+    const { verification } = await client.request(VmBackupSchema, (api, callOptions) =>
+      api.vmBackups.get.query({ id }, callOptions),
+    );
     const lines = [
       ...disks.map(describeDiskChange),
       ...snapshots.map((name) => `Snapshot ${name} will be deleted.`),
       ...warnings.map(({ message }) => message),
+      ...(verification?.outcome === 'failed' ? ['Warning: This backup failed verification.'] : []),
     ];
     if (!session.isJson) session.terminal.err(`${lines.join('\n')}\n`);
     await confirm(session, {

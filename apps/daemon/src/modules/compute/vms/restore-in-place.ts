@@ -5,7 +5,8 @@
 import type { RestoreSource } from '@quorate/core/api/vm-backups';
 import type { RestoreInPlaceInput, RestoreInPlacePlan } from '@quorate/core/api/vm-restore-in-place';
 import type { VmChange, VmTask } from '@quorate/core/api/vms';
-import { getOwnedVolumes, includesVolume, type VmSpec } from '@quorate/core/compute/vm';
+import { volumeCalls } from '@quorate/core/compute/pool-calls';
+import { getOwnedVolumes, includesVolume, type VmSpec, type Volume, VolumeSchema } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { findMembersWithoutFeature, requireFeature } from '@quorate/core/versions/features';
@@ -13,6 +14,7 @@ import { randomHex } from '@quorate/kit/ids';
 import { z } from 'zod';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
+import { writeNewSeed } from './cloud-init';
 import type { VmsDeps } from './deps';
 import { hasLostItsNode, planOnAnotherNode } from './failover';
 import { createOperationFactory, type Plan } from './operation';
@@ -42,6 +44,8 @@ const PayloadSchema = z.object({
   backup: z.string(),
   allowUnauthenticated: z.boolean(),
   volumeSuffix: z.string(),
+  /** The volume that replaces a lost cloud-init seed, or null. */
+  seed: VolumeSchema.nullable(),
   start: z.boolean(),
 });
 /** Limits the size of a VM's record while its node cannot delete volumes. */
@@ -164,7 +168,21 @@ const planTask = async (deps: VmsDeps, { record, template, input }: Request, sig
   const { id: backup, start, allowUnauthenticated = false } = input;
   const withoutStart = { memoryBytes: 0, nics: [], ignoresRules: true };
   await cluster.place({ ...getRequirements(spec), pools, node, ...(start ? {} : withoutStart) });
-  return { ...stopped, payload: { backup, allowUnauthenticated, volumeSuffix, start }, warnings };
+  const seed = await planSeed(deps, { record: stopped.record, template, volumeSuffix }, signal);
+  return { ...stopped, payload: { backup, seed, allowUnauthenticated, volumeSuffix, start }, warnings };
+};
+
+/** Returns a new volume for the seed if the VM's seed is lost, because the VM could not start without it. */
+const planSeed = async (
+  { links }: VmsDeps,
+  { record: { spec, node }, template, volumeSuffix }: Omit<Request, 'input'> & { readonly volumeSuffix: string },
+  signal: AbortSignal,
+): Promise<Volume | null> => {
+  if (spec.seed === null) return null;
+  const { sizeBytes } = await links.call({ node, call: volumeCalls.inspect }, { volume: spec.seed }, { signal });
+  if (sizeBytes !== null) return null;
+  const format = template.includesSeed ? 'qcow2' : 'raw';
+  return { pool: spec.seed.pool, name: `${spec.name}-${spec.id.slice(0, 8)}-seed-${volumeSuffix}.${format}`, format };
 };
 
 const restoreAndSwitch = async (
@@ -176,15 +194,20 @@ const restoreAndSwitch = async (
   const { node } = record;
   const source = { id: payload.backup, allowUnauthenticated: payload.allowUnauthenticated };
   const template = await deps.backups.getVmTemplate(source, run.signal);
-  const { spec, volumes } = planRestoredSpec(record.spec, template, payload.volumeSuffix);
+  const { seed, volumeSuffix } = payload;
+  const planned = planRestoredSpec(record.spec, template, volumeSuffix);
+  const spec = { ...planned.spec, seed: seed ?? record.spec.seed };
+  const volumes = [...planned.volumes, ...(seed === null ? [] : [seed])];
   await updateTaskRecord(deps, { name: spec.name, run }, (current) => {
     const { restoreVolumes = [] } = current;
     if (restoreVolumes.some(({ jobId }) => jobId === run.id)) return current;
-    const entry = { jobId: run.id, node, volumes: [...volumes], deleteUntilMs: null };
+    const entry = { jobId: run.id, node, volumes, deleteUntilMs: null };
     return { ...current, restoreVolumes: [...restoreVolumes, entry] };
   });
   deps.failpoint('restore-in-place.recorded');
   await deps.backups.restoreDisks({ ...source, node, volumes }, run);
+  if (seed !== null && !template.includesSeed)
+    await writeNewSeed({ ...task, record: { ...record, spec } }, { user: null });
   deps.failpoint('restore-in-place.written');
   await requireNotRunningElsewhere(deps, record, run.signal);
   // The fencing token of this call makes the node reject a delayed start.
@@ -215,6 +238,7 @@ const switchVolumes = async (
     const put = store.put({
       ...current,
       spec,
+      lost: undefined,
       task: { ...task, isDone: true },
       change: { id: jobId, generation: metadata.generation + 1, power: null, state: 'pending', error: null },
       restoreVolumes: restoreVolumes.map((entry) =>
