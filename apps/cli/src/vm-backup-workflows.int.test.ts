@@ -4,10 +4,13 @@ import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { killQemusUnder } from '@quorate/agent/testing/test-node';
+import type { VmBackupPolicy } from '@quorate/core/api/vm-backup-policies';
+import type { VmBackup } from '@quorate/core/api/vm-backups';
 import type { Vm } from '@quorate/core/api/vms';
 import { createApiHelpers } from '@quorate/daemon/main/testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from '@quorate/daemon/main/testing/local-replica';
 import { installedQemu } from '@quorate/qemu/testing/installed';
+import { installedRestic } from '@quorate/restic/testing/installed';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { runCommand } from './testing/run-command';
 
@@ -49,11 +52,23 @@ const listDiskFiles = (vm: string) =>
     .flatMap((pool) => readdirSync(join(root, pool)))
     .filter((name) => name.includes(`${vm}-`) && name.includes('disk'));
 
-describe.skipIf(installedQemu === null)('VM backup workflows', () => {
+describe.skipIf(installedQemu === null || installedRestic === null)('VM backup workflows', () => {
   beforeAll(async () => {
     root = mkdtempSync(join(tmpdir(), 'quorate-pools-'));
     replica = await createLocalReplica('127.0.143.77', 'n1');
-    await replica.serve({ node: { enabled: true, accel: 'tcg' }, vms: { quota_disk_bytes: 1_024 * MIB } });
+    // Nothing listens at this endpoint.
+    const s3 = {
+      endpoint: 'http://127.0.143.77:9',
+      bucket: 'backups',
+      access_key_id: 'test',
+      secret_access_key: 'test',
+      path_style: true,
+    };
+    await replica.serve({
+      workers: { backup: { s3 } },
+      node: { enabled: true, accel: 'tcg' },
+      vms: { quota_disk_bytes: 1_024 * MIB },
+    });
     await waitForReadyNodes(1);
     for (const pool of ['fast', 'slow', 'vault']) {
       mkdirSync(join(root, pool));
@@ -64,6 +79,111 @@ describe.skipIf(installedQemu === null)('VM backup workflows', () => {
     if (replica) killQemusUnder(replica.dataDir);
     await replica?.remove();
     rmSync(root, { recursive: true, force: true });
+  });
+
+  describe('backup policies', () => {
+    const YEARLY = ['--cron', '0 3 1 1 *'];
+    const DESTINATION = '--node n1 --pool vault --no-verify';
+    const getPolicy = (name: string): Promise<VmBackupPolicy> => jsonOf(`vm backup policy show ${name}`);
+    const listBackupIds = async (policy: string | null): Promise<string[]> =>
+      ((await jsonOf('vm backup list shop')).backups as VmBackup[])
+        .filter((backup) => backup.policy === policy)
+        .map(({ id }) => id);
+    const pauseAndWait = async (name: string): Promise<void> => {
+      await outputOf(`vm backup policy pause ${name}`);
+      await expect.poll(() => outputOf('job list --queue machines'), POLL).not.toMatch(/running|queued|retrying/);
+      await expect.poll(async () => (await getPolicy(name)).status.lastRun?.pending, POLL).toBe(0);
+    };
+    const withUnmountedVault = async (use: () => Promise<void>): Promise<void> => {
+      renameSync(join(root, 'vault'), join(root, 'unmounted'));
+      await use().finally(() => renameSync(join(root, 'unmounted'), join(root, 'vault')));
+    };
+
+    it('saves nothing if the destination or the schedule is invalid', async () => {
+      const create = `vm backup policy create bad --all-vms ${DESTINATION}`;
+      await withUnmountedVault(async () => expect(await errorOf(create, ...YEARLY)).toContain('POOL_UNUSABLE'));
+      expect(await errorOf(create, '--cron', '0 3 31 2 *')).toContain('INVALID_INPUT');
+      expect(await errorOf(`${create} --zone Mars/Olympus`, ...YEARLY)).toContain('Mars/Olympus');
+      expect(await jsonOf('vm backup policy list')).toEqual({ policies: [] });
+      expect((await jsonOf('schedule list')).schedules).toEqual([]);
+    });
+
+    it('saves nothing if the object store is unreachable', EXTENDED, async () => {
+      const error = await errorOf('vm backup policy create bad --all-vms --to object-store', ...YEARLY);
+      expect(error).toContain('the policy was not saved');
+      expect(await jsonOf('vm backup policy list')).toEqual({ policies: [] });
+    });
+
+    it('backs up the matching VMs on schedule, and reports the other VMs', async () => {
+      await createVm('shop', '--label', 'env=prod');
+      await createVm('scratch');
+      expect(await errorOf('vm backup policy create far --all-vms --to node', ...YEARLY)).toContain(
+        'NODE_UNSCHEDULABLE',
+      );
+      const created = await outputOf(
+        `vm backup policy create often -l env=prod --keep-last 1 ${DESTINATION}`,
+        '--cron',
+        '* * * * * *',
+      );
+      expect(created).toMatch(/VMs +shop\n/);
+      expect((await jsonOf('vm backup status --without policy')).vms).toMatchObject([{ name: 'scratch' }]);
+      await expect.poll(async () => (await getPolicy('often')).status.lastRun, POLL).not.toBeNull();
+      await pauseAndWait('often');
+
+      expect((await getPolicy('often')).status).toMatchObject({
+        nextRunAt: null,
+        lastRun: { succeeded: 1, failed: 0 },
+      });
+      expect(await listBackupIds('often')).toHaveLength(1);
+      expect(await outputOf('vm backup status --without backup')).toMatch(
+        /scratch +none +none\nVMs: 2 total, 1 without a backup, 2 without a policy/,
+      );
+      expect(await errorOf('schedule delete vm-backup-policy.often --yes')).toContain('cannot be changed directly');
+    });
+
+    it('applies its retention only in scheduled runs, and only to scheduled backups', EXTENDED, async () => {
+      const scheduled = await listBackupIds('often');
+      await backUp('shop');
+      expect(await outputOf('vm backup policy run often')).toContain('1 succeeded');
+      expect(await listBackupIds('often')).toEqual(scheduled);
+
+      await outputOf('vm backup policy resume often');
+      await expect.poll(() => listBackupIds('often'), POLL).not.toContain(scheduled[0]);
+      await pauseAndWait('often');
+      expect(await listBackupIds('often')).toHaveLength(1);
+      expect(await listBackupIds(null)).toHaveLength(2);
+    });
+
+    it(
+      'reports a failed run, and can be paused but not edited while its destination is unavailable',
+      EXTENDED,
+      async () => {
+        await withUnmountedVault(async () => {
+          expect(await errorOf('vm backup policy run often')).toContain('the backup of VM shop failed');
+          expect(await errorOf('vm backup policy set often --keep-last 9')).toContain('POOL_UNUSABLE');
+          expect(await outputOf('vm backup policy pause often')).toMatch(/Retention +last 1\n[\s\S]*1 of 1 failed/);
+        });
+      },
+    );
+
+    it('is edited and labeled as a resource, and is deleted with its schedule', EXTENDED, async () => {
+      const { resourceVersion, generation } = (await getPolicy('often')).metadata;
+      await outputOf('vm backup policy label often team=ops');
+      await outputOf('vm backup policy set often --keep-daily 5 --zone Asia/Tokyo', ...YEARLY);
+      expect(await jsonOf('resource show vm-backup-policy often')).toMatchObject({
+        metadata: { labels: { team: 'ops' }, generation: generation + 1 },
+        spec: { selector: 'env=prod', retention: { newest: 1, daily: 5 }, verify: false, isPaused: true },
+      });
+      await expect(mutate('vmBackupPolicies.update', { name: 'often', spec: {}, resourceVersion })).rejects.toThrow(
+        'another request',
+      );
+      expect((await jsonOf('vm backup policy resume often')).status.nextRunAt).toContain('-12-31T18:00:00');
+
+      await outputOf('vm backup policy delete often --yes');
+      expect((await jsonOf('schedule list')).schedules).toEqual([]);
+      expect(await listBackupIds('often')).toHaveLength(1);
+      expect(await outputOf('audit list')).toMatch(/vmBackupPolicies\.delete +often/);
+    });
   });
 
   describe('restore in place', () => {

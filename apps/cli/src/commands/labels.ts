@@ -2,7 +2,9 @@
 
 import {
   type ApiResourceKind,
+  getKindCommand,
   RESOURCE_NOUNS,
+  RESOURCE_ROUTERS,
   ResourceSchema,
   UpdateResourceInputSchema,
 } from '@quorate/core/api/resources';
@@ -50,8 +52,8 @@ export const defineLabelCommand =
     const noun = RESOURCE_NOUNS[kind];
     const role = kind === 'pool' || kind === 'network' ? ' Requires the admin role.' : '';
     return defineCommand('label', `Change the labels or the description of the specified ${noun}.${role}`, [
-      `quorate ${kind} label ${example} env=prod team=web`,
-      `quorate ${kind} label ${example} team- --description "Used by the shop"`,
+      `${getKindCommand(kind)} label ${example} env=prod team=web`,
+      `${getKindCommand(kind)} label ${example} team- --description "Used by the shop"`,
     ])
       .argument(`<${kind}>`, `name of the ${noun}`)
       .argument('[labels...]', 'KEY=VALUE sets a label, and KEY- removes a label')
@@ -68,7 +70,7 @@ export const defineLabelCommand =
           const request = { name, labels, description, resourceVersion };
           const input = validateInput(UpdateResourceInputSchema, request, `${kind} label`);
           const resource = await (await session.connect()).request(ResourceSchema, (api, callOptions) =>
-            api.resources[`${kind}s`].update.mutate(input, callOptions),
+            api.resources[RESOURCE_ROUTERS[kind]].update.mutate(input, callOptions),
           );
           const result = formatLabels(resource.metadata.labels) || 'none';
           printResult(session, resource, () => `Updated ${noun} ${name}. Labels: ${result}\n`);

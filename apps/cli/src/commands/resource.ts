@@ -6,7 +6,9 @@ import {
   type ListResourcesOutput,
   ListResourcesOutputSchema,
   NamedResourceSchema,
+  pluralizeKind,
   RESOURCE_NOUNS,
+  RESOURCE_ROUTERS,
   ResourceKindSchema,
   ResourceSchema,
 } from '@quorate/core/api/resources';
@@ -25,7 +27,7 @@ const findReady = ({ status }: ApiResource) => status.conditions.find(({ type })
 
 const formatResources = (kind: ApiResourceKind, page: ListResourcesOutput, { terminal }: Session): string => {
   const unreadable = page.unreadable.map((name) => `The record of ${sanitizeLine(name)} cannot be read.\n`).join('');
-  if (page.items.length === 0) return `No ${RESOURCE_NOUNS[kind]}s found.\n${unreadable}`;
+  if (page.items.length === 0) return `No ${pluralizeKind(RESOURCE_NOUNS[kind])} found.\n${unreadable}`;
   const rows = formatTable<ApiResource>(
     [
       { title: 'NAME', cell: ({ metadata }) => metadata.name },
@@ -56,7 +58,7 @@ const listCommand: CommandFactory = (run) =>
         await printPages(session, options, {
           read: (page) =>
             client.request(ListResourcesOutputSchema, (api, callOptions) =>
-              api.resources[`${kind}s`].list.query({ ...page, selector }, callOptions),
+              api.resources[RESOURCE_ROUTERS[kind]].list.query({ ...page, selector }, callOptions),
             ),
           merge: (previous, next) => ({ ...next, items: [...previous.items, ...next.items] }),
           view: (page) => formatSelected(formatResources(kind, page, session), page.items.length, selector),
@@ -76,7 +78,7 @@ const showCommand: CommandFactory = (run) =>
         const kind = ResourceKindSchema.parse(argument);
         const input = validateInput(NamedResourceSchema, { name }, 'resource show');
         const resource = await (await session.connect()).request(ResourceSchema, (api, callOptions) =>
-          api.resources[`${kind}s`].get.query(input, callOptions),
+          api.resources[RESOURCE_ROUTERS[kind]].get.query(input, callOptions),
         );
         printResult(session, resource, () => stringify(resource).split('\n').map(sanitizeLine).join('\n'));
       }),

@@ -21,6 +21,7 @@ import type { Session } from '../session';
 import { formatBytes, formatTimeAgo } from '../view/format';
 import { formatKeyValues, formatTable, sanitizeLine } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { vmBackupPolicyCommand, vmBackupStatusCommand } from './vm-backup-policy';
 import { formatLocation, repositoryCommand } from './vm-backup-repository';
 import { createInPlaceOption, type InPlaceOptions, restoreInPlace } from './vm-restore-in-place';
 import { followTask, NO_WAIT_OPTION, runTask, type TaskOptions, VM_ARGUMENT, YES_OPTION } from './vm-task';
@@ -339,6 +340,8 @@ export const vmBackupCommand = defineCommandGroup(
     copyCommand,
     scanCommand,
     deleteCommand,
+    vmBackupStatusCommand,
+    vmBackupPolicyCommand,
     repositoryCommand,
   ],
 );

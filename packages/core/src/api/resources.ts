@@ -1,6 +1,6 @@
 /**
- * API schemas for resources: the form `{kind, metadata, spec, status}` that VMs, nodes, storage pools, images and
- * networks share.
+ * API schemas for resources: the form `{kind, metadata, spec, status}` that VMs, nodes, storage pools, images,
+ * networks and VM backup policies share.
  */
 import { z } from 'zod';
 import { compileSelector, LabelSelectorSchema } from '../resources/label-selector';
@@ -14,7 +14,7 @@ import {
   MetadataSchema,
 } from '../resources/metadata';
 
-export const ResourceKindSchema = z.enum(['vm', 'node', 'pool', 'image', 'network']);
+export const ResourceKindSchema = z.enum(['vm', 'node', 'pool', 'image', 'network', 'vm-backup-policy']);
 export type ApiResourceKind = z.infer<typeof ResourceKindSchema>;
 /** The name of each kind in messages. */
 export const RESOURCE_NOUNS = {
@@ -23,7 +23,22 @@ export const RESOURCE_NOUNS = {
   pool: 'storage pool',
   image: 'image',
   network: 'network',
+  'vm-backup-policy': 'VM backup policy',
 } as const satisfies Record<ApiResourceKind, string>;
+/** The name of each kind's router in `resources`. */
+export const RESOURCE_ROUTERS = {
+  vm: 'vms',
+  node: 'nodes',
+  pool: 'pools',
+  image: 'images',
+  network: 'networks',
+  'vm-backup-policy': 'vmBackupPolicies',
+} as const satisfies Record<ApiResourceKind, string>;
+
+/** Returns the plural of a kind or of its noun. */
+export const pluralizeKind = (text: string): string => `${text.replace(/y$/, 'ie')}s`;
+/** Returns the CLI command that manages a kind, such as "quorate pool". */
+export const getKindCommand = (kind: ApiResourceKind): string => `quorate ${kind.replaceAll('-', ' ')}`;
 
 export const ResourceSchema = z.object({
   kind: ResourceKindSchema,

@@ -156,6 +156,9 @@ const KINDS = {
   'compute/catalogs': {
     refusal: 'names a server that new VMs trust; check its URL, and use "quorate image catalog set" instead',
   },
+  'compute/vm-backup-policies': {
+    refusal: 'has a destination that must be checked; use "quorate vm backup policy create" instead',
+  },
   'compute/deleted': { is: 'own' },
   'compute/turn': { is: 'own' },
   'compute/nodes': {

@@ -34,7 +34,10 @@ export type ComputeFacts = {
   SITE_BACKUP_INCOMPLETE: readonly { readonly kind: 'file' | 'image'; readonly name: string }[];
   VM_BACKUP_FAILED: readonly { readonly vm: string; readonly reason: string }[];
   /** `dueAtMs` is the first time of the schedule since which the VM has not been backed up. */
-  VM_BACKUP_OVERDUE: readonly { readonly vm: string; readonly schedule: string; readonly dueAtMs: number }[];
+  VM_BACKUP_OVERDUE: readonly ({ readonly vm: string; readonly dueAtMs: number } & (
+    | { readonly schedule: string }
+    | { readonly policy: string }
+  ))[];
 };
 
 const MAX_NAMED = 5;
@@ -150,10 +153,11 @@ export const computeMessages = {
   VM_BACKUP_OVERDUE: (vms) => ({
     severity: 'warning',
     title: `${countVms(vms, 'is', 'are')} overdue for a scheduled backup.`,
-    why: 'A backup schedule was due more than six hours ago, and no backup of the VM has been created since then.',
+    why: 'A backup policy or schedule was due more than six hours ago, and has not backed up the VM since then.',
     evidence: describeFirst(
       vms,
-      ({ vm, schedule, dueAtMs }) => `${vm} was due at ${formatTime(dueAtMs)} (schedule ${schedule})`,
+      ({ vm, dueAtMs, ...source }) =>
+        `${vm} was due at ${formatTime(dueAtMs)} (${'policy' in source ? `policy ${source.policy}` : `schedule ${source.schedule}`})`,
     ),
     remedy: `Run "quorate job list --kind vm.backup" to see whether the jobs fail or wait. To back up the VM now, run "quorate vm backup create ${toVmArgument(vms)}".`,
     subject: null,

@@ -19,6 +19,8 @@ export type KindRule = {
   readonly queue?: (typeof SYSTEM_QUEUES)[number];
   /** The command that creates these jobs together with a record. They cannot be enqueued or scheduled directly. */
   readonly command?: string;
+  /** The command that manages the schedules of this kind. Such a schedule cannot be changed directly. */
+  readonly scheduleCommand?: string;
   /**
    * True if the job destroys data or a guest's running state. It cannot be retried manually, because the request may be
    * stale.
@@ -68,6 +70,11 @@ export const BUILT_IN_KINDS = {
   'vm.delete-snapshot': { ...COMPUTE, command: 'quorate vm snapshot delete', isDestructive: true },
   'vm.move': { ...COMPUTE, command: 'quorate vm migrate' },
   'vm.delete': { ...COMPUTE, command: 'quorate vm delete', isDestructive: true },
+  'vm.backup-policy': {
+    ...COMPUTE,
+    command: 'quorate vm backup policy run',
+    scheduleCommand: 'quorate vm backup policy',
+  },
   'vm.backup': COMPUTE,
   'vm.backup-prove': COMPUTE,
   'vm.backup-scan': COMPUTE,

@@ -66,6 +66,22 @@ export const requireChangeKind = (caller: JobCaller, kind: string): void =>
   requirePermission(caller, getKindPermission(kind), `the job kind ${kind}`);
 
 /**
+ * Checks that the caller may replace, pause, resume or delete a schedule of this kind.
+ *
+ * @throws AppError `FORBIDDEN` if the caller lacks the required role or scope.
+ * @throws AppError `INVALID_INPUT` if the schedule belongs to another resource.
+ */
+export const requireChangeSchedule = (caller: JobCaller, kind: string): void => {
+  requireChangeKind(caller, kind);
+  const command = builtInRule(kind)?.scheduleCommand;
+  if (command === undefined) return;
+  throw new AppError('INVALID_INPUT', {
+    message: `a schedule of the kind ${kind} cannot be changed directly`,
+    hint: `Use "${command}", or the corresponding page of the dashboard.`,
+  });
+};
+
+/**
  * Checks that the caller may pause, resume, drain or limit a queue. Controlling a system queue affects all of its
  * kinds, so the caller needs the permissions of each.
  *

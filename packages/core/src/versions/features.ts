@@ -29,6 +29,8 @@ export const features = {
   'vm-restore-in-place': '0.4.0',
   /** Site restores: an older replica would try to restart an HA VM whose disks have not been restored yet. */
   'site-restore': '0.4.0',
+  /** VM backup policies: an older replica would skip the ticks of their schedules. */
+  'vm-backup-policies': '0.4.0',
   /** One HA lease per node: an older replica would revoke the whole lease when one VM stops. */
   'node-lease': '0.4.0',
   /** Editing labels and descriptions: an older replica could overwrite an edit with an outdated copy of the record. */

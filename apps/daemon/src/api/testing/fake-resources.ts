@@ -42,4 +42,5 @@ export const fakeResources = (): ApiServices['resources'] => ({
   pool: fakeKind('pool', 'shared'),
   image: fakeKind('image', 'debian-13'),
   network: fakeKind('network', 'office'),
+  'vm-backup-policy': fakeKind('vm-backup-policy', 'nightly'),
 });

@@ -29,6 +29,7 @@ import { fakeSite } from './fake-site';
 import { fakeSshKeys } from './fake-ssh-keys';
 import { fakeStorage } from './fake-storage';
 import { fakeUpgrade } from './fake-upgrade';
+import { fakeVmBackupPolicies } from './fake-vm-backup-policies';
 import { fakeVms } from './fake-vms';
 
 export const quorum: QuorumReport = {
@@ -176,6 +177,7 @@ const fakeFeatureServices = (record: RecordCall) =>
     sshKeys: fakeSshKeys(),
     consoles: fakeConsoles(),
     ...fakeStorage(),
+    vmBackupPolicies: fakeVmBackupPolicies(),
     imageCatalogs: fakeImageCatalogs(),
     nodes: fakeNodes(),
     resources: fakeResources(),

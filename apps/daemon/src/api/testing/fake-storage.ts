@@ -221,7 +221,11 @@ export const fakeVmBackups = (hasSampleData = false, job = defaultJob): ApiServi
     return id;
   };
   if (hasSampleData) {
-    addBackup('gone', { place: { kind: 'object-store', isEncrypted: true }, verification: null });
+    addBackup('gone', {
+      place: { kind: 'object-store', isEncrypted: true },
+      policy: 'nightly',
+      verification: { ...verification(false, 'the test VM showed no activity'), outcome: 'inconclusive' },
+    });
     addBackup('web1', { verification: verification(false, 'disk 0 does not match its SHA-256 checksum') });
     addBackup('web1');
     addBackup('unsigned', {

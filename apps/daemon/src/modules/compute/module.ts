@@ -6,6 +6,7 @@ import type { SnapshotService } from '../backup/snapshots/service';
 import type { ClusterModule } from '../cluster/module';
 import type { DataModule } from '../data/module';
 import type { JobsModule } from '../jobs/module';
+import { startVmBackupPoliciesService } from './backup-policies/service';
 import { createVmBackupsService } from './backups/service';
 import { createCatalogsService } from './catalogs/service';
 import { createConsolesService } from './consoles/service';
@@ -30,6 +31,7 @@ type ComputeContext = ContextOf<
   | typeof createVmBackupsService
   | typeof startVmsService
   | typeof startSiteService
+  | typeof startVmBackupPoliciesService
   | typeof startComputeHealth
 > &
   Pick<SnapshotContext, 'backupPolicy' | 'paths'>;
@@ -79,6 +81,8 @@ export const startComputeModule = (
     queue,
   });
 
+  const policies = startVmBackupPoliciesService(context, { queue, checkDestination: backups.checkDestination });
+
   // Listing, draining and deleting nodes depend on all the services above.
   const { backupsOn } = backups;
   const nodesApi = createNodesApi({
@@ -115,19 +119,13 @@ export const startComputeModule = (
     directory: context.paths.scans,
     clock: context.clock,
   });
+  const kinds = [pools, catalogs, backups, vms, site].flatMap((service) => service.kinds);
   return {
     nodeApi: nodes.endpoints,
     // A cluster that is known to have no nodes has no VMs, and does not need to load the VM cache.
     metricsText: async () =>
       nodes.last()?.length === 0 ? '' : (await Promise.all([vms.metricsText(), backups.metricsText()])).join(''),
-    jobKinds: withDirectoryScans([
-      directoryScan,
-      ...pools.kinds,
-      ...catalogs.kinds,
-      ...backups.kinds,
-      ...vms.kinds,
-      ...site.kinds,
-    ]),
+    jobKinds: withDirectoryScans([directoryScan, policies.kind, ...kinds]),
     services: {
       consoles: createConsolesService(context, links),
       imageCatalogs: catalogs.api,
@@ -137,6 +135,7 @@ export const startComputeModule = (
       pools: pools.pools,
       resources: createResourceRegistry(context, store),
       site: site.api,
+      vmBackupPolicies: policies.api,
       sshKeys,
       vmBackupRepositories: backups.repositoriesApi,
       vmBackups: backups.api,

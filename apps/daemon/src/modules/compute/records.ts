@@ -1,4 +1,5 @@
 import type { RecordDecoders } from '../../platform/store/record-decoders';
+import { vmBackupPolicyCodec } from './backup-policies/store';
 import { repositoryCodec, vmBackupCodec } from './backups/store';
 import { catalogCodec } from './catalogs/store';
 import { networkRulesCodec } from './networks/rules-store';
@@ -19,5 +20,6 @@ export const computeRecords = {
   'compute/images': imageCodec.decode,
   'compute/nodes': nodeCodec.decode,
   'compute/ssh-keys': sshKeysCodec.decode,
+  'compute/vm-backup-policies': vmBackupPolicyCodec.decode,
   'compute/vms': vmCodec.decode,
 } satisfies RecordDecoders;

@@ -1,4 +1,5 @@
 import { t } from '../../platform/rpc/init';
+import { vmBackupPoliciesRouter } from './backup-policies/router';
 import { vmBackupRepositoriesRouter, vmBackupsRouter } from './backups/router';
 import { imageCatalogsRouter } from './catalogs/router';
 import { networksRouter } from './networks/router';
@@ -22,6 +23,7 @@ export const computeRoutes = {
   nodes: nodesRouter,
   networks: networksRouter,
   site: siteRouter,
+  vmBackupPolicies: vmBackupPoliciesRouter,
   sshKeys: sshKeysRouter,
   resources: resourcesRouter,
 };

@@ -3,8 +3,10 @@ import { isDeepStrictEqual } from 'node:util';
 import {
   type ApiResource,
   type ApiResourceKind,
+  getKindCommand,
   type ListResourcesInput,
   type ListResourcesOutput,
+  pluralizeKind,
   RESOURCE_NOUNS,
   type ResourceChanges,
   type UpdateResourceInput,
@@ -158,7 +160,7 @@ const getBuiltInMetadata = (name: string): Metadata => ({
 const throwNotFound = (kind: ApiResourceKind, name: string): never => {
   throw new AppError('NOT_FOUND', {
     message: `${RESOURCE_NOUNS[kind]} ${name} does not exist`,
-    hint: `Run "quorate ${kind} list" to list the ${RESOURCE_NOUNS[kind]}s.`,
+    hint: `Run "${getKindCommand(kind)} list" to list the ${pluralizeKind(RESOURCE_NOUNS[kind])}.`,
     data: { name },
   });
 };

@@ -19,6 +19,7 @@ import { fakeNodes } from '../fake-nodes';
 import { fakeServices } from '../fake-services';
 import { fakeBackupRepositories, fakeImages, fakePools, fakeVmBackups } from '../fake-storage';
 import { upgradeStatus } from '../fake-upgrade';
+import { fakeVmBackupPolicies } from '../fake-vm-backup-policies';
 import { fakeVms } from '../fake-vms';
 import { createFakeBackups } from './backups';
 import { createFakeBrowse } from './browse';
@@ -122,6 +123,7 @@ export const startFakeReplica = async (options: FakeReplicaOptions): Promise<Fak
     vmBackups: fakeVmBackups(hasSampleData),
     vms: fakeVms(hasSampleData),
     nodes: fakeNodes(hasSampleData),
+    vmBackupPolicies: fakeVmBackupPolicies(hasSampleData),
     duties: fakeDuties(status, (duties) => cluster.setFacts({ duties })),
     ...records.ports,
     ...users.ports,

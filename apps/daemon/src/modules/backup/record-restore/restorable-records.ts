@@ -8,7 +8,7 @@ import { compareFields } from '@quorate/core/browse/compare-fields';
 import { getRecordKind, type RestorableKind } from '@quorate/core/browse/kinds';
 import { getUnrestorableReason, isRestorableKind } from '@quorate/core/browse/restorable';
 import { AppError } from '@quorate/core/errors/app-error';
-import { effectiveQueue } from '@quorate/core/jobs/built-in-kinds';
+import { builtInRule, effectiveQueue } from '@quorate/core/jobs/built-in-kinds';
 import { type JobCaller, requireChangeKind, requireControlQueue } from '@quorate/core/jobs/job-access';
 import type { KeyValue } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
@@ -106,6 +106,10 @@ const evaluateSchedule: Evaluator = ({ snapshot, live }, { nowMs, mark }) => {
   const { value: fromBackup } = scheduleCodec.decode(snapshot);
   if (keys.schedule(fromBackup.name) !== snapshot.key) return rejected('contains a name that does not match its key');
   const current = live && tryDecode(scheduleCodec, live);
+  const command = [fromBackup, current]
+    .map((record) => record && builtInRule(record.job.kind)?.scheduleCommand)
+    .find(Boolean);
+  if (command) return rejected(`belongs to another resource; use "${command}" instead`);
   const fields = changedFields(live, current && pickScheduleSettings(current), pickScheduleSettings(fromBackup));
   if (fields === null) return { action: 'equal' };
   const keepsProgress =

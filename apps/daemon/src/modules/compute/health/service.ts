@@ -10,6 +10,9 @@ import { coalesce } from '@quorate/kit/coalesce';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import type { WithJobsStores } from '../../jobs/stores';
+import { readBackupSchedules, readLatestBackups } from '../backup-policies/coverage';
+import { findOverduePolicyVms } from '../backup-policies/overdue';
+import { createPoliciesStore } from '../backup-policies/store';
 import { getVmBackupIndex } from '../backups/backup-index';
 import { describeLocation } from '../backups/locations';
 import { createRepositoriesStore } from '../backups/store';
@@ -17,7 +20,7 @@ import type { KnownPool } from '../pools/deps';
 import { createVmsStore, type VmsStore } from '../vms/store';
 import { findCapacityProblems } from './capacity';
 import { createPoolMonitor } from './pool-monitor';
-import { findOverdueBackups, findVmProblems, isActiveBackupSchedule } from './vm-problems';
+import { findOverdueBackups, findVmProblems } from './vm-problems';
 
 type HealthContext = Pick<
   ServiceContext,
@@ -122,21 +125,35 @@ const findCorruptRepositories = async ({ resources }: HealthContext, signal: Abo
 const findWatchdogFailures = (nodes: readonly NodeInfo[]): ComputeFacts['NODE_WATCHDOG_FAILED'] =>
   nodes.flatMap(({ name, isAlive, watchdogFailure: reason }) => (isAlive && reason ? [{ node: name, reason }] : []));
 
-/** Creates the function that finds overdue backups. It reads the backup records only if a backup schedule exists. */
+/** Creates the function that finds overdue backups. It reads the backup records only if a policy or schedule exists. */
 const createOverdueFinder = ({ clock, resources, stores }: HealthContext, { cache }: VmsStore) => {
   const backups = getVmBackupIndex(resources);
   return async (signal: AbortSignal): Promise<ComputeFacts['VM_BACKUP_OVERDUE']> => {
     if (cache.all().length === 0) return [];
-    // The store omits the content of large schedules, and the payload of a VM backup is small.
-    const schedules = (await stores.schedules.all(signal))
-      .flatMap((found) => (typeof found === 'string' ? [] : (found.stored?.value ?? [])))
-      .filter(isActiveBackupSchedule);
-    if (schedules.length === 0) return [];
-    const latestBackupsMs = new Map<string, number>();
-    for (const { vmId, takenAtMs, phase, isAuthenticated } of await backups.list(signal))
-      if (phase === 'kept' && isAuthenticated)
-        latestBackupsMs.set(vmId, Math.max(takenAtMs, latestBackupsMs.get(vmId) ?? 0));
+    const [schedules, policies] = await Promise.all([
+      readBackupSchedules(stores.schedules, signal),
+      createPoliciesStore(resources).read(signal),
+    ]);
+    if (schedules.length + policies.all().length === 0) return [];
+    const latest = await readLatestBackups(backups, signal);
+    const nowMs = clock.now();
+    const latestBackupsMs = new Map([...latest].map(([id, byPolicy]) => [id, Math.max(...byPolicy.values())]));
     const getVm = (name: string) => cache.get(name)?.value.spec;
-    return findOverdueBackups(schedules, { nowMs: clock.now(), getVm, latestBackupsMs });
+    const vms = cache.all().map(({ name, metadata: { labels }, value: { spec } }) => ({
+      name,
+      labels,
+      createdAt: spec.createdAt,
+      backups: latest.get(spec.id),
+    }));
+    const overdue = [
+      ...findOverdueBackups(schedules, { nowMs, getVm, latestBackupsMs }),
+      ...policies
+        .all()
+        .flatMap(({ name, value }) =>
+          findOverduePolicyVms({ ...value, lastRun: policies.status(name).report }, vms, nowMs),
+        ),
+    ];
+    // The health check counts VMs, so each VM is listed once.
+    return [...new Map(overdue.map((entry) => [entry.vm, entry])).values()];
   };
 };

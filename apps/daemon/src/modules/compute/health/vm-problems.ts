@@ -6,6 +6,7 @@ import { type ComputeFacts, FAILED_VM_STATES } from '@quorate/core/health/comput
 import { createTicks } from '@quorate/core/schedules/ticks';
 import type { ResourceStatus } from '../../../platform/resources/resource-status';
 import type { ScheduleRecord } from '../../jobs/schedules/store';
+import { CLOCK_TOLERANCE_MS } from '../backup-policies/overdue';
 import { BACKED_UP_CONDITION } from '../backups/store';
 import type { VmRecord, VmReport } from '../vms/store';
 
@@ -46,12 +47,8 @@ type BackupHistory = {
   readonly latestBackupsMs: ReadonlyMap<string, number>;
 };
 
-/** Allows for a replica whose clock is slightly behind, so that a backup seems to be older than its tick. */
-const CLOCK_TOLERANCE_MS = 60_000;
-
 /** Returns true for a schedule that creates VM backups and is not paused. */
-export const isActiveBackupSchedule = ({ job, isPaused }: BackupSchedule): boolean =>
-  job.kind === VM_BACKUP_KIND && !isPaused;
+const isActiveBackupSchedule = ({ job, isPaused }: BackupSchedule): boolean => job.kind === VM_BACKUP_KIND && !isPaused;
 
 /**
  * Returns the VMs without a backup since a tick of their schedule that is more than `VM_BACKUP_GRACE_MS` ago. Any

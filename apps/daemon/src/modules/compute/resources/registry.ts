@@ -12,6 +12,7 @@ import { requireFeature } from '@quorate/core/versions/features';
 import type { ServiceContext } from '../../../platform/context';
 import { createResourceApi, type ResourceApi, type ResourceView } from '../../../platform/resources/resource-api';
 import type { Resource } from '../../../platform/resources/resource-store';
+import { createPoliciesStore, toPolicyRun } from '../backup-policies/store';
 import { createNetworksStore, getNetworkSpec } from '../networks/store';
 import type { NodeRecord, NodesStore } from '../nodes/store';
 import { tinyImage } from '../pools/ready-image';
@@ -119,6 +120,14 @@ export const createResourceRegistry = (
         status: deriveStatus(metadata.generation, value.content, getImageReadiness(value)),
       }),
       builtIn: { name: TINY_IMAGE, getView: getTinyImageView },
+    }),
+    'vm-backup-policy': createResourceApi(deps, {
+      kind: 'vm-backup-policy',
+      store: createPoliciesStore(resources),
+      toView: ({ value }, status) => ({
+        spec: value.spec,
+        status: { ...status, report: status.report && toPolicyRun(status.report) },
+      }),
     }),
     network: createResourceApi(deps, {
       kind: 'network',

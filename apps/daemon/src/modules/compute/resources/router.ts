@@ -5,6 +5,7 @@ import {
   ListResourcesInputSchema,
   ListResourcesOutputSchema,
   NamedResourceSchema,
+  pluralizeKind,
   RESOURCE_NOUNS,
   type ResourceChanges,
   ResourceChangesSchema,
@@ -25,12 +26,13 @@ declare module '../../../platform/rpc/services' {
 
 /** Each kind has its own routes, so that the required role is declared and appears in the generated documents. */
 const createKindRouter = (kind: ApiResourceKind, updateRole: 'operator' | 'admin') => {
-  const nouns = `${RESOURCE_NOUNS[kind]}s`;
+  const nouns = pluralizeKind(RESOURCE_NOUNS[kind]);
+  const kinds = pluralizeKind(kind);
   const noun = `${kind === 'image' ? 'an' : 'a'} ${RESOURCE_NOUNS[kind]}`;
-  const rest = { status: 200, tag: 'resources', method: 'GET', path: `/v1/resources/${kind}s/{name}` } as const;
+  const rest = { status: 200, tag: 'resources', method: 'GET', path: `/v1/resources/${kinds}/{name}` } as const;
   return t.router({
     list: viewerProcedure
-      .meta({ rest: { ...rest, path: `/v1/resources/${kind}s`, summary: `List ${nouns} as resources` } })
+      .meta({ rest: { ...rest, path: `/v1/resources/${kinds}`, summary: `List ${nouns} as resources` } })
       .input(ListResourcesInputSchema.strict())
       .output(ListResourcesOutputSchema)
       .query(({ ctx, input, signal }) => ctx.services.resources[kind].list(input, signal ?? ctx.closing)),
@@ -45,7 +47,7 @@ const createKindRouter = (kind: ApiResourceKind, updateRole: 'operator' | 'admin
       .meta({
         rest: {
           ...rest,
-          path: `/v1/resources/watch/${kind}s`,
+          path: `/v1/resources/watch/${kinds}`,
           summary: `Stream changes to ${nouns}, starting with their current state`,
           events: ResourceChangesSchema,
         },
@@ -75,4 +77,5 @@ export const resourcesRouter = t.router({
   pools: createKindRouter('pool', 'admin'),
   images: createKindRouter('image', 'operator'),
   networks: createKindRouter('network', 'admin'),
+  vmBackupPolicies: createKindRouter('vm-backup-policy', 'operator'),
 });

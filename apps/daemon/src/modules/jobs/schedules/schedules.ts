@@ -12,7 +12,7 @@ import { createSearchMatcher, partitionPoint, toSearchText } from '@quorate/core
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { effectiveQueue } from '@quorate/core/jobs/built-in-kinds';
-import { type JobCaller, requireChangeKind, requireCreateJob } from '@quorate/core/jobs/job-access';
+import { type JobCaller, requireChangeSchedule, requireCreateJob } from '@quorate/core/jobs/job-access';
 import { redactPayload } from '@quorate/core/jobs/payload-secrets';
 import { createTicks, nextTicks } from '@quorate/core/schedules/ticks';
 import type { Clock } from '@quorate/kit/clock';
@@ -93,7 +93,7 @@ const putSchedule = async (
   for (;;) {
     const found = await deps.store.find(input.name, signal);
     const old = found?.stored?.value ?? null;
-    if (old !== null) requireChangeKind(actor, old.job.kind);
+    if (old !== null) requireChangeSchedule(actor, old.job.kind);
     const nowMs = deps.clock.now();
     if (old?.edit === etag && idempotency.isRetry) return { before: null, after: toSchedule(old, nowMs) };
     requireMatch(input, old);
@@ -206,7 +206,7 @@ const editSchedule = async (
   const etag = deriveEtag(idempotency.seed('change schedule'));
   for (;;) {
     const stored = await requireSchedule(deps, input.name, signal);
-    requireChangeKind(actor, stored.value.job.kind);
+    requireChangeSchedule(actor, stored.value.job.kind);
     const nowMs = deps.clock.now();
     const before = toSchedule(stored.value, nowMs);
     if (stored.value.edit === etag && idempotency.isRetry) return { before, after: before };
@@ -229,7 +229,7 @@ const removeSchedule = async (
     if (found === null && idempotency.isRetry) return null;
     if (found === null) throw notFoundError(input.name);
     const old = found.stored?.value ?? null;
-    if (old !== null) requireChangeKind(actor, old.job.kind);
+    if (old !== null) requireChangeSchedule(actor, old.job.kind);
     requireMatch(input, old);
     const result = await deps.store.remove(input.name, found.modRevision, { signal });
     if (result.ok) return old === null ? null : toSchedule(old, deps.clock.now());

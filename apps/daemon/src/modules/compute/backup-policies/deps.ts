@@ -1,0 +1,18 @@
+/** The dependency types that the files of the VM backup policy service share. */
+import type { ServiceContext } from '../../../platform/context';
+import type { JobQueue } from '../../jobs/queue/service';
+import type { WithJobsStores } from '../../jobs/stores';
+import type { VmBackupsService } from '../backups/service';
+import type { VmsStore } from '../vms/store';
+import type { PoliciesStore } from './store';
+
+export type PoliciesContext = Pick<ServiceContext, 'clock' | 'etcd' | 'logger' | 'observer' | 'resources' | 'signal'> &
+  WithJobsStores;
+
+export type PoliciesServiceDeps = {
+  readonly queue: Pick<JobQueue, 'jobs' | 'jobFactory'>;
+  readonly checkDestination: VmBackupsService['checkDestination'];
+};
+
+export type PoliciesDeps = PoliciesContext &
+  PoliciesServiceDeps & { readonly store: PoliciesStore; readonly vms: VmsStore };

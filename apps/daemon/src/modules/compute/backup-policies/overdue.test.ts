@@ -1,0 +1,42 @@
+import { describe, expect, it } from 'vitest';
+import { findOverduePolicyVms } from './overdue';
+
+const DUE_MS = Date.parse('2026-01-10T02:00:00Z');
+const HOUR_MS = 3_600_000;
+const spec = { selector: 'env=prod', schedule: { cron: '0 3 * * *', zone: 'Europe/Berlin' }, isPaused: false };
+const policy = { name: 'off-site', spec, activeSinceMs: Date.parse('2026-01-01T00:00:00Z'), lastRun: null };
+const web = {
+  name: 'web',
+  labels: { env: 'prod' },
+  createdAt: '2026-01-01T00:00:00Z',
+  backups: new Map([['off-site', DUE_MS - 24 * HOUR_MS]]),
+};
+const lastRun = { startedAt: new Date(DUE_MS).toISOString(), failed: 0, pendingJobIds: [] };
+
+describe('findOverduePolicyVms', () => {
+  it("reports a VM six hours after the tick in the policy's time zone", () => {
+    expect(findOverduePolicyVms(policy, [web], DUE_MS + 5.9 * HOUR_MS)).toEqual([]);
+    expect(findOverduePolicyVms(policy, [web], DUE_MS + 6.1 * HOUR_MS)).toEqual([
+      { vm: 'web', policy: 'off-site', dueAtMs: DUE_MS },
+    ]);
+  });
+
+  it.each([
+    ['has a backup of the policy', 0, { backups: new Map([['off-site', DUE_MS]]) }],
+    ['has a manual backup', 0, { backups: new Map([[null, DUE_MS]]) }],
+    ['has only a backup of another policy', 1, { backups: new Map([['local', DUE_MS]]) }],
+    ['does not match the selector', 0, { labels: {} }],
+    ['was created after the tick', 0, { createdAt: '2026-01-10T04:00:00Z' }],
+  ])('counts a VM that %s as %i overdue', (_, count, changes) => {
+    expect(findOverduePolicyVms(policy, [{ ...web, ...changes }], DUE_MS + 7 * HOUR_MS)).toHaveLength(count);
+  });
+
+  it.each([
+    ['is paused', 0, { spec: { ...spec, isPaused: true } }],
+    ['was resumed after the tick', 0, { activeSinceMs: DUE_MS + 1 }],
+    ['succeeded before the VM got its label', 0, { lastRun }],
+    ['has a stuck job', 1, { lastRun: { ...lastRun, pendingJobIds: ['job'] } }],
+  ])('counts the VM of a policy that %s as %i overdue', (_, count, changes) => {
+    expect(findOverduePolicyVms({ ...policy, ...changes }, [web], DUE_MS + 7 * HOUR_MS)).toHaveLength(count);
+  });
+});

@@ -1,0 +1,32 @@
+import type { BackupCoverageInput } from '@quorate/core/api/vm-backup-policies';
+import { defineVmJobKind } from '../vm-job';
+import { createVmsStore } from '../vms/store';
+import { getCoverage } from './coverage';
+import type { PoliciesContext, PoliciesDeps, PoliciesServiceDeps } from './deps';
+import { createPolicies } from './policies';
+import { POLICY_RUN_KIND, PolicyRunPayloadSchema, runPolicy, startRunTracker } from './runs';
+import { createPoliciesStore } from './store';
+
+/** Starts the service for VM backup policies, and returns its API and its job kind. See DESIGN.md. */
+export const startVmBackupPoliciesService = (context: PoliciesContext, services: PoliciesServiceDeps) => {
+  const { resources } = context;
+  const deps: PoliciesDeps = {
+    ...context,
+    ...services,
+    store: createPoliciesStore(resources),
+    vms: createVmsStore(resources),
+  };
+  startRunTracker(deps);
+  return {
+    api: {
+      ...createPolicies(deps),
+      coverage: (input: BackupCoverageInput, signal: AbortSignal) => getCoverage(deps, input, signal),
+    },
+    kind: defineVmJobKind({
+      kind: POLICY_RUN_KIND,
+      schema: PolicyRunPayloadSchema,
+      run: (payload, run) => runPolicy(deps, payload, run),
+    }),
+  };
+};
+export type VmBackupPoliciesService = ReturnType<typeof startVmBackupPoliciesService>;
