@@ -111,6 +111,13 @@ export const ALL_PAGES: readonly PageSpec[] = [
     writeAction: { button: /^Scan storage/, role: 'operator' },
   },
   {
+    name: 'vm-backup-policies',
+    path: '/vm-backups?tab=policies',
+    heading: /^VM backups$/,
+    title: /^VM backups · /,
+    writeAction: { button: /^Create policy/, role: 'operator' },
+  },
+  {
     name: 'hosts',
     path: '/nodes',
     heading: /^Nodes$/,

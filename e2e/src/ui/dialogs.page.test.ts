@@ -69,6 +69,7 @@ const DIALOGS: readonly DialogSpec[] = [
   { name: 'machine-edit', path: '/vms?name=db1&tab=snapshots', button: 'Edit…', expectedText: 'Port forwarding' },
   { name: 'machine-figures', path: '/vms?name=db1&tab=metrics', expectedText: "Total for all of the VM's NICs." },
   { name: 'vm-shutdown', path: '/vms?name=db1', button: 'Shut down…', expectedText: 'ACPI shutdown request' },
+  { name: 'vm-backup-policy', path: '/vm-backups?tab=policies&new=1', expectedText: '4 VMs match' },
   { name: 'vm-backup-create', path: '/vms?name=web1&tab=backups', button: 'Back up now…', expectedText: 'Destination' },
   { name: 'vm-import', path: '/vms', button: 'Import VM', expectedText: 'exported from VMware' },
   { name: 'vm-save-image', path: '/vms', menu: ['old', 'Save as image…'], expectedText: 'Name of the image' },

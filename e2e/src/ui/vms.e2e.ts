@@ -8,6 +8,7 @@ import path from 'node:path';
 import type { Page } from '@playwright/test';
 import { ListAuditOutputSchema } from '@quorate/core/api/audit';
 import { ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
+import { VmSchema } from '@quorate/core/api/vms';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { ADMINISTRATOR, readPassword } from '../harness/administrator';
 import { type Browser, chromiumPath, launchBrowser, saveScreenshot } from '../harness/browser';
@@ -188,6 +189,53 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX_IMAGE))(
       await expectPage(page.getByText('Converged: true')).toBeVisible(guestWait);
     });
 
+    it('restores the VM in place', slow, async () => {
+      const getVm = async () => VmSchema.parse(await getCluster().replica(0).query('vms.get', { name: VM_NAME }));
+      const before = await getVm();
+      await selectAction(page, VM_NAME, 'Power off…');
+      await vmsPage.press('Power off');
+      await expectPage(vmsPage.state).toHaveText('stopped', guestWait);
+      await vmsPage.openTab('Backups');
+      await page.getByRole('table', { name: 'Backups' }).getByRole('button').last().click();
+      await page.getByRole('menuitem', { name: 'Restore in place…' }).click();
+      await expectPage(page.getByRole('list', { name: 'Changes' })).toContainText('will be replaced');
+      await saveScreenshot(page, 'first-vm-restore-in-place');
+      await vmsPage.confirm(VM_NAME, 'Restore in place');
+      await expectPage(vmsPage.state).toHaveText('running', guestWait);
+      const after = await getVm();
+      expect(after.id).toBe(before.id);
+      expect(after.disks[0]?.volume).not.toBe(before.disks[0]?.volume);
+    });
+
+    it('creates and runs a backup policy, and checks its repository', slow, async () => {
+      await clickLink('VM backups');
+      await clickLink('Policies');
+      await vmsPage.press('Create policy…');
+      await page.getByLabel('Name').fill('nightly');
+      await expectPage(page.getByText(`1 VM matches: ${VM_NAME}`)).toBeVisible();
+      await page.getByRole('checkbox', { name: /boot test/ }).uncheck();
+      await page.getByLabel('Destination').selectOption('Object store (S3)');
+      await vmsPage.press('Save policy');
+      await expectPage(page.getByRole('dialog')).toContainText(/no object store is configured/i);
+      await page.getByLabel('Destination').selectOption('Automatic');
+      await vmsPage.press('Save policy');
+      await expectPage(page.getByRole('dialog')).toHaveCount(0, guestWait);
+      await selectAction(page, 'nightly', 'Run now');
+      await expectPage(page.getByText('1 succeeded')).toBeVisible(guestWait);
+      await saveScreenshot(page, 'first-vm-backup-policy');
+      await clickLink('Repositories');
+      await page
+        .getByRole('button', { name: /^Check repository/ })
+        .first()
+        .click();
+      await expectPage(page.getByText('intact')).toBeVisible(guestWait);
+      await saveScreenshot(page, 'first-vm-backup-repositories');
+      await clickLink('Site recovery');
+      await expectPage(page.getByRole('link', { name: 'Configure an object store' })).toBeVisible();
+      await clickLink('Coverage');
+      await clickLink(VM_NAME);
+    });
+
     it('deletes the VM after its name is typed, and leaves no QEMU process', slow, async () => {
       await vmsPage.openTab('Events');
       await expectPage(page.getByRole('listitem').first()).toBeVisible();
@@ -205,7 +253,7 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX_IMAGE))(
       await clickLink('Nodes');
       await selectAction(page, backup?.place.kind === 'node' ? backup.place.node : '', 'Delete…');
       await expectPage(page.getByRole('alertdialog')).toContainText(
-        `The node stores the only copy of 1 VM backupAffected VMs: ${VM_NAME}.`,
+        `The node stores the only copy of 2 VM backupsAffected VMs: ${VM_NAME}.`,
       );
       await saveScreenshot(page, 'first-machine-host-with-backup');
     });

@@ -16,7 +16,7 @@ export const PAGE_KEYWORDS: Readonly<Record<string, string>> = {
   '/nodes': 'hosts hypervisors cordon uncordon drain evacuate capacity cpu memory',
   '/storage': 'pools disks volumes scan nfs cephfs datastore',
   '/networks': 'nat bridge subnet port forwarding firewall rules',
-  '/vm-backups': 'restore verify vzdump',
+  '/vm-backups': 'restore verify vzdump policies retention coverage restic repositories site',
   '/replicas': 'etcd members voters learners leader evict promote demote standby witness maintenance control plane',
   '/join': 'invite member token guided',
   '/backups': 'etcd snapshots restore verify browse retention s3',

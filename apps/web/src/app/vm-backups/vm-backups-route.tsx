@@ -1,14 +1,44 @@
 'use client';
 
+import { useSearchParams } from 'next/navigation';
+import { PageTabs } from '../../components/page-tabs';
+import { BackupCoveragePanel, MissingBackupsNotice } from '../../features/vms/backup-coverage-panel';
+import { BackupPoliciesPanel } from '../../features/vms/backup-policies-panel';
+import { BackupRepositoriesPanel } from '../../features/vms/backup-repositories-panel';
+import { SiteRecoveryPanel } from '../../features/vms/site-recovery-panel';
 import { VmBackupsPanel } from '../../features/vms/vm-backups-panel';
 import { AppFrame } from '../app-frame';
 
-/** The VM backups page. */
+const TABS = [
+  { tab: null, href: '/vm-backups', label: 'Backups' },
+  { tab: 'policies', href: '/vm-backups?tab=policies', label: 'Policies' },
+  { tab: 'coverage', href: '/vm-backups?tab=coverage', label: 'Coverage' },
+  { tab: 'repositories', href: '/vm-backups?tab=repositories', label: 'Repositories' },
+  { tab: 'site', href: '/vm-backups?tab=site', label: 'Site recovery' },
+] as const;
+
+/** The VM backups page, with tabs for backups, policies, coverage, repositories and site recovery. */
 export const VmBackupsRoute = () => (
   <AppFrame
     title="VM backups"
-    description="Restore, verify and delete the backups of all VMs, including VMs that were deleted."
+    description="Schedule, verify and restore the backups of all VMs, including deleted VMs."
   >
-    {() => <VmBackupsPanel vm={null} />}
+    {() => <VmBackupsPage />}
   </AppFrame>
 );
+
+const VmBackupsPage = () => {
+  const requestedTab = useSearchParams().get('tab');
+  const current = TABS.find(({ tab }) => tab === requestedTab)?.tab ?? null;
+  return (
+    <>
+      <PageTabs label="VM backups" tabs={TABS.map(({ tab, ...link }) => ({ ...link, isCurrent: tab === current }))} />
+      {current === null && <MissingBackupsNotice />}
+      {current === null && <VmBackupsPanel vm={null} />}
+      {current === 'policies' && <BackupPoliciesPanel />}
+      {current === 'coverage' && <BackupCoveragePanel />}
+      {current === 'repositories' && <BackupRepositoriesPanel />}
+      {current === 'site' && <SiteRecoveryPanel />}
+    </>
+  );
+};

@@ -5,10 +5,10 @@ import { Pause, Pencil, Play, Repeat, Send, Trash2 } from 'lucide-react';
 import { describePayload } from '../../components/jobs/describe-payload';
 import { PageLink } from '../../components/page-link';
 import { RelativeTime, TimeText } from '../../components/time-text';
+import { describeTiming } from '../../lib/describe-timing';
 import { formatPlural } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { StatusLabel } from '../../ui/status-label';
-import { describeTiming } from './describe-timing';
 import { LocalAndUtcTime } from './local-and-utc-time';
 
 export type ScheduleAction = 'edit' | 'run' | 'pause' | 'resume' | 'remove';

@@ -4,9 +4,9 @@ import { CalendarClock } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';
 import { useNow } from '../../components/clock';
 import { FormSegmented, FormText } from '../../components/form/fields';
+import { describeCron } from '../../lib/describe-timing';
 import { formatRelative } from '../../lib/format';
 import { Button } from '../../ui/button';
-import { describeCron } from './describe-timing';
 import { LocalAndUtcTime } from './local-and-utc-time';
 import { previewTicks, type ScheduleDraft } from './schedule-draft';
 

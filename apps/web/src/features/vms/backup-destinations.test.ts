@@ -27,7 +27,7 @@ describe('listBackupDestinations', () => {
       pools: [createPool('local', 'n1'), createPool('nfs', 'n1')],
     });
     expect(destinations).toMatchObject([
-      { input: { to: 'node', node: 'n1', pool: 'nfs' }, isOnSameNode: false },
+      { input: { to: 'node', pool: 'nfs' }, isOnSameNode: false },
       { input: { to: 'node', node: 'n1', pool: 'local' }, isOnSameNode: true },
     ]);
   });

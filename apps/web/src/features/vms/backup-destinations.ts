@@ -1,5 +1,6 @@
 /** Lists the places where a VM backup can be stored. */
 import type { Pool } from '@quorate/core/api/pools';
+import type { VmBackup } from '@quorate/core/api/vm-backups';
 
 export type BackupDestination = {
   /** Identifies the destination in a select field. */
@@ -18,6 +19,12 @@ type Storage = {
   })[];
 };
 
+/** Describes where a backup or a repository is stored. */
+export const describeLocation = (place: VmBackup['place']): string =>
+  place.kind === 'node'
+    ? `Pool ${place.pool} on ${place.node}`
+    : `Object store (S3)${place.isEncrypted ? '' : ', not encrypted'}`;
+
 /**
  * Lists the destinations for a backup of a VM that runs on `vmNode`, safest first. The first destination is the
  * default.
@@ -29,18 +36,19 @@ export const listBackupDestinations = (
   vmNode: string,
   { hasObjectStore, pools }: Storage,
 ): readonly BackupDestination[] => {
-  const poolDestinations = pools.flatMap(({ name: pool, isShared, nodes }) =>
-    nodes
-      .filter(({ state }) => state === 'ready')
-      .map(
-        ({ node }): BackupDestination => ({
-          value: `${node}/${pool}`,
-          label: `Pool ${pool} on ${node}${isShared ? ' (shared)' : ''}`,
-          input: { to: 'node', node, pool },
-          isOnSameNode: node === vmNode && !isShared,
-        }),
-      ),
-  );
+  const poolDestinations = pools.flatMap(({ name: pool, isShared, nodes }): BackupDestination[] => {
+    const ready = nodes.filter(({ state }) => state === 'ready');
+    if (isShared && ready.length > 0)
+      return [{ value: pool, label: `Pool ${pool} (shared)`, input: { to: 'node', pool }, isOnSameNode: false }];
+    return ready.map(
+      ({ node }): BackupDestination => ({
+        value: `${node}/${pool}`,
+        label: `Pool ${pool} on ${node}`,
+        input: { to: 'node', node, pool },
+        isOnSameNode: node === vmNode,
+      }),
+    );
+  });
   const hasOtherNode = pools.some(
     ({ name, nodes }) => name === 'local' && nodes.some(({ node, state }) => node !== vmNode && state === 'ready'),
   );
@@ -52,7 +60,7 @@ export const listBackupDestinations = (
   };
   const automatic: BackupDestination = {
     value: 'automatic',
-    label: 'Automatic (another node with the most free space)',
+    label: 'Automatic (another node)',
     input: {},
     isOnSameNode: false,
   };

@@ -1,12 +1,17 @@
 'use client';
 
-// The dialogs that create, schedule, restore and delete VM backups. The backups panel opens them.
+// The dialogs that create, schedule, copy, restore and delete VM backups. The backups panel opens them.
 
 import { PutScheduleInputSchema } from '@quorate/core/api/schedules';
-import type { VM_BACKUP_KIND, VmBackup, VmBackupTask } from '@quorate/core/api/vm-backups';
-import { RestoreVmBackupInputSchema, TakeVmBackupInputSchema } from '@quorate/core/api/vm-backups';
+import type { VmBackup, VmBackupTask } from '@quorate/core/api/vm-backups';
+import {
+  CopyVmBackupInputSchema,
+  RestoreVmBackupInputSchema,
+  TakeVmBackupInputSchema,
+  VM_BACKUP_KIND,
+} from '@quorate/core/api/vm-backups';
 import type { Vm } from '@quorate/core/api/vms';
-import { Archive, ArchiveRestore, CalendarClock, Trash2 } from 'lucide-react';
+import { Archive, ArchiveRestore, CalendarClock, Copy, Trash2 } from 'lucide-react';
 import type { z } from 'zod';
 import { vmPagePath } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
@@ -22,11 +27,6 @@ import { navigate } from '../../lib/navigate';
 import { DestinationField, useBackupDestination } from './use-backup-destination';
 import { PlacementFields } from './vm-fields';
 
-/**
- * The job kind of a VM backup. The value is repeated here so that the page does not have to load the schemas in the
- * module that defines `VM_BACKUP_KIND`.
- */
-export const BACKUP_KIND: typeof VM_BACKUP_KIND = 'vm.backup';
 const DAYS = [
   { value: '*', label: 'Every day' },
   { value: '1-5', label: 'Monday to Friday' },
@@ -43,10 +43,15 @@ export const CreateBackupDialog = ({
 }: VmProps & { readonly onStarted: (task: VmBackupTask) => void }) => {
   const api = useApi();
   const destination = useBackupDestination(vm);
-  const { form } = useApiForm({
+  const { form, control } = useApiForm({
     schema: TakeVmBackupInputSchema,
-    defaultValues: { destination: '' },
-    toInput: (values) => ({ vm: vm.name, ...destination.toInput(values.destination) }),
+    defaultValues: { destination: '', verify: true, full: false },
+    toInput: (values) => ({
+      vm: vm.name,
+      verify: values.verify,
+      full: values.full || undefined,
+      ...destination.toInput(values.destination),
+    }),
   });
   const create = useComputeMutation({
     run: (input: z.input<typeof TakeVmBackupInputSchema>, idempotency) =>
@@ -57,7 +62,7 @@ export const CreateBackupDialog = ({
     <FormDialog
       form={form}
       title={`Back up ${vm.name}`}
-      description="A running VM keeps running during the backup. Afterward, Quorate verifies the backup by booting a temporary copy without network access."
+      description="A running VM keeps running during the backup. Quorate stores only the data that the destination does not have yet."
       verb="Create backup"
       icon={Archive}
       incompleteReason={destination.blockedReason}
@@ -67,6 +72,12 @@ export const CreateBackupDialog = ({
       onClose={onClose}
     >
       <DestinationField {...destination} />
+      <FormCheckbox control={control} name="verify">
+        Verify the backup by booting a temporary copy without network access
+      </FormCheckbox>
+      <FormCheckbox control={control} name="full">
+        Read all data instead of only the changed blocks
+      </FormCheckbox>
     </FormDialog>
   );
 };
@@ -83,7 +94,7 @@ export const ScheduleBackupsDialog = ({ vm, onClose }: VmProps) => {
     defaultValues: { days: '*', time: '03:00', destination: '' },
     toInput: (values) => {
       const [hour, minute] = values.time.split(':').map(Number);
-      const job = { kind: BACKUP_KIND, payload: { vm: name, ...destination.toInput(values.destination) } };
+      const job = { kind: VM_BACKUP_KIND, payload: { vm: name, ...destination.toInput(values.destination) } };
       return {
         name: schedule,
         timing: { cron: `${minute} ${hour} * * ${values.days}`, zone },
@@ -101,7 +112,7 @@ export const ScheduleBackupsDialog = ({ vm, onClose }: VmProps) => {
     <FormDialog
       form={form}
       title={`Schedule backups of ${name}`}
-      description={`This creates or replaces the schedule ${schedule}. You can edit, pause or delete the schedule on the Schedules tab of the Jobs page.`}
+      description={`This creates or replaces the schedule ${schedule}. You can edit, pause or delete the schedule on the Schedules tab of the Jobs page. To back up several VMs or to set a retention, create a policy on the VM backups page instead.`}
       verb="Save schedule"
       icon={CalendarClock}
       incompleteReason={destination.blockedReason}
@@ -145,7 +156,7 @@ export const RestoreBackupDialog = ({ backup: { id, vm, isAuthenticated }, onClo
     <FormDialog
       form={form}
       title={`Restore a backup of ${vm}`}
-      description={`The backup is restored as a copy with new MAC and IP addresses. If ${vm} no longer exists, enter that name to restore the VM with its original ID, addresses, port forwarding rules and HA setting.`}
+      description={`The backup is restored as a copy with new MAC and IP addresses. If ${vm} no longer exists, enter that name to restore the VM with its original ID, addresses, port forwarding rules and HA setting. To overwrite the existing VM, choose "Restore in place" in the backup's menu.`}
       verb="Restore"
       icon={ArchiveRestore}
       mutation={restore}
@@ -164,6 +175,42 @@ export const RestoreBackupDialog = ({ backup: { id, vm, isAuthenticated }, onClo
           could have created it.
         </FormCheckbox>
       )}
+    </FormDialog>
+  );
+};
+
+/** A dialog that copies a backup to another destination. */
+export const CopyBackupDialog = ({
+  backup: { id, vm },
+  onStarted,
+  onClose,
+}: Props & { readonly onStarted: (task: VmBackupTask) => void }) => {
+  const api = useApi();
+  // A copy does not depend on the VM's node, so no destination needs a warning.
+  const destination = useBackupDestination({ node: '' });
+  const { form } = useApiForm({
+    schema: CopyVmBackupInputSchema,
+    defaultValues: { destination: '' },
+    toInput: (values) => ({ id, ...destination.toInput(values.destination) }),
+  });
+  const copy = useComputeMutation({
+    run: (input: z.input<typeof CopyVmBackupInputSchema>, idempotency) => api.vmBackups.copy.mutate(input, idempotency),
+    onSuccess: onStarted,
+  });
+  return (
+    <FormDialog
+      form={form}
+      title={`Copy a backup of ${vm}`}
+      description="The copy is an independent backup at another destination."
+      verb="Copy backup"
+      icon={Copy}
+      incompleteReason={destination.blockedReason}
+      mutation={copy}
+      errorTitle="Failed to copy the backup"
+      onSubmit={(input) => copy.mutate(input, { onSuccess: onClose })}
+      onClose={onClose}
+    >
+      <DestinationField {...destination} />
     </FormDialog>
   );
 };

@@ -21,7 +21,9 @@ export const useBackupDestination = (vm: Pick<Vm, 'node'>) => {
   const backups = useQuery(trpc.backups.status.queryOptions());
   const hasObjectStore = backups.data?.status.replicas.some(({ offSite }) => offSite !== undefined) ?? false;
   const isLoading = pools.isPending || backups.isPending;
-  const destinations = listBackupDestinations(vm.node, { hasObjectStore, pools: pools.data?.pools ?? [] });
+  // Only a directory can hold a repository.
+  const directories = pools.data?.pools.filter(({ type }) => type === 'dir') ?? [];
+  const destinations = listBackupDestinations(vm.node, { hasObjectStore, pools: directories });
   // The field is empty until the user chooses, which selects the first destination.
   const find = (value: string) => destinations.find((destination) => destination.value === value) ?? destinations[0];
   const toInput = (value: string): BackupDestination['input'] => find(value)?.input ?? {};

@@ -4,42 +4,31 @@
 
 import type { VmBackup } from '@quorate/core/api/vm-backups';
 import type { Vm } from '@quorate/core/api/vms';
-import { useQuery } from '@tanstack/react-query';
 import { Archive, CalendarClock } from 'lucide-react';
 import { useState } from 'react';
-import {
-  ColumnHeads,
-  ComputeFailure,
-  JobNotice,
-  LINK_CLASSES,
-  RowButton,
-  VmLink,
-} from '../../components/compute-components';
+import { ColumnHeads, ComputeFailure, JobNotice } from '../../components/compute-components';
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
-import { PageLink } from '../../components/page-link';
-import { RelativeTime, TimeText } from '../../components/time-text';
-import { useApi, useTRPC } from '../../lib/api-context';
+import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useVmBackups } from '../../lib/compute-queries';
-import { capitalizeSentence, formatBytes } from '../../lib/format';
-import { ABORT_ON_UNMOUNT } from '../../lib/query-options';
-import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
-import { StatusLabel } from '../../ui/status-label';
-import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
+import { Table } from '../../ui/table';
+import { VmPolicyNote } from './backup-coverage-panel';
 import {
-  BACKUP_KIND,
+  CopyBackupDialog,
   CreateBackupDialog,
   DeleteBackupDialog,
   RestoreBackupDialog,
   ScheduleBackupsDialog,
 } from './backup-dialogs';
+import { type BackupAction, BackupRow } from './backup-row';
 import { getBlockedReason } from './describe-vm';
+import { RestoreInPlaceDialog } from './restore-in-place-dialog';
 
 type OpenDialog =
-  | { readonly action: 'restore' | 'delete'; readonly backup: VmBackup }
+  | { readonly action: Exclude<BackupAction, 'verify'>; readonly backup: VmBackup }
   | { readonly action: 'create' | 'schedule' };
 /** The most recent job that the user started from this panel, with the text to show while the job runs. */
 type TrackedJob = { readonly jobId: string; readonly title: string };
@@ -98,7 +87,7 @@ export const VmBackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
       label={label}
       head={
         <ColumnHeads
-          names={['Created', ...(vm ? [] : ['VM']), 'Size', 'Location', 'Verification (boot test)']}
+          names={['Created', ...(vm ? [] : ['VM']), 'Added data', 'Location', 'Verification (boot test)']}
           actions
         />
       }
@@ -117,8 +106,8 @@ export const VmBackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
     <Empty icon={Archive} title="No VM backups yet">
       <p className="max-w-prose">
         A VM backup is a copy of all of a VM's disks, stored on a node or in an object store (S3). You can back up a
-        running VM. Restoring a backup creates a new VM.{' '}
-        {vm === null && 'To create a backup, open a VM and select its Backups tab.'}
+        running VM. You can restore a backup as a new VM or in place.{' '}
+        {vm === null && 'To create backups, add a policy, or open the Backups tab of a VM.'}
       </p>
     </Empty>
   );
@@ -129,7 +118,7 @@ export const VmBackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
       <ComputeFailure failure={verify.failure} errorTitle="Failed to verify the backup" />
       <Panel
         title={vm ? 'Backups' : 'All VM backups'}
-        note={vm ? <BackupSchedules name={vm.name} /> : undefined}
+        note={vm ? <VmPolicyNote name={vm.name} /> : undefined}
         actions={actions}
         flush
       >
@@ -151,112 +140,15 @@ export const VmBackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
       )}
       {openDialog?.action === 'schedule' && vm && <ScheduleBackupsDialog vm={vm} onClose={onClose} />}
       {openDialog?.action === 'restore' && <RestoreBackupDialog backup={openDialog.backup} onClose={onClose} />}
+      {openDialog?.action === 'restore-in-place' && (
+        <RestoreInPlaceDialog backup={openDialog.backup} onClose={onClose} />
+      )}
+      {openDialog?.action === 'copy' && (
+        <CopyBackupDialog backup={openDialog.backup} onStarted={trackJob('Copying the backup')} onClose={onClose} />
+      )}
       {openDialog?.action === 'delete' && (
         <DeleteBackupDialog backup={openDialog.backup} onStarted={trackJob('Deleting the backup')} onClose={onClose} />
       )}
     </>
-  );
-};
-
-/** Shows the time of the next backup for each schedule that backs up the VM. */
-const BackupSchedules = ({ name }: { readonly name: string }) => {
-  const trpc = useTRPC();
-  const { data } = useQuery(trpc.schedules.list.queryOptions({ search: BACKUP_KIND, limit: 200 }, ABORT_ON_UNMOUNT));
-  if (!data) return null;
-  const schedules = data.schedules.filter(({ job }) => job.kind === BACKUP_KIND && job.payload['vm'] === name);
-  if (schedules.length === 0) return 'No backups are scheduled.';
-  return schedules.map(({ name: schedule, next: [next] }) => (
-    <span key={schedule} className="mr-3">
-      {next ? (
-        <>
-          Next backup <RelativeTime at={next} />
-        </>
-      ) : (
-        'Scheduled backups are paused'
-      )}{' '}
-      (schedule{' '}
-      <PageLink href={`/jobs?tab=schedules&search=${schedule}`} className={LINK_CLASSES}>
-        {schedule}
-      </PageLink>
-      )
-    </span>
-  ));
-};
-
-type RowProps = {
-  readonly backup: VmBackup;
-  readonly showVmName: boolean;
-  readonly onAction: (action: 'restore' | 'verify' | 'delete') => void;
-};
-
-const BackupRow = ({ backup, showVmName, onAction }: RowProps) => {
-  const disabledReason = usePageContext().disabledReasonFor('operator');
-  const restoreDisabledReason = usePageContext().disabledReasonFor(backup.isAuthenticated ? 'operator' : 'admin');
-  const { vm, takenAt, place, verification } = backup;
-  const name = `backup of ${vm} from ${takenAt.slice(0, 16).replace('T', ' ')} UTC`;
-  return (
-    <tr>
-      <RowHead>
-        <TimeText at={takenAt} />
-        <span className="block text-xs whitespace-nowrap text-soft">
-          {backup.wasRunning ? 'VM was running' : 'VM was stopped'}
-          {backup.wasFrozen && ', file systems frozen'}
-        </span>
-      </RowHead>
-      {showVmName && (
-        <Cell>
-          <span className="whitespace-nowrap">
-            <VmLink name={vm} />
-          </span>
-        </Cell>
-      )}
-      <Cell>
-        <span className="whitespace-nowrap">{formatBytes(backup.sizeBytes)}</span>
-      </Cell>
-      <Cell>
-        <span className="block min-w-32">
-          {place.kind === 'node'
-            ? `Pool ${place.pool} on ${place.node}`
-            : `Object store (S3)${place.isEncrypted ? ', encrypted' : ''}`}
-        </span>
-      </Cell>
-      <Cell>
-        <VerificationMark backup={backup} />
-        {verification && (
-          <span className="block min-w-48 text-xs text-soft">{capitalizeSentence(verification.message)}</span>
-        )}
-        {verification?.consoleText && (
-          <details className="text-xs">
-            <summary className="w-fit rounded-sm py-1 text-soft select-none">Console output</summary>
-            <pre className="max-w-xl font-mono whitespace-pre-wrap wrap-anywhere">{verification.consoleText}</pre>
-          </details>
-        )}
-      </Cell>
-      <ActionsCell>
-        <RowButton
-          verb="Restore…"
-          name={name}
-          disabledReason={restoreDisabledReason}
-          onClick={() => onAction('restore')}
-        />
-        <ActionMenu
-          name={name}
-          actions={[
-            { label: 'Verify', disabledReason, onSelect: () => onAction('verify') },
-            { label: 'Delete…', disabledReason, isDanger: true, onSelect: () => onAction('delete') },
-          ]}
-        />
-      </ActionsCell>
-    </tr>
-  );
-};
-
-/** Shows the result of a backup's boot test. */
-export const VerificationMark = ({ backup: { verification } }: { readonly backup: VmBackup }) => {
-  if (verification === null) return <StatusLabel tone="neutral">not verified</StatusLabel>;
-  return verification.outcome === 'passed' ? (
-    <StatusLabel tone="ok">verified</StatusLabel>
-  ) : (
-    <StatusLabel tone="critical">verification failed</StatusLabel>
   );
 };

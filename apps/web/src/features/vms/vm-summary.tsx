@@ -13,10 +13,10 @@ import { formatBytes, formatSpan } from '../../lib/format';
 import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
+import { VerificationMark } from './backup-row';
 import { GuestCredentials } from './console-panel';
 import type { CreatedVm } from './create-vm-dialog';
 import { describeFencing } from './describe-vm';
-import { VerificationMark } from './vm-backups-panel';
 import { VmMetadataPanel } from './vm-metadata-panel';
 import { VmStateMark } from './vm-state-mark';
 

@@ -3,7 +3,7 @@
  * unchanged.
  */
 import type { Schedule } from '@quorate/core/api/schedules';
-import { formatList } from '../../lib/format';
+import { formatList } from './format';
 
 const DAYS = ['Sunday', 'Monday', 'Tuesday', 'Wednesday', 'Thursday', 'Friday', 'Saturday', 'Sunday'] as const;
 const DAY_NAMES: readonly string[] = ['sun', 'mon', 'tue', 'wed', 'thu', 'fri', 'sat'];

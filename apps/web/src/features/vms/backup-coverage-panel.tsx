@@ -1,0 +1,152 @@
+'use client';
+
+// Shows which VMs have a backup, and which policies and schedules back them up.
+
+import type { VmCoverage } from '@quorate/core/api/vm-backup-policies';
+import { useInfiniteQuery, useQuery } from '@tanstack/react-query';
+import { Archive, X } from 'lucide-react';
+import { ColumnHeads, LINK_CLASSES, vmPagePath } from '../../components/compute-components';
+import { ListState } from '../../components/list-state';
+import { PageLink } from '../../components/page-link';
+import { RelativeTime } from '../../components/time-text';
+import { useTRPC } from '../../lib/api-context';
+import { PAGINATED } from '../../lib/query-options';
+import { useQueryParams } from '../../lib/use-query-params';
+import { Button } from '../../ui/button';
+import { Empty } from '../../ui/empty';
+import { Notice } from '../../ui/notice';
+import { Panel } from '../../ui/panel';
+import { Segmented } from '../../ui/segmented';
+import { StatusLabel } from '../../ui/status-label';
+import { Cell, RowHead, Table } from '../../ui/table';
+
+/** Each request examines all VMs and backups, so the coverage is polled less often than other lists. */
+const POLLED = { refetchInterval: 10_000 };
+const FILTERS = [
+  { value: '', label: 'All VMs', emptyTitle: 'No VMs found' },
+  { value: 'backup', label: 'No backup', emptyTitle: 'Every VM has a backup' },
+  { value: 'policy', label: 'No policy', emptyTitle: 'Every VM has a policy or a schedule' },
+] as const;
+
+/** Lists the VMs with their latest backup and their policies. The filters are stored in the URL. */
+export const BackupCoveragePanel = () => {
+  const [params, updateParams] = useQueryParams();
+  const filter = FILTERS.find(({ value }) => value === params.get('without')) ?? FILTERS[0];
+  const selector = params.get('selector') ?? '';
+  const input = { selector, without: filter.value || undefined, limit: 100 };
+  const query = useInfiniteQuery(
+    useTRPC().vmBackupPolicies.coverage.infiniteQueryOptions(input, { ...PAGINATED, ...POLLED }),
+  );
+  const vms = query.data?.pages.flatMap((page) => page.vms) ?? [];
+  const counts = query.data?.pages[0]?.counts;
+  const actions = (
+    <>
+      {selector && (
+        <Button
+          size="small"
+          icon={X}
+          aria-label={`Remove the filter ${selector}`}
+          onClick={() => updateParams({ selector: null })}
+        >
+          {selector}
+        </Button>
+      )}
+      <Segmented
+        label="Show"
+        segments={FILTERS}
+        value={filter.value}
+        onChange={(without) => updateParams({ without })}
+      />
+    </>
+  );
+  const note =
+    counts && `${counts.vms} total, ${counts.withoutBackup} without a backup, ${counts.withoutPolicy} without a policy`;
+  return (
+    <Panel title="Backup coverage" note={note} actions={actions} flush>
+      <ListState
+        query={query}
+        subject="The VMs"
+        isEmpty={vms.length === 0}
+        empty={<Empty icon={Archive} title={filter.emptyTitle} />}
+        loadMoreLabel="Show more VMs"
+      >
+        <Table label="VMs" head={<ColumnHeads names={['VM', 'Last backup', 'Policies']} />}>
+          {vms.map((vm) => (
+            <tr key={vm.name}>
+              <RowHead>
+                <PageLink href={vmPagePath(vm.name, 'backups')} className={LINK_CLASSES}>
+                  {vm.name}
+                </PageLink>
+              </RowHead>
+              <Cell>
+                {vm.lastBackupAt === null ? (
+                  <StatusLabel tone="warning">no backup</StatusLabel>
+                ) : (
+                  <RelativeTime at={vm.lastBackupAt} />
+                )}
+              </Cell>
+              <Cell>
+                {isScheduled(vm) ? <PolicyLinks vm={vm} /> : <StatusLabel tone="warning">no policy</StatusLabel>}
+              </Cell>
+            </tr>
+          ))}
+        </Table>
+      </ListState>
+    </Panel>
+  );
+};
+
+/** Warns about the VMs that have no backup. Renders nothing if every VM has a backup. */
+export const MissingBackupsNotice = () => {
+  const { data } = useQuery(useTRPC().vmBackupPolicies.coverage.queryOptions({ without: 'backup', limit: 5 }, POLLED));
+  if (!data?.vms.length) return null;
+  const count = data.counts.withoutBackup;
+  return (
+    <Notice tone="warning" title={count === 1 ? '1 VM has no backup' : `${count} VMs have no backup`}>
+      <p>
+        {data.vms.map(({ name }) => name).join(', ')}
+        {count > data.vms.length && ` and ${count - data.vms.length} more`}.{' '}
+        <PageLink href="/vm-backups?tab=coverage&without=backup" className={LINK_CLASSES}>
+          Show VMs without a backup
+        </PageLink>
+      </p>
+    </Notice>
+  );
+};
+
+/** Names the active policies and schedules of one VM. */
+export const VmPolicyNote = ({ name }: { readonly name: string }) => {
+  const vm = useQuery(useTRPC().vmBackupPolicies.coverage.queryOptions({ vm: name })).data?.vms[0];
+  if (vm === undefined) return null;
+  if (isScheduled(vm))
+    return (
+      <>
+        Scheduled by <PolicyLinks vm={vm} />
+      </>
+    );
+  return (
+    <>
+      No backups are scheduled.{' '}
+      <PageLink href="/vm-backups?tab=policies&new=1" className={LINK_CLASSES}>
+        Create a policy
+      </PageLink>
+    </>
+  );
+};
+
+const isScheduled = ({ policies, schedules }: VmCoverage): boolean => policies.length + schedules.length > 0;
+
+const PolicyLinks = ({ vm: { policies, schedules } }: { readonly vm: VmCoverage }) => (
+  <span className="inline-flex flex-wrap gap-x-2 gap-y-1">
+    {policies.map((name) => (
+      <PageLink key={name} href="/vm-backups?tab=policies" className={LINK_CLASSES}>
+        {name}
+      </PageLink>
+    ))}
+    {schedules.map((name) => (
+      <PageLink key={name} href={`/jobs?tab=schedules&search=${name}`} className={LINK_CLASSES}>
+        schedule {name}
+      </PageLink>
+    ))}
+  </span>
+);

@@ -1,0 +1,179 @@
+'use client';
+
+import type { PolicyRun, VmBackupPolicy } from '@quorate/core/api/vm-backup-policies';
+import {
+  describeDestination,
+  describePolicyRetention,
+  describePolicyRun,
+} from '@quorate/core/compute/describe-backup-policy';
+import { useQuery } from '@tanstack/react-query';
+import { CalendarClock, Plus } from 'lucide-react';
+import {
+  Code,
+  ColumnHeads,
+  ComputeFailure,
+  JobNotice,
+  LINK_CLASSES,
+  RowButton,
+} from '../../components/compute-components';
+import { ListState } from '../../components/list-state';
+import { usePageContext } from '../../components/page-context';
+import { PageLink } from '../../components/page-link';
+import { RelativeTime } from '../../components/time-text';
+import { useApi, useTRPC } from '../../lib/api-context';
+import { POLL_MS, useComputeMutation } from '../../lib/compute-queries';
+import { describeTiming } from '../../lib/describe-timing';
+import { capitalizeSentence } from '../../lib/format';
+import { useOpenDialog } from '../../lib/use-query-params';
+import { ActionMenu } from '../../ui/action-menu';
+import { Button } from '../../ui/button';
+import { Empty } from '../../ui/empty';
+import { Panel } from '../../ui/panel';
+import { StatusLabel } from '../../ui/status-label';
+import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
+import type { Tone } from '../../ui/tone';
+import { BackupPolicyDialog, DeleteBackupPolicyDialog } from './backup-policy-dialogs';
+
+type OpenDialog =
+  | { readonly action: 'edit'; readonly policy: VmBackupPolicy | null }
+  | { readonly action: 'delete'; readonly policy: VmBackupPolicy };
+
+const CREATE_DIALOG: OpenDialog = { action: 'edit', policy: null };
+const COLUMNS = ['Name', 'VMs', 'Schedule', 'Destination and retention', 'Last run'];
+
+/** Lists the VM backup policies, with actions to create, edit, pause, run and delete them. */
+export const BackupPoliciesPanel = () => {
+  const api = useApi();
+  const disabledReason = usePageContext().disabledReasonFor('operator');
+  const query = useQuery(useTRPC().vmBackupPolicies.list.queryOptions(undefined, { refetchInterval: POLL_MS }));
+  const policies = query.data?.policies ?? [];
+  const [dialog, setDialog] = useOpenDialog<OpenDialog>(CREATE_DIALOG);
+  const run = useComputeMutation({
+    run: (name: string, idempotency) => api.vmBackupPolicies.run.mutate({ name }, idempotency),
+  });
+  const togglePause = useComputeMutation({
+    run: ({ metadata: { name }, spec }: VmBackupPolicy, idempotency) =>
+      api.vmBackupPolicies.update.mutate({ name, spec: { isPaused: !spec.isPaused } }, idempotency),
+  });
+  const createButton = (
+    <Button
+      size="small"
+      variant="primary"
+      icon={Plus}
+      disabledReason={disabledReason}
+      onClick={() => setDialog(CREATE_DIALOG)}
+    >
+      Create policy…
+    </Button>
+  );
+  const empty = (
+    <Empty icon={CalendarClock} title="No VM backup policies yet">
+      <p className="max-w-prose">
+        A policy backs up all VMs that match a label selector on a schedule, including VMs that you create later.
+      </p>
+    </Empty>
+  );
+  const renderRow = (policy: VmBackupPolicy) => {
+    const { name } = policy.metadata;
+    const actions = [
+      { label: 'Run now', onSelect: () => run.mutate(name) },
+      { label: policy.spec.isPaused ? 'Resume' : 'Pause', onSelect: () => togglePause.mutate(policy) },
+      { label: 'Delete…', isDanger: true, onSelect: () => setDialog({ action: 'delete', policy }) },
+    ];
+    return (
+      <tr key={name}>
+        <PolicyCells policy={policy} />
+        <ActionsCell>
+          <RowButton
+            verb="Edit…"
+            name={name}
+            disabledReason={disabledReason}
+            onClick={() => setDialog({ action: 'edit', policy })}
+          />
+          <ActionMenu name={name} actions={actions.map((action) => ({ ...action, disabledReason }))} />
+        </ActionsCell>
+      </tr>
+    );
+  };
+  return (
+    <>
+      {run.data && <JobNotice key={run.data.jobId} jobId={run.data.jobId} title={`Starting policy ${run.data.name}`} />}
+      <ComputeFailure failure={run.failure} errorTitle="Failed to run the policy" />
+      <ComputeFailure failure={togglePause.failure} errorTitle="Failed to change the policy" />
+      <Panel title="VM backup policies" actions={createButton} flush>
+        <ListState query={query} subject="The VM backup policies" isEmpty={policies.length === 0} empty={empty}>
+          <Table label="Policies" head={<ColumnHeads names={COLUMNS} actions />}>
+            {policies.map(renderRow)}
+          </Table>
+        </ListState>
+      </Panel>
+      {dialog?.action === 'edit' && <BackupPolicyDialog policy={dialog.policy} onClose={() => setDialog(null)} />}
+      {dialog?.action === 'delete' && (
+        <DeleteBackupPolicyDialog policy={dialog.policy} onClose={() => setDialog(null)} />
+      )}
+    </>
+  );
+};
+
+const PolicyCells = ({ policy: { metadata, spec, status } }: { readonly policy: VmBackupPolicy }) => (
+  <>
+    <RowHead>
+      <span className="font-medium">{metadata.name}</span>
+      {metadata.description && <span className="block text-xs text-soft">{metadata.description}</span>}
+    </RowHead>
+    <Cell>
+      <PageLink
+        href={`/vm-backups?tab=coverage&selector=${encodeURIComponent(spec.selector)}`}
+        className={LINK_CLASSES}
+      >
+        {status.vmCount === 1 ? '1 VM' : `${status.vmCount} VMs`}
+      </PageLink>
+      <span className="block text-xs text-soft">{spec.selector === '' ? 'All VMs' : <Code>{spec.selector}</Code>}</span>
+    </Cell>
+    <Cell>
+      <span className="block">{describeTiming(spec.schedule)}</span>
+      {status.nextRunAt === null ? (
+        <StatusLabel tone="warning">paused</StatusLabel>
+      ) : (
+        <span className="block text-xs text-soft">
+          Next run <RelativeTime at={status.nextRunAt} />
+        </span>
+      )}
+    </Cell>
+    <Cell>
+      {capitalizeSentence(describeDestination(spec.destination))}
+      <span className="block text-xs text-soft">Keeps the {describePolicyRetention(spec.retention)}</span>
+    </Cell>
+    <Cell>
+      {status.lastRun === null ? <span className="text-soft">None yet</span> : <LastRun run={status.lastRun} />}
+    </Cell>
+  </>
+);
+
+const getRunTone = ({ succeeded, failed, pending }: PolicyRun): Tone => {
+  if (failed > 0) return 'critical';
+  if (pending > 0) return 'info';
+  return succeeded > 0 ? 'ok' : 'neutral';
+};
+
+const LastRun = ({ run }: { readonly run: PolicyRun }) => (
+  <>
+    <StatusLabel tone={getRunTone(run)}>{describePolicyRun(run)}</StatusLabel>
+    <span className="block text-xs text-soft">
+      <RelativeTime at={run.startedAt} />
+    </span>
+    {run.failures.length > 0 && (
+      <details className="mt-1.5 max-w-xs text-xs">
+        <summary className="w-fit rounded-sm py-1 text-soft select-none">Failures</summary>
+        {run.failures.map(({ vm, jobId, message }) => (
+          <p key={jobId} className="wrap-anywhere">
+            <PageLink href={`/jobs?id=${jobId}`} className={LINK_CLASSES}>
+              {vm}
+            </PageLink>
+            : {message}
+          </p>
+        ))}
+      </details>
+    )}
+  </>
+);

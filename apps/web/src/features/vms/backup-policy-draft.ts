@@ -1,0 +1,65 @@
+/** Converts between a VM backup policy and the values of its form. */
+import type { Pool } from '@quorate/core/api/pools';
+import {
+  DEFAULT_POLICY_RETENTION,
+  type VmBackupPolicy,
+  type VmBackupPolicySpec,
+} from '@quorate/core/api/vm-backup-policies';
+import { describeDestination } from '@quorate/core/compute/describe-backup-policy';
+import { toNumber } from '../../components/form/form-rules';
+import { capitalizeSentence } from '../../lib/format';
+
+type Destination = VmBackupPolicySpec['destination'];
+
+/** Returns the value of a destination in a select field. A node or a pool implies `to: 'node'`. */
+const encodeDestination = ({ to, node, pool }: Destination): string =>
+  JSON.stringify((node ?? pool) === undefined ? { to } : { node, pool: pool ?? 'local' });
+
+/** Returns the form values of a policy, or those of a new policy in the browser's time zone. */
+export const toPolicyDraft = (policy: VmBackupPolicy | null) => {
+  const spec = policy?.spec;
+  const { newest, hourly, daily, weekly, monthly } = spec?.retention ?? DEFAULT_POLICY_RETENTION;
+  return {
+    name: policy?.metadata.name ?? '',
+    spec: {
+      selector: spec?.selector ?? '',
+      schedule: spec?.schedule ?? { cron: '0 3 * * *', zone: Intl.DateTimeFormat().resolvedOptions().timeZone },
+      destination: encodeDestination(spec?.destination ?? {}),
+      retention: {
+        newest: `${newest}`,
+        hourly: `${hourly}`,
+        daily: `${daily}`,
+        weekly: `${weekly}`,
+        monthly: `${monthly}`,
+      },
+      verify: spec?.verify ?? true,
+    },
+  };
+};
+type PolicyDraft = ReturnType<typeof toPolicyDraft>;
+
+/** Builds the request that creates or updates a policy. */
+export const toPolicyInput = ({ name, spec }: PolicyDraft) => ({
+  name,
+  spec: {
+    ...spec,
+    selector: spec.selector.trim(),
+    destination: JSON.parse(spec.destination) as Destination,
+    retention: Object.fromEntries(Object.entries(spec.retention).map(([tier, text]) => [tier, toNumber(text)])),
+  },
+});
+
+/** Lists the destinations for a policy. The current destination is always included, even if it is unavailable. */
+export const listPolicyDestinations = (pools: readonly Pool[], current: Destination = {}) => {
+  const inPools = pools
+    .filter(({ type }) => type === 'dir')
+    .flatMap(({ name: pool, isShared, nodes }): Destination[] =>
+      isShared ? [{ pool }] : nodes.map(({ node }) => ({ node, pool })),
+    );
+  const destinations: Destination[] = [{}, { to: 'object-store' }, { to: 'node' }, ...inPools, current];
+  const byValue = new Map(destinations.map((destination) => [encodeDestination(destination), destination]));
+  return [...byValue].map(([value, destination]) => ({
+    value,
+    label: capitalizeSentence(describeDestination(destination)),
+  }));
+};

@@ -1,0 +1,116 @@
+'use client';
+
+// One row of the table of VM backups, and the label for the result of a verification.
+
+import type { VmBackup } from '@quorate/core/api/vm-backups';
+import { RowButton, VmLink } from '../../components/compute-components';
+import { usePageContext } from '../../components/page-context';
+import { TimeText } from '../../components/time-text';
+import { capitalizeSentence, formatBytes } from '../../lib/format';
+import { ActionMenu } from '../../ui/action-menu';
+import { StatusLabel } from '../../ui/status-label';
+import { ActionsCell, Cell, RowHead } from '../../ui/table';
+import { describeLocation } from './backup-destinations';
+
+export type BackupAction = 'restore' | 'restore-in-place' | 'verify' | 'copy' | 'delete';
+type RowProps = {
+  readonly backup: VmBackup;
+  readonly showVmName: boolean;
+  readonly onAction: (action: BackupAction) => void;
+};
+
+const OUTCOMES = {
+  passed: { tone: 'ok', label: 'verified' },
+  inconclusive: { tone: 'warning', label: 'inconclusive' },
+  failed: { tone: 'critical', label: 'verification failed' },
+  none: { tone: 'neutral', label: 'not verified' },
+} as const;
+const DETAIL_CLASSES = 'block text-xs text-soft';
+
+/** Shows a backup with its actions. */
+export const BackupRow = ({ backup, showVmName, onAction }: RowProps) => {
+  const { disabledReasonFor } = usePageContext();
+  const disabledReason = disabledReasonFor('operator');
+  const restoreDisabledReason = disabledReasonFor(backup.isAuthenticated ? 'operator' : 'admin');
+  const { vm, takenAt, place, verification, readBytes, snapshotId } = backup;
+  const name = `backup of ${vm} from ${takenAt.slice(0, 16).replace('T', ' ')} UTC`;
+  const copyDisabledReason = snapshotId === null ? 'Backups of Quorate 0.3 cannot be copied.' : disabledReason;
+  return (
+    <tr>
+      <RowHead>
+        <TimeText at={takenAt} />
+        <span className={`${DETAIL_CLASSES} min-w-32`}>{describeOrigin(backup)}</span>
+        <span className={DETAIL_CLASSES}>
+          {backup.wasRunning ? 'VM was running' : 'VM was stopped'}
+          {backup.wasFrozen && ', file systems frozen'}
+        </span>
+      </RowHead>
+      {showVmName && (
+        <Cell>
+          <span className="whitespace-nowrap">
+            <VmLink name={vm} />
+          </span>
+        </Cell>
+      )}
+      <Cell>
+        <span className="whitespace-nowrap">{formatBytes(backup.sizeBytes)}</span>
+        {readBytes !== null && (
+          <span className={`${DETAIL_CLASSES} whitespace-nowrap`}>
+            {backup.isIncremental ? 'Incremental' : 'Full'}, {formatBytes(readBytes)} read
+          </span>
+        )}
+      </Cell>
+      <Cell>
+        <span className="block min-w-40">{describeLocation(place)}</span>
+        <span className={DETAIL_CLASSES}>
+          {snapshotId === null ? 'Format of Quorate 0.3' : `restic snapshot ${snapshotId.slice(0, 8)}`}
+        </span>
+      </Cell>
+      <Cell>
+        <VerificationMark backup={backup} />
+        {verification && (
+          <span className={`${DETAIL_CLASSES} min-w-40`}>{capitalizeSentence(verification.message)}</span>
+        )}
+        {verification?.consoleText && (
+          <details className="text-xs">
+            <summary className="w-fit rounded-sm py-1 text-soft select-none">Console output</summary>
+            <pre className="max-w-xl font-mono whitespace-pre-wrap wrap-anywhere">{verification.consoleText}</pre>
+          </details>
+        )}
+      </Cell>
+      <ActionsCell>
+        <RowButton
+          verb="Restore…"
+          name={name}
+          disabledReason={restoreDisabledReason}
+          onClick={() => onAction('restore')}
+        />
+        <ActionMenu
+          name={name}
+          actions={[
+            { label: 'Verify', disabledReason, onSelect: () => onAction('verify') },
+            { label: 'Copy…', disabledReason: copyDisabledReason, onSelect: () => onAction('copy') },
+            {
+              label: 'Restore in place…',
+              disabledReason: restoreDisabledReason,
+              isDanger: true,
+              onSelect: () => onAction('restore-in-place'),
+            },
+            { label: 'Delete…', disabledReason, isDanger: true, onSelect: () => onAction('delete') },
+          ]}
+        />
+      </ActionsCell>
+    </tr>
+  );
+};
+
+/** Shows the result of a backup's boot test. */
+export const VerificationMark = ({ backup: { verification } }: { readonly backup: VmBackup }) => {
+  const { tone, label } = OUTCOMES[verification?.outcome ?? 'none'];
+  return <StatusLabel tone={tone}>{label}</StatusLabel>;
+};
+
+const describeOrigin = ({ copyOf, policy, takenBy }: VmBackup): string => {
+  if (copyOf !== null) return 'Copy of another backup';
+  return policy === null ? `By ${takenBy.replace(/^schedule:/, 'schedule ')}` : `By policy ${policy}`;
+};

@@ -1,0 +1,98 @@
+'use client';
+
+import type { VmBackup } from '@quorate/core/api/vm-backups';
+import type { RestoreInPlacePlan } from '@quorate/core/api/vm-restore-in-place';
+import { describeDiskChange } from '@quorate/core/compute/describe-disk-change';
+import { useQuery } from '@tanstack/react-query';
+import { ArchiveRestore } from 'lucide-react';
+import { useState } from 'react';
+import { vmPagePath } from '../../components/compute-components';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { ReadFailure } from '../../components/failure-notice';
+import { usePageContext } from '../../components/page-context';
+import { TimeText } from '../../components/time-text';
+import { useApi, useTRPC } from '../../lib/api-context';
+import { POLL_MS, useComputeMutation } from '../../lib/compute-queries';
+import { navigate } from '../../lib/navigate';
+import { Checkbox } from '../../ui/checkbox';
+import { Notice } from '../../ui/notice';
+import { Skeleton } from '../../ui/skeleton';
+
+type Props = { readonly backup: VmBackup; readonly onClose: () => void };
+
+/** A dialog that previews an in-place restore, asks for confirmation, and then opens the page of the VM. */
+export const RestoreInPlaceDialog = ({
+  backup: { id, vm, takenAt, isAuthenticated, verification },
+  onClose,
+}: Props) => {
+  const api = useApi();
+  const query = useQuery(useTRPC().vmBackups.planRestoreInPlace.queryOptions({ id }, { refetchInterval: POLL_MS }));
+  const plan = query.data;
+  const name = plan?.vm ?? vm;
+  const [options, setOptions] = useState({ start: true, deleteSnapshots: false, allowUnauthenticated: false });
+  const bind = (option: keyof typeof options) => ({
+    checked: options[option],
+    onChange: (checked: boolean) => setOptions({ ...options, [option]: checked }),
+  });
+  const restore = useComputeMutation({
+    run: (input: typeof options, idempotency) =>
+      api.vmBackups.restoreInPlace.mutate({ ...input, id, confirm: name }, idempotency),
+    onSuccess: () => {
+      onClose();
+      navigate(vmPagePath(name));
+    },
+  });
+  return (
+    <ConfirmDialog
+      title={`Restore ${name} in place?`}
+      name={name}
+      verb="Restore in place"
+      icon={ArchiveRestore}
+      disabledReason={usePageContext().disabledReasonFor('operator') ?? getBlockedReason(plan, options.deleteSnapshots)}
+      busy={restore.isPending}
+      failure={restore.failure}
+      errorTitle="Failed to restore the backup"
+      onConfirm={() => restore.mutate(options)}
+      onClose={onClose}
+    >
+      <p>
+        All data that was written to the replaced disks after <TimeText at={takenAt} /> will be lost. The VM keeps its
+        addresses, labels and settings. If the restore fails, the VM keeps its current disks.
+      </p>
+      {query.isPending && <Skeleton className="h-10" />}
+      {query.error && <ReadFailure error={query.error} subject="The preview" hasStaleData={plan !== undefined} />}
+      {plan && <PlanDetails plan={plan} />}
+      {verification?.outcome === 'failed' && <Notice tone="critical" title="This backup failed verification" />}
+      {plan && plan.snapshots.length > 0 && (
+        <Checkbox {...bind('deleteSnapshots')}>
+          Delete the snapshots, which are stored in the replaced disks: {plan.snapshots.join(', ')}
+        </Checkbox>
+      )}
+      {!isAuthenticated && (
+        <Checkbox {...bind('allowUnauthenticated')}>Restore this backup even though it has no valid signature</Checkbox>
+      )}
+      <Checkbox {...bind('start')}>Start the VM after the restore</Checkbox>
+    </ConfirmDialog>
+  );
+};
+
+const getBlockedReason = (plan: RestoreInPlacePlan | undefined, deleteSnapshots: boolean): string | null => {
+  if (plan === undefined) return 'The preview is not available.';
+  if (!plan.isStopped) return 'Stop the VM first.';
+  return plan.snapshots.length > 0 && !deleteSnapshots ? 'Confirm the deletion of the snapshots.' : null;
+};
+
+const PlanDetails = ({ plan: { vm, isStopped, disks, warnings = [] } }: { readonly plan: RestoreInPlacePlan }) => (
+  <>
+    <ul aria-label="Changes" className="list-disc pl-5">
+      {[...disks.map(describeDiskChange), ...warnings.map(({ message }) => message)].map((text) => (
+        <li key={text}>{text}</li>
+      ))}
+    </ul>
+    {!isStopped && (
+      <Notice tone="warning" title={`VM ${vm} is running`}>
+        <p>Shut down or power off the VM before you restore it in place.</p>
+      </Notice>
+    )}
+  </>
+);

@@ -1,0 +1,215 @@
+'use client';
+
+import {
+  SITE_RESTORE_CONFIRMATION,
+  type SiteItem,
+  SiteRestoreResultSchema,
+  type SiteStatus,
+} from '@quorate/core/api/site';
+import { pluralize } from '@quorate/core/text/format';
+import { useQuery } from '@tanstack/react-query';
+import { ArchiveRestore, CloudUpload } from 'lucide-react';
+import { useState } from 'react';
+import { ColumnHeads, ComputeFailure, JobNotice, LINK_CLASSES } from '../../components/compute-components';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { ListState } from '../../components/list-state';
+import { usePageContext } from '../../components/page-context';
+import { PageLink } from '../../components/page-link';
+import { RelativeTime } from '../../components/time-text';
+import { useApi, useTRPC } from '../../lib/api-context';
+import { toApiFailure } from '../../lib/api-failure';
+import { useComputeMutation, usePools } from '../../lib/compute-queries';
+import { capitalizeSentence } from '../../lib/format';
+import { Button } from '../../ui/button';
+import { Checkbox } from '../../ui/checkbox';
+import { Empty } from '../../ui/empty';
+import { Notice } from '../../ui/notice';
+import { Panel } from '../../ui/panel';
+import { SelectField } from '../../ui/select-field';
+import { StatusLabel } from '../../ui/status-label';
+import { Cell, RowHead, Table } from '../../ui/table';
+
+const KIND_LABELS = { file: 'File', image: 'Image', vm: 'VM' } as const;
+const STATE_TONES = { available: 'ok', missing: 'critical', deleted: 'neutral' } as const;
+const ROWS_PER_PAGE = 100;
+
+/** Shows which files, images and VMs would survive the loss of all hosts, with actions to upload and restore them. */
+export const SiteRecoveryPanel = () => {
+  const api = useApi();
+  const { currentUser, disabledReasonFor } = usePageContext();
+  const canRead = currentUser.role !== 'viewer';
+  // Each request lists the bucket, so the status is not polled.
+  const query = useQuery(useTRPC().site.status.queryOptions(undefined, { enabled: canRead }));
+  const [rowCount, setRowCount] = useState(ROWS_PER_PAGE);
+  // The dialog keeps the status that it was opened with, so that it never deletes a node that the user has not seen.
+  const [dialogStatus, setDialogStatus] = useState<SiteStatus | undefined>();
+  const [restoreJobId, setRestoreJobId] = useState<string | null>(null);
+  const upload = useComputeMutation({
+    run: (_input: undefined, idempotency) => api.site.upload.mutate(undefined, idempotency),
+  });
+  const failure = query.error && toApiFailure(query.error);
+  if (!canRead) return <Empty icon={CloudUpload} title="Site recovery requires the operator role" />;
+  if (failure?.code === 'CONFLICT')
+    return (
+      <Empty icon={CloudUpload} title="Site recovery is not available">
+        <p className="max-w-prose">{capitalizeSentence(failure.message)}.</p>
+        <PageLink href="/backups?policy=edit" className={LINK_CLASSES}>
+          Configure an object store
+        </PageLink>
+      </Empty>
+    );
+  const items = (query.data?.items ?? []).toSorted((a, b) => Number(hasProblem(b)) - Number(hasProblem(a)));
+  const pages = { hasNextPage: items.length > rowCount, fetchNextPage: () => setRowCount(rowCount + ROWS_PER_PAGE) };
+  const restoreDisabledReason = disabledReasonFor('admin') ?? (query.data ? null : 'The status is not available.');
+  const actions = (
+    <>
+      <Button
+        size="small"
+        icon={CloudUpload}
+        disabledReason={disabledReasonFor('operator')}
+        busy={upload.isPending}
+        onClick={() => upload.mutate(undefined)}
+      >
+        Upload now
+      </Button>
+      <Button
+        size="small"
+        icon={ArchiveRestore}
+        disabledReason={restoreDisabledReason}
+        onClick={() => setDialogStatus(query.data)}
+      >
+        Restore site…
+      </Button>
+    </>
+  );
+  const empty = <Empty icon={CloudUpload} title="The cluster has no files, images or VMs" />;
+  return (
+    <>
+      {upload.data && (
+        <JobNotice key={`upload-${upload.data.jobId}`} jobId={upload.data.jobId} title="Uploading files and images" />
+      )}
+      {restoreJobId && (
+        <JobNotice
+          key={restoreJobId}
+          jobId={restoreJobId}
+          title="Restoring the site"
+          renderSuccess={({ result }) => <RestoreResult result={result} />}
+        />
+      )}
+      <ComputeFailure failure={upload.failure} errorTitle="Failed to start the upload" />
+      <Panel
+        title="Site recovery"
+        note={query.data && `Only the backups in ${query.data.location} survive the loss of all hosts.`}
+        actions={actions}
+        flush
+      >
+        <ListState
+          query={{ ...query, ...pages }}
+          subject="The site status"
+          isEmpty={items.length === 0}
+          empty={empty}
+          loadMoreLabel="Show more"
+        >
+          <Table label="Files, images and VMs" head={<ColumnHeads names={['Name', 'State', 'Off-site backup']} />}>
+            {items.slice(0, rowCount).map((item) => (
+              <ItemRow key={Object.values(item).join()} {...item} />
+            ))}
+          </Table>
+        </ListState>
+      </Panel>
+      {dialogStatus && (
+        <RestoreSiteDialog
+          status={dialogStatus}
+          onStarted={setRestoreJobId}
+          onClose={() => setDialogStatus(undefined)}
+        />
+      )}
+    </>
+  );
+};
+
+const hasProblem = ({ state, backedUpAt }: SiteItem): boolean => state === 'missing' || backedUpAt === null;
+
+const ItemRow = ({ kind, name, state, backedUpAt }: SiteItem) => (
+  <tr>
+    <RowHead>
+      {name}
+      <span className="block text-xs text-soft">{KIND_LABELS[kind]}</span>
+    </RowHead>
+    <Cell>
+      <StatusLabel tone={STATE_TONES[state]}>{state}</StatusLabel>
+    </Cell>
+    <Cell>
+      {backedUpAt === null ? <StatusLabel tone="warning">none</StatusLabel> : <RelativeTime at={backedUpAt} />}
+    </Cell>
+  </tr>
+);
+
+const RestoreResult = ({ result }: { readonly result: unknown }) => {
+  const { data } = SiteRestoreResultSchema.safeParse(result);
+  if (data === undefined) return null;
+  const title = `Restored ${pluralize(data.files, 'file')}, ${pluralize(data.images, 'image')} and ${pluralize(data.vms, 'VM')}`;
+  return (
+    <Notice tone={data.warnings.length > 0 ? 'warning' : 'ok'} role="status" title={title}>
+      {data.warnings.map((warning) => (
+        <p key={warning}>{capitalizeSentence(warning)}</p>
+      ))}
+    </Notice>
+  );
+};
+
+type DialogProps = {
+  readonly status: SiteStatus;
+  readonly onStarted: (jobId: string) => void;
+  readonly onClose: () => void;
+};
+
+const RestoreSiteDialog = ({ status: { unreachableNodes: lostNodes }, onStarted, onClose }: DialogProps) => {
+  const api = useApi();
+  const pools = (usePools().data?.pools ?? []).map(({ name }) => ({ value: name, label: name }));
+  const [options, setOptions] = useState({ start: true, includeDeleted: false, fallbackPool: '' });
+  const change = (changes: Partial<typeof options>) => setOptions({ ...options, ...changes });
+  const restore = useComputeMutation({
+    run: (input: typeof options, idempotency) =>
+      api.site.restore.mutate(
+        { ...input, fallbackPool: input.fallbackPool || undefined, lostNodes, confirm: SITE_RESTORE_CONFIRMATION },
+        idempotency,
+      ),
+    onSuccess: ({ jobId }) => onStarted(jobId),
+  });
+  return (
+    <ConfirmDialog
+      title="Restore the site?"
+      name={SITE_RESTORE_CONFIRMATION}
+      verb="Restore site"
+      icon={ArchiveRestore}
+      disabledReason={usePageContext().disabledReasonFor('admin')}
+      busy={restore.isPending}
+      failure={restore.failure}
+      errorTitle="Failed to start the restore"
+      onConfirm={() => restore.mutate(options, { onSuccess: onClose })}
+      onClose={onClose}
+    >
+      <p>All missing files, images and VMs will be restored from the object store. Each VM keeps its identity.</p>
+      {lostNodes.length > 0 && (
+        <Notice tone="warning" title={`These unreachable nodes will be deleted: ${lostNodes.join(', ')}`}>
+          <p>Make sure that the nodes are permanently down. Otherwise, their VMs will run twice.</p>
+        </Notice>
+      )}
+      <SelectField
+        label="Fallback pool"
+        size="normal"
+        hint="Used for disks whose own pool is unavailable. If the pool is not shared, those VMs lose high availability."
+        options={[{ value: '', label: 'None' }, ...pools]}
+        value={options.fallbackPool}
+        onValue={(fallbackPool) => change({ fallbackPool })}
+      />
+      <Checkbox checked={options.start} onChange={(start) => change({ start })}>
+        Start the VMs that were running
+      </Checkbox>
+      <Checkbox checked={options.includeDeleted} onChange={(includeDeleted) => change({ includeDeleted })}>
+        Also restore deleted VMs that still have backups
+      </Checkbox>
+    </ConfirmDialog>
+  );
+};
