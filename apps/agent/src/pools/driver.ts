@@ -101,7 +101,11 @@ export type DriverContext = {
 };
 
 /** Throws `IN_USE` if a process may be writing to the volume. */
-export const requireIdleVolume = async (driver: PoolDriver, volume: PoolEntry, signal: AbortSignal): Promise<void> => {
+export const requireIdleVolume = async (driver: PoolDriver, volume: Volume, signal: AbortSignal): Promise<void> => {
   if (await driver.isInUse(volume, signal))
-    throw new AppError('IN_USE', { message: `volume ${volume.name} is in use by another process` });
+    throw new AppError('IN_USE', {
+      message: `volume ${volume.name} is in use by another process`,
+      // Ceph lists a dead client for 30 seconds, so a retry can succeed.
+      ...(volume.pool.type === 'rbd' && { data: { isFinal: false } }),
+    });
 };

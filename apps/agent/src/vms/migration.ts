@@ -16,6 +16,7 @@ import {
   migrationCalls,
   migrationRequests,
 } from '@quorate/core/compute/migration-calls';
+import { listRbdVolumes } from '@quorate/core/compute/rbd';
 import { getOwnedVolumes, includesVolume, isPausedByDisk, type Volume } from '@quorate/core/compute/vm';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
@@ -228,6 +229,9 @@ const keepOnThisNode = async (
   if (isStale === true) await vm.terminate({ state: 'stopped' });
   else {
     await switchToNewPool(vm, recordCrash, signal);
+    // An agent that died during the start below may not have recorded the Ceph clients, so the start is repeated.
+    const usesCeph = vm.activeRun?.qmp && listRbdVolumes(vm.record.spec).length > 0;
+    if (usesCeph && (await vm.refreshState(signal)) === 'prelaunch') await vm.terminate({ state: 'stopped' });
     if (vm.activeRun !== null) await resumeAfterMigration(vm, move, signal);
     else if (failure === null && move.isRunning && state !== 'powered-off')
       await launch(vm, vm.record.spec, { signal }).then(() => announceGuest(requireMigrationMonitor(vm)), recordCrash);

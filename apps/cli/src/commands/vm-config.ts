@@ -64,7 +64,7 @@ const parseHardwareOptions = ({ cpus, memory, ha, ...others }: HardwareOptions) 
 
 const HA_WARNING = `Warning: high availability uses self-fencing. If the node cannot reach a quorum for most of the node.lease period,
 the node powers off this VM, even if the VM is healthy. Quorate does not fence hosts in hardware, so a host that freezes
-and later resumes can briefly write to the VM's disk. See "VM high availability" in the documentation.
+and later resumes can briefly write to a disk in a directory pool. See "VM high availability" in the documentation.
 To disable high availability, stop the VM and run "quorate vm set NAME --no-ha".
 `;
 

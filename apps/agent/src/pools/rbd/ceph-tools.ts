@@ -42,8 +42,13 @@ export const toImageName = (volume: string): string => volume.replaceAll('@', '=
 /** The inverse of `toImageName`. */
 export const toVolumeName = (image: string): string => image.replaceAll('=', '@').replace(/\.rbd$/, '.qcow2');
 
+/** Jobs retry while Ceph is unavailable, because Ceph can start later than Quorate after a power failure. */
 const unusableError = (pool: PoolLocation, reason: string, hint: string): AppError =>
-  new AppError('POOL_UNUSABLE', { message: `cannot use storage pool ${pool.name}: ${reason}`, hint });
+  new AppError('POOL_UNUSABLE', {
+    message: `cannot use storage pool ${pool.name}: ${reason}`,
+    hint,
+    data: { isFinal: hint !== HINTS.network },
+  });
 
 const toCephError = (pool: PoolLocation, stderr: string): AppError => {
   if (/No space left|quota exceeded/i.test(stderr))

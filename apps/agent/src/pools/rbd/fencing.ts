@@ -54,9 +54,9 @@ const inUseError = ({ volume, address }: Pick<Client, 'volume' | 'address'>): Ap
 
 const fenceClient = async (client: Client, spec: VmSpec): Promise<void> => {
   await client.ceph.blocklist(client.address, FENCE_SECONDS).catch((error: unknown) => {
-    const { code, message, hint } = toAppError(error);
+    const { code, message, hint, data } = toAppError(error);
     const failure = `failed to blocklist the previous Ceph client ${client.address} of VM ${spec.name}`;
-    throw new AppError(code, { message: `${failure}: ${message}`, hint });
+    throw new AppError(code, { message: `${failure}: ${message}`, hint, data });
   });
   await forgetClient(client, spec);
 };

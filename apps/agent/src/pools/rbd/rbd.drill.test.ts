@@ -70,7 +70,7 @@ describe.runIf(hasCeph)('an RBD pool', { timeout: 120_000 }, () => {
     await terminal.type('CW', 'count 1');
     await Promise.all([
       expect(call(poolCalls.health, { pool })).rejects.toMatchObject(unusable('respond')),
-      expect(call(vmCalls.start, stopped)).rejects.toMatchObject(unusable('respond')),
+      expect(call(vmCalls.start, stopped)).rejects.toMatchObject({ ...unusable('respond'), data: { isFinal: false } }),
     ]);
     expect(terminal.text()).not.toContain('disk 1');
     ceph.signal('SIGCONT');

@@ -178,9 +178,14 @@ const describeFileLocking = ({ name, supportsLocks }: Pick<Pool, 'name' | 'suppo
 /**
  * Explains what prevents an HA VM in this pool from running on two nodes at once, and the limits of that protection.
  */
-export const describeFencing = (pool: Pick<Pool, 'name' | 'isShared' | 'supportsLocks'> | undefined): string => {
+export const describeFencing = (
+  pool: Pick<Pool, 'name' | 'type' | 'isShared' | 'supportsLocks'> | undefined,
+): string => {
   if (!pool?.isShared)
     return "High availability requires a shared storage pool, so that another node can access the VM's disks.";
-  const locks = describeFileLocking(pool);
-  return `A node that loses contact with the cluster powers off its HA VMs before another node starts them (self-fencing). HA VMs therefore also stop if the cluster has no quorum for about 20 seconds. ${locks} There is no power or storage fencing, so a node that freezes and then resumes may briefly write to the VM's disks.`;
+  const storage =
+    pool.type === 'rbd'
+      ? 'Ceph also blocklists the previous process, so a guest on a node that freezes and then resumes cannot write to this pool.'
+      : `${describeFileLocking(pool)} There is no power or storage fencing, so a node that freezes and then resumes may briefly write to the VM's disks.`;
+  return `A node that loses contact with the cluster powers off its HA VMs before another node starts them (self-fencing). HA VMs therefore also stop if the cluster has no quorum for about 20 seconds. ${storage}`;
 };

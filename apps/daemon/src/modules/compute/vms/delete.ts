@@ -49,7 +49,7 @@ const deleteVm = async (deps: VmsDeps, task: TaskContext): Promise<'removed'> =>
   if (isDefined) await call(vmCalls.stop, { ...fenced, waitMs: 0, isForced: true });
   // An unusable pool must not block the deletion of a VM that was never created.
   const ignoreIfNeverCreated = (error: unknown) =>
-    !isDefined && isAppError(error, 'POOL_UNUSABLE') ? undefined : Promise.reject(error);
+    !isDefined && record.isMade !== true && isAppError(error, 'POOL_UNUSABLE') ? undefined : Promise.reject(error);
   for (const volume of getOwnedVolumes(spec)) await call(volumeCalls.remove, { volume }).catch(ignoreIfNeverCreated);
   for (const entry of record.restoreVolumes ?? []) await removeRestoreVolumes(deps, { record, entry }, run.signal);
   if (isDefined) await call(vmCalls.undefine, fenced);
