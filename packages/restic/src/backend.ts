@@ -24,8 +24,8 @@ export type Backend = {
 };
 
 export const CONFIG_FILE: FileHandle = { type: 'config', name: '' };
-/** Files are held in memory, so their size is limited. The largest pack size that restic offers is 128 MiB. */
-export const MAX_FILE_BYTES = 256 * 2 ** 20;
+/** Files are held in memory, so their size is limited. A tree needs up to 17 MiB for each disk of up to 4 TiB. */
+export const MAX_FILE_BYTES = 384 * 2 ** 20;
 
 /** Returns true if the name is a SHA-256 hash. Any other name in restic's directories is a temporary file. */
 export const isId = (name: string): boolean => /^[0-9a-f]{64}$/.test(name);
@@ -46,7 +46,7 @@ export const toRelativePath = ({ type, name }: FileHandle): string => {
 /** Throws `REPOSITORY_UNUSABLE` if a file of this size must not be held in memory. */
 export const requireSupportedSize = (sizeBytes: number): void => {
   if (sizeBytes <= MAX_FILE_BYTES) return;
-  throw new AppError('REPOSITORY_UNUSABLE', { message: 'a file of the backup repository is larger than 256 MiB' });
+  throw new AppError('REPOSITORY_UNUSABLE', { message: 'a file of the backup repository is larger than 384 MiB' });
 };
 
 /** Reads a stream into memory. Throws `REPOSITORY_UNUSABLE` if it is longer than `MAX_FILE_BYTES`. */

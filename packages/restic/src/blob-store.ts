@@ -66,6 +66,8 @@ export const openBlobStore = async (repository: Repository) => {
     },
     /** Stores the root tree, and returns when all packs and then their index are durable. */
     finish: async (tree: Buffer): Promise<{ readonly treeId: string; readonly addedBytes: number }> => {
+      // A larger tree could be stored in compressed form, but not read.
+      requireSupportedSize(tree.length);
       const treeId = computeId(tree);
       // A pack must not contain both data and trees.
       await packer.closePack();

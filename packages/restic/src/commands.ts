@@ -72,7 +72,7 @@ export async function* dumpFile(program: string, repository: Repository, file: S
   await getVerifiedTreeId(repository, file);
   const session = await openSession(
     { ...repository, backend: withReadAhead(failOnMissingPack(repository.backend)) },
-    'shared',
+    'optional',
     'read',
   );
   try {
@@ -137,7 +137,7 @@ export const copySnapshot = async (
   { from, to, snapshotId }: { readonly from: Repository; readonly to: Repository; readonly snapshotId: string },
 ): Promise<ResticSnapshot> => {
   const original = await getSnapshot(from, snapshotId);
-  const source = await openSession(from, 'shared', 'read');
+  const source = await openSession(from, 'optional', 'read');
   try {
     const session = await openSession(to, 'shared', 'append');
     await run(program, { session, source, args: ['copy', snapshotId] }).finally(session.close);

@@ -24,7 +24,8 @@ export type Lock = {
   /** Never throws. A lock that cannot be removed becomes stale. */
   readonly release: () => Promise<void>;
 };
-export type LockMode = 'shared' | 'exclusive';
+/** `optional` is a shared lock for readers, which continue without it if the destination rejects writes. */
+export type LockMode = 'optional' | 'shared' | 'exclusive';
 
 const LockFileSchema = z.object({
   time: z.string(),
@@ -43,6 +44,13 @@ const STALE_UNCHANGED_MS = 60_000;
 const STALE_AGE_MS = { quorate: 5 * 60_000, restic: 30 * 60_000 };
 /** A backup or a restore waits for a prune. A prune waits only long enough to recognize a stale lock. */
 const MAX_WAIT_MS = { shared: 35 * 60_000, exclusive: STALE_UNCHANGED_MS + REFRESH_MS };
+const WRITE_REJECTIONS = [
+  'REPOSITORY_FULL',
+  'REPOSITORY_UNUSABLE',
+  'OBJECT_STORE_FULL',
+  'OBJECT_STORE_DENIED',
+  'OBJECT_STORE_REFUSED',
+] as const;
 const RETRY_MS = { first: 200, max: 5_000 };
 const RELEASE_TIMEOUT_MS = 5_000;
 
@@ -55,7 +63,7 @@ export const acquireLock = async (repository: Repository, mode: LockMode): Promi
   const { backend, clock, signal } = repository;
   const findConflict = createConflictFinder(repository, mode);
   const files = createLockFiles(repository, mode);
-  const deadlineMs = clock.monotonic() + MAX_WAIT_MS[mode];
+  const deadlineMs = clock.monotonic() + MAX_WAIT_MS[mode === 'exclusive' ? mode : 'shared'];
   try {
     for (let delayMs = RETRY_MS.first; ; delayMs = Math.min(2 * delayMs, RETRY_MS.max)) {
       let holder = await findConflict(null);
@@ -74,7 +82,8 @@ export const acquireLock = async (repository: Repository, mode: LockMode): Promi
     }
   } catch (error) {
     await files.removeExcept(null);
-    throw error;
+    if (mode !== 'optional' || !WRITE_REJECTIONS.some((code) => isAppError(error, code))) throw error;
+    return { signal, verify: () => Promise.reject(error), release: async () => undefined };
   }
 };
 

@@ -29,7 +29,7 @@ const corruptError = ({ name, sizeBytes }: SnapshotDisk): AppError =>
  */
 export async function* dumpDisk(program: string, stored: Repository, disk: SnapshotDisk) {
   const repository = { ...stored, backend: withChangesInMemory(stored.backend) };
-  const { snapshotId, chunks } = await withLock(stored, 'shared', ({ signal }) =>
+  const { snapshotId, chunks } = await withLock(stored, 'optional', ({ signal }) =>
     writeSnapshotWithoutHoles({ ...repository, signal }, disk),
   );
   const buffer = Buffer.alloc(chunks[0]?.length ?? 0);

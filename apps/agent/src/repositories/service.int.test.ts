@@ -115,6 +115,10 @@ describe.skipIf(installedRestic === null)('backup repositories', () => {
     const dumped = await runStockRestic(stock, ['--no-lock', 'dump', 'latest', '/disk0.raw']);
     expect(computeId(dumped)).toBe(computeId(disk));
 
+    store.failWrites({ status: 403, code: 'AccessDenied' });
+    expect(await node.hashDump(destination, snapshotId)).toBe(computeId(disk));
+    store.failWrites(null);
+
     await node.call(repositoryCalls.forget, { repository, snapshotIds: [snapshotId] });
     await expect(node.hashDump(destination, snapshotId)).rejects.toMatchObject({ code: 'NOT_FOUND' });
     expect(await node.call(repositoryCalls.prune, { repository })).toMatchObject({ sizeBytes: 0 });
