@@ -1,0 +1,254 @@
+/**
+ * Runs random rounds of writes, reverts, resizes, live migrations and crashes against one VM with two disks. Each round
+ * ends with a backup, which is restored as a new VM and compared with a model of the disks byte for byte.
+ *
+ * `DRILL_SEED` selects other random choices, and `DRILL_ROUNDS` sets the number of rounds.
+ */
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { mkdirSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import {
+  BackupRepositoryPasswordSchema,
+  ListBackupRepositoriesOutputSchema,
+  ListVmBackupsOutputSchema,
+  VmBackupTaskSchema,
+} from '@quorate/core/api/vm-backups';
+import { afterAll, describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { createNodeHosts, createVmHelpers, type NodeHost } from '../harness/node-host';
+import { childEnv } from '../harness/paths';
+import { sendSignal } from '../harness/processes';
+import { useCluster } from '../harness/test-cluster';
+import { findNodeProcesses, hasQemu, type RunQmp, withSpareMonitor } from '../harness/vm-processes';
+import { runVmRequest, waitForJob } from '../harness/vm-requests';
+
+const SEED = process.env['DRILL_SEED'] ?? '1';
+const ROUNDS = Number(process.env['DRILL_ROUNDS'] ?? 110);
+const MIB = 2 ** 20;
+const SECTOR_BYTES = 512;
+const CLUSTER_BYTES = 64 * 1_024;
+const POLL = { timeout: 90_000, interval: 50 };
+const NODES = ['one', 'other'];
+const DESTINATIONS = ['first', 'second'];
+const VM = { name: 'web' };
+const BlocksSchema = z.array(
+  z.object({ qdev: z.string().optional(), inserted: z.object({ 'node-name': z.string() }).optional() }),
+);
+
+/** A request that leaves the byte `value` in a range of a disk. `command` is for qemu-io. */
+type Write = { slot: number; command: string; value: number; offset: number; length: number };
+
+/** Returns a function that returns reproducible random integers from 0 to `limit` - 1. */
+const createRandom = (seed: string) => {
+  let count = 0;
+  return (limit: number): number => {
+    count += 1;
+    return createHash('sha256').update(`${seed} ${count}`).digest().readUInt32BE() % limit;
+  };
+};
+
+const copyDisks = (disks: readonly Buffer[]): Buffer[] => disks.map((disk) => Buffer.from(disk));
+const areEqual = (a: readonly Buffer[], b: readonly Buffer[]): boolean =>
+  a.length === b.length && a.every((disk, slot) => b[slot]?.equals(disk));
+const applyWrite = (disks: readonly Buffer[], { slot, value, offset, length }: Write) =>
+  disks[slot]?.fill(value, offset, offset + length);
+
+const findDevice = async (run: RunQmp, nodeSuffix: string) =>
+  BlocksSchema.parse(await run('query-block')).find(({ inserted }) => inserted?.['node-name'].endsWith(nodeSuffix))
+    ?.qdev;
+
+/** Sends a request through the guest's device, so that it takes the same path as the guest's own requests. */
+const runDiskCommand = async (run: RunQmp, slot: number, command: string): Promise<void> => {
+  const line = `qemu-io -d ${await findDevice(run, `disk${slot}`)} "${command}"`;
+  expect(await run('human-monitor-command', { 'command-line': line })).toBe('');
+};
+
+describe.runIf(hasQemu())(`random rounds of VM backups with seed ${SEED}`, () => {
+  const config = { workers: { backup: { enabled: false, retention: 100 } } };
+  const getCluster = useCluster('backup-rounds', { count: 1, founders: 1, block: 187, story: true, config });
+  const nodeHosts = createNodeHosts();
+  afterAll(() => nodeHosts.close());
+  const hosts: NodeHost[] = [];
+  const replica = () => getCluster().replica(0);
+  const vmApi = () => createVmHelpers(replica());
+  const random = createRandom(SEED);
+  const counts = new Map<string, number>();
+  const count = (what: string) => counts.set(what, (counts.get(what) ?? 0) + 1);
+  /** The content that the disks must have now, and the content of the VM snapshot. */
+  let model: Buffer[] = [];
+  let snapshotModel: Buffer[] = [];
+
+  const findQemu = () => findNodeProcesses(getCluster().dir).find(({ isVm }) => isVm) ?? expect.fail('no QEMU runs');
+  const findHost = async (name = VM.name): Promise<NodeHost> => {
+    const { node } = await vmApi().vm(name);
+    return hosts.find((host) => host.name === node) ?? expect.fail(`unknown node ${node}`);
+  };
+  const waitForState = (state: string) => expect.poll(() => vmApi().vm(VM.name), POLL).toMatchObject({ state });
+  const readDisks = async (name: string): Promise<Buffer[]> => {
+    const pool = path.join((await findHost(name)).dir, 'node/pools/local');
+    const raw = path.join(getCluster().dir, 'disk.raw');
+    return (await vmApi().vm(name)).disks.map(({ volume }) => {
+      execFileSync('qemu-img', ['convert', '-U', '-f', 'qcow2', '-O', 'raw', path.join(pool, volume), raw]);
+      return readFileSync(raw);
+    });
+  };
+
+  const chooseWrites = (length: number): Write[] =>
+    Array.from({ length }, () => {
+      const slot = random(2);
+      const zeroCommand = ['discard', 'write -z'][random(8)];
+      const value = zeroCommand === undefined ? 1 + random(255) : 0;
+      // qcow2 discards only whole clusters. The first cluster holds the guest's code.
+      const unit = zeroCommand === 'discard' ? CLUSTER_BYTES : SECTOR_BYTES;
+      const size = model[slot]?.length ?? 0;
+      const offset = CLUSTER_BYTES + unit * random((size - CLUSTER_BYTES) / unit);
+      const bytes = Math.min(size - offset, unit * (1 + random(MIB / 2 / unit)));
+      return { slot, command: zeroCommand ?? `write -P ${value}`, value, offset, length: bytes };
+    });
+  /** The writes are flushed, so that they survive a crash of QEMU. */
+  const write = (writes: readonly Write[]) =>
+    withSpareMonitor(findQemu().dir, async (run) => {
+      for (const entry of writes) {
+        await runDiskCommand(run, entry.slot, `${entry.command} -q ${entry.offset} ${entry.length}`);
+        applyWrite(model, entry);
+      }
+      for (const slot of model.keys()) await runDiskCommand(run, slot, 'flush');
+    });
+
+  /** Starts a backup, and returns when the backup is about to reach its point in time, or has already finished. */
+  const startBackup = async () => {
+    const input = { vm: VM.name, pool: DESTINATIONS[random(4) === 0 ? 1 : 0], verify: false };
+    const { id, jobId } = VmBackupTaskSchema.parse(await replica().mutate('vmBackups.create', input));
+    let isFinished = false;
+    const finished = waitForJob(replica(), jobId).finally(() => {
+      isFinished = true;
+    });
+    finished.catch(() => undefined);
+    await withSpareMonitor(findQemu().dir, async (run) => {
+      while (!isFinished && (await findDevice(run, 'switch-disk1')) === undefined) await delay(2);
+    });
+    return { id, jobId, finished };
+  };
+
+  const crashAgent = async (host: NodeHost): Promise<void> => {
+    host.agent().signal('SIGKILL');
+    await host.agent().exited;
+    await write(chooseWrites(3));
+    expect(await withSpareMonitor(findQemu().dir, (run) => run('query-status'))).toMatchObject({ status: 'running' });
+    host.start();
+    // The console log comes from the agent.
+    await expect.poll(() => replica().query('vms.consoleLog', VM), POLL).toBeDefined();
+  };
+  const crashQemu = async (): Promise<void> => {
+    sendSignal(findQemu().pid, 'SIGKILL');
+    await waitForState('crashed');
+    await vmApi().task('start', VM);
+  };
+  const crashDuringBackup = async (crash: (host: NodeHost) => Promise<void>): Promise<void> => {
+    const host = await findHost();
+    const { jobId, finished } = await startBackup();
+    await delay(random(40));
+    await crash(host);
+    // The job is not left to retry, because its backup would replace the bitmap without being compared.
+    await replica()
+      .mutate('jobs.cancel', { id: jobId })
+      .catch(() => undefined);
+    await finished.catch(() => count('interrupted backups'));
+  };
+  const takeSnapshot = async (): Promise<void> => {
+    if (snapshotModel.length > 0) await vmApi().task('deleteSnapshot', { ...VM, snapshot: 'saved' });
+    await vmApi().task('snapshot', { ...VM, snapshot: 'saved' });
+    snapshotModel = copyDisks(model);
+  };
+  const events = Object.entries({
+    snapshots: takeSnapshot,
+    reverts: async () => {
+      await vmApi().task('revert', { ...VM, snapshot: 'saved' });
+      model = snapshotModel.map((disk, slot) => Buffer.concat([disk], model[slot]?.length));
+    },
+    resizes: async () => {
+      const disk = random(2);
+      model = model.map((content, slot) => (slot === disk ? Buffer.concat([content, Buffer.alloc(MIB)]) : content));
+      await vmApi().task('resize', { ...VM, disk, sizeBytes: model[disk]?.length });
+    },
+    'live migrations': async () => {
+      // Without snapshots, the disks are mirrored while the guest runs.
+      await vmApi().task('deleteSnapshot', { ...VM, snapshot: 'saved' });
+      snapshotModel = [];
+      await vmApi().task('migrate', { ...VM, liveOnly: true });
+      await takeSnapshot();
+    },
+    'QEMU crashes': () => (random(2) === 0 ? crashQemu() : crashDuringBackup(crashQemu)),
+    'agent crashes': () => crashDuringBackup(crashAgent),
+  });
+
+  /** The restored disks must together show the state after some number of the writes that ran during the backup. */
+  const backUpAndCompare = async (round: number): Promise<void> => {
+    const expected = copyDisks(model);
+    const writes = chooseWrites(10);
+    const { id, finished } = await startBackup();
+    await write(writes);
+    await finished;
+    const { backups } = ListVmBackupsOutputSchema.parse(await replica().query('vmBackups.list', {}));
+    if (backups.find((backup) => backup.id === id)?.isIncremental) count('incremental backups');
+
+    await runVmRequest(replica(), { procedure: 'vmBackups.restore', input: { id, as: 'restored' } });
+    const restored = await readDisks('restored');
+    while (!areEqual(restored, expected))
+      applyWrite(
+        expected,
+        writes.shift() ?? expect.fail(`round ${round}: the restored disks differ from their source`),
+      );
+    if (writes.length > 0) count('backups with later writes');
+    await vmApi().task('delete', { name: 'restored', confirm: 'restored' });
+  };
+
+  it('starts a VM on one of two nodes', async () => {
+    await getCluster().bootstrap();
+    for (const name of NODES) hosts.push(await nodeHosts.add(getCluster(), name));
+    for (const name of NODES) await vmApi().waitForNodeState(name, 'ready');
+    for (const name of DESTINATIONS) {
+      mkdirSync(path.join(getCluster().dir, name));
+      await vmApi().createSharedPool(name, { path: path.join(getCluster().dir, name), nodes: NODES });
+    }
+    await vmApi().task('create', { ...VM, image: 'tiny', memoryBytes: 16 * MIB, nics: [] });
+    await vmApi().task('resize', { ...VM, sizeBytes: 16 * MIB });
+    await vmApi().task('addDisk', { ...VM, sizeBytes: 16 * MIB });
+    model = await readDisks(VM.name);
+    await write(chooseWrites(40));
+    await takeSnapshot();
+  });
+
+  it(`restores the disks byte for byte in ${ROUNDS} rounds`, { timeout: ROUNDS * 30_000 }, async () => {
+    for (let round = 1; round <= ROUNDS; round += 1) {
+      await write(chooseWrites(random(5)));
+      const [name, runEvent] = events[random(events.length + 8)] ?? ['rounds without an event'];
+      await runEvent?.();
+      count(name);
+      await write(chooseWrites(random(5)));
+      await backUpAndCompare(round);
+    }
+    process.stderr.write(`${[...counts].map(([what, total]) => `${total} ${what}`).join(', ')}\n`);
+    expect(areEqual(await readDisks(VM.name), model), 'the model equals the real disks').toBe(true);
+    expect(counts.get('incremental backups')).toBeGreaterThan(ROUNDS / 3);
+    expect(counts.get('backups with later writes')).toBeGreaterThan(ROUNDS / 3);
+    expect(events.filter(([name]) => !counts.has(name))).toEqual([]);
+  });
+
+  it('leaves repositories that pass "restic check --read-data"', async () => {
+    const { repositories } = ListBackupRepositoriesOutputSchema.parse(
+      await replica().query('vmBackupRepositories.list', {}),
+    );
+    expect(repositories).toHaveLength(DESTINATIONS.length);
+    for (const { id } of repositories) {
+      const response = await replica().mutate('vmBackupRepositories.exportPassword', { id });
+      const { url, password } = BackupRepositoryPasswordSchema.parse(response);
+      const env = childEnv({ RESTIC_PASSWORD: password, RESTIC_REPOSITORY: url });
+      // A killed agent leaves its lock behind.
+      const args = ['--no-cache', '--no-lock', 'check', '--read-data'];
+      expect(String(execFileSync('restic', args, { env }))).toContain('no errors were found');
+    }
+  });
+});
