@@ -106,10 +106,15 @@ const measure = async (dir: string, readCpuMs: () => number, work: () => Promise
 
 const measureRestic = async (name: string, { dir, disk, change }: Workload): Promise<Costs> => {
   const repository = path.join(dir, 'repository');
-  const env = childEnv({ RESTIC_REPOSITORY: repository, RESTIC_PASSWORD: 'benchmark', RESTIC_CACHE_DIR: dir });
+  const env = childEnv({
+    RESTIC_REPOSITORY: repository,
+    RESTIC_PASSWORD: 'benchmark',
+    RESTIC_CACHE_DIR: path.join(dir, 'cache'),
+  });
   const backUp = () => measure(repository, exitedChildrenCpuMs, () => run('restic', ['backup', disk], { env }));
   await run('restic', ['init'], { env });
   const first = await backUp();
+  if (first.storedBytes < MIB) throw new Error('restic did not back up the disk');
   await applyChange(disk, 'raw', change);
   return { name, first, second: await backUp() };
 };
