@@ -92,6 +92,7 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
     await createVm('db', '--ha --pool shared --start-order 1');
     await createVm('on-nas', '--pool nas --network none');
     await createVm('on-ssd', '--ha --pool ssd --network none');
+    await runCli('vm disk create on-ssd 8M --pool nas');
     await createVm('deleted');
     for (const name of ['web', 'db', 'on-nas', 'on-ssd'] as const) await fillDisks(name, PATTERNS[name]);
     for (const name of ['web', 'db']) await runCli(`vm start ${name}`);
@@ -152,7 +153,7 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
   it('restores only the remaining VM when it runs again, and then deletes the lost node', async () => {
     const { pid } = await helpers().vm('web');
     expect(await runCli('site restore --yes --fallback-pool local')).toMatch(
-      /Restored 0 files, 0 images and 1 VM.*on-ssd no longer has high availability/s,
+      /Restored 0 files, 0 images and 1 VM.*on-ssd no longer has high availability.*survived in storage pool nas/s,
     );
     await expectDisks('on-ssd', PATTERNS['on-ssd']);
     expect(await helpers().vm('web')).toMatchObject({ pid });

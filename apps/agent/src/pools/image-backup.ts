@@ -51,7 +51,7 @@ export const registerImageBackups = (
     };
     const driver = getDriver(volume.pool);
     await driver.create(volume.name, download, sizeBytes).finally(store.close);
-    return { sha256: await driver.withFile(volume, (path) => hashFile(path, signal), signal) };
+    return {};
   });
 };
 

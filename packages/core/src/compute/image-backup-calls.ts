@@ -18,12 +18,8 @@ export const imageBackupCalls = {
   /** Encrypts and uploads a base image. Throws `FILE_CORRUPT` if `sha256` is given and does not match. */
   upload: nodeCall('image.upload-backup', TransferSchema.extend({ sha256: Sha256Schema.optional() }), z.object({})),
   /**
-   * Downloads and validates a base image, unless the volume exists. `sizeBytes` is the free space to reserve. Returns the
-   * checksum of the volume. Throws `SNAPSHOT_CORRUPT`, `IMAGE_INVALID` or `POOL_FULL`.
+   * Downloads and validates a base image, unless the volume exists. `sizeBytes` is the free space to reserve.
+   * Throws `SNAPSHOT_CORRUPT`, `IMAGE_INVALID` or `POOL_FULL`.
    */
-  download: nodeCall(
-    'image.download-backup',
-    TransferSchema.extend({ sizeBytes: z.number() }),
-    z.object({ sha256: Sha256Schema }),
-  ),
+  download: nodeCall('image.download-backup', TransferSchema.extend({ sizeBytes: z.number() }), z.object({})),
 };

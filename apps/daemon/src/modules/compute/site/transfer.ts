@@ -4,9 +4,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { type EncryptedObject, getEncrypted, putEncrypted } from '@quorate/host/encrypted-object';
 import type { ExternalPass } from '@quorate/kit/external-gate';
 import { createRateLimit } from '@quorate/kit/rate-limit';
-import { commit } from '../../../platform/store/txn';
 import { baseImageVolume, type ReadyImage } from '../pools/ready-image';
-import { createPoolsStore } from '../pools/store';
 import type { Content, ContentBucket, ContentCopy } from './content';
 import type { SiteDeps } from './deps';
 
@@ -25,9 +23,7 @@ export const uploadContent = async (deps: SiteDeps, { bucket, content }: Transfe
   for await (const { copy } of deps.pools.lookUpImageCopies(content.image, signal)) {
     if (!copy) continue;
     const { node, volume } = copy;
-    // Only a directory stores the exact file whose checksum was recorded.
-    const sha256 = volume.pool.type === 'dir' ? content.baseSha256 : undefined;
-    const input = { ...(await toNodeInput(deps, { bucket, ...object }, signal)), volume, sha256 };
+    const input = { ...(await toNodeInput(deps, { bucket, ...object }, signal)), volume, sha256: content.baseSha256 };
     try {
       return void (await deps.links.call({ node, call: imageBackupCalls.upload }, input, { signal }));
     } catch (error) {
@@ -67,15 +63,7 @@ const restoreImage = async (
   if (target === undefined) throw new AppError('NODE_UNSCHEDULABLE', { message: 'no node is ready' });
   const volume = baseImageVolume(image, target.place);
   const input = { ...(await toNodeInput(deps, { bucket, ...copy }, signal)), volume, sizeBytes: copy.sizeBytes };
-  const { sha256 } = await deps.links.call({ node: target.node, call: imageBackupCalls.download }, input, { signal });
-  // A copy that was exported from a Ceph pool has another checksum than the imported file had.
-  const { images } = createPoolsStore(deps.resources);
-  for (;;) {
-    const found = await images.get(image.name, signal);
-    if (found?.value.sha256 !== image.sha256 || found.value.baseSha256 === sha256) return;
-    const then = [images.put({ ...found.value, baseSha256: sha256 })];
-    await commit(deps, { compares: [images.unchanged(image.name, found.modRevision)], then }, { signal });
-  }
+  await deps.links.call({ node: target.node, call: imageBackupCalls.download }, input, { signal });
 };
 
 const toNodeInput = async (

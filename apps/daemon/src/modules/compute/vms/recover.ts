@@ -5,7 +5,14 @@
 import type { SiteRestoreOptions } from '@quorate/core/api/site';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { seedCalls } from '@quorate/core/compute/seed-calls';
-import { getOwnedVolumes, type PoolLocation, type VmSpec, type Volume, VolumeSchema } from '@quorate/core/compute/vm';
+import {
+  getOwnedVolumes,
+  includesVolume,
+  type PoolLocation,
+  type VmSpec,
+  type Volume,
+  VolumeSchema,
+} from '@quorate/core/compute/vm';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
@@ -90,9 +97,15 @@ const planRecovery = async (deps: VmsDeps, { value: record, modRevision }: Store
   await requireNoActiveJob(deps, record, signal);
   if (record.lost === undefined)
     throw new AppError('VM_BUSY', { message: 'the VM changed during the site restore, or still has an HA lease' });
-  const { spec, source, changes } = (await haveVolumesSurvived(deps, record.spec, planning))
-    ? { spec: record.spec, source: null, changes: [`VM ${request.name} uses its existing disks, not a backup.`] }
-    : await planFromBackup(deps, record.spec, planning);
+  const surviving = await findSurvivingVolumes(deps, record.spec, planning);
+  const { spec, source, changes } =
+    surviving.length === getOwnedVolumes(record.spec).length
+      ? { spec: record.spec, source: null, changes: [`VM ${request.name} uses its existing disks, not a backup.`] }
+      : await planFromBackup(deps, record.spec, planning);
+  for (const { name, pool } of surviving.filter((volume) => !includesVolume(getOwnedVolumes(spec), volume)))
+    changes.push(
+      `VM ${spec.name} no longer uses volume ${name}, which has survived in storage pool ${pool.name} and may contain newer data than the backup.`,
+    );
   const requirements = { ...getRequirements(spec), excludedNodes: request.lostNodes };
   let wanted: VmRecord['wanted'] = request.start && record.lost.wasRunning ? 'running' : 'stopped';
   const node = await cluster.place(requirements).catch((error: unknown) => {
@@ -104,18 +117,19 @@ const planRecovery = async (deps: VmsDeps, { value: record, modRevision }: Store
   return { records, payload: { source }, allocationGuard: cluster.inventory.allocationGuard, changes };
 };
 
-/** Returns true if shared storage has outlived the nodes. Its volumes are newer than any backup. */
-const haveVolumesSurvived = async ({ links }: VmsDeps, spec: VmSpec, { request, cluster, signal }: Planning) => {
+/** Returns the VM's volumes that still exist on shared storage. They are newer than any backup. */
+const findSurvivingVolumes = async ({ links }: VmsDeps, spec: VmSpec, { request, cluster, signal }: Planning) => {
+  const surviving: Volume[] = [];
   for (const volume of getOwnedVolumes(spec)) {
     const pool = cluster.pools.find(({ place, isShared }) => isShared && place.name === volume.pool.name);
     const node = pool?.nodes.find((name) => !request.lostNodes.includes(name));
-    if (node === undefined) return false;
+    if (node === undefined) continue;
     const found = await links
       .call({ node, call: volumeCalls.inspect }, { volume }, { signal })
       .catch((error: unknown) => (isAppError(error, 'POOL_UNUSABLE') ? null : Promise.reject(error)));
-    if (found === null || found.sizeBytes === null) return false;
+    if (found !== null && found.sizeBytes !== null) surviving.push(volume);
   }
-  return true;
+  return surviving;
 };
 
 const planFromBackup = async (deps: VmsDeps, current: VmSpec, planning: Planning) => {
