@@ -7,7 +7,7 @@ export const MigrationReportSchema = z.object({
   from: z.string(),
   to: z.string(),
   finishedAt: z.string(),
-  durationMs: z.number().describe('Duration of the transfer, without the time spent waiting for other migrations.'),
+  durationMs: z.number().describe('Duration of the transfer, without the wait for other migrations.'),
   pauseMs: z
     .number()
     .nullable()
