@@ -37,8 +37,8 @@ RUN echo 'quorate:x:10001:10001::/var/lib/quorate:/bin/sh' >> /etc/passwd \
     && echo 'quorate:x:10001:' >> /etc/group \
     && install -d -m 0700 -o quorate -g quorate /var/lib/quorate /var/lib/quorate/config /run/quorate \
     && ln -s /var/lib/quorate/config /etc/quorate
-# The same settings as in deploy/quorated.service.
-ENV NODE_ENV=production MALLOC_ARENA_MAX=1 MALLOC_MMAP_THRESHOLD_=65536 MALLOC_TRIM_THRESHOLD_=65536
+# The same setting as in deploy/quorated.service.
+ENV NODE_ENV=production
 ENV PATH=/usr/lib/quorate-runtime/bin:${PATH}
 # Kubernetes can verify runAsNonRoot only for a numeric user.
 USER 10001:10001

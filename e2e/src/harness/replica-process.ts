@@ -4,7 +4,6 @@
  */
 
 import type { Binaries } from './binaries';
-import { DAEMON_ENV } from './daemon-env';
 import type { HttpResponse } from './http';
 import { type LogLine, lastLines, parseLogLines } from './log-lines';
 import { findChildrenByName } from './process-tree';
@@ -79,7 +78,7 @@ export const createReplicaProcess = (group: ProcessGroup, spec: ReplicaProcessSp
       if (isRunning()) throw new Error(`${spec.name} is already running`);
       child = group.start({
         command: spec.command(),
-        env: spec.childEnv({ ...DAEMON_ENV, ...options.env }),
+        env: spec.childEnv(options.env ?? {}),
         logFile: spec.logFile,
         deathSignal: spec.deathSignal,
       });
