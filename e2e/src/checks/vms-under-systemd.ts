@@ -2,9 +2,11 @@
  * Checks the VM behavior that requires a real systemd: the VMs' units and users, and the effect of restarting the
  * daemon or the host.
  */
+
 import { ListVmsOutputSchema } from '@quorate/core/api/vms';
 import { INSTALL, type SystemdHost } from '../harness/systemd-hosts';
 import { waitFor } from '../harness/wait-for';
+import { checkTransfersUnderSystemd } from './transfers-under-systemd';
 
 type Step = (description: string, action: () => Promise<string>) => Promise<void>;
 
@@ -91,6 +93,7 @@ export const checkVmsUnderSystemd = async (
   const { quorate, waitForRunningVms, pids, waitForBootCount } = createHostHelpers(replica);
 
   await setUpNodes([replica, agent], step);
+  await checkTransfersUnderSystemd({ replica, replicaNode: REPLICA_NODE, agent }, step);
   await step('create three VMs, one of them in a pool under /srv', async () => {
     await quorate(`pool create fast --path /srv/fast --node ${REPLICA_NODE}`);
     for (const name of ['app', 'web', 'db']) {

@@ -121,6 +121,15 @@ describe.runIf(canRun)(`VMs during an upgrade from ${EARLIER_RELEASE.version}`, 
     await expectSameProcesses();
   };
 
+  /** Live-migrates a VM with its disk, and returns why a replica relayed the data, or null. */
+  const migrate = async (name: string, node: string) => {
+    await vms().task('migrate', { name, node, liveOnly: true });
+    const { pid, lastMigration } = await vms().vm(name);
+    pids.set(name, pid ?? 0);
+    await expectSameProcesses();
+    return lastMigration?.relayReason;
+  };
+
   it('are created on the earlier release', async () => {
     await getCluster().bootstrap();
     host = await hosts.add(getCluster(), HOST);
@@ -155,6 +164,11 @@ describe.runIf(canRun)(`VMs during an upgrade from ${EARLIER_RELEASE.version}`, 
     await expect(requestBackup('create', BACKUP)).rejects.toThrow(`or newer on node ${HOST}`);
   });
 
+  it('migrate to and from the earlier node through a replica', async () => {
+    for (const node of [HOST, REPLICA_NODE])
+      expect(await migrate('changed-on-replica', node)).toBe(`node ${HOST} runs a Quorate version before 0.4.0`);
+  });
+
   it('keep running and can be changed when the node is upgraded', async () => {
     await expectSameProcesses();
     await host.agent().stop();
@@ -185,6 +199,10 @@ describe.runIf(canRun)(`VMs during an upgrade from ${EARLIER_RELEASE.version}`, 
     await requestBackup('delete', { id, confirm: BACKUP.vm });
     expect(listFiles()).not.toContain(id);
     await expectSameProcesses();
+  });
+
+  it('migrate directly from a QEMU process that the earlier release started', async () => {
+    for (const node of [REPLICA_NODE, HOST]) expect(await migrate('plain-on-host', node)).toBeNull();
   });
 
   it('fail over from the upgraded node', async () => {
