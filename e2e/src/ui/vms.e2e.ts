@@ -139,7 +139,9 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX_IMAGE))(
     it('live-migrates the VM, and reconnects the console to the new node', slow, async () => {
       await vmsPage.press('Migrate…');
       await page.getByRole('dialog').getByLabel('Node', { exact: true }).selectOption('quorate-2');
+      await page.getByLabel('Bandwidth limit (MiB/s)').fill('15');
       await vmsPage.press('Migrate');
+      await expectPage(page.getByText(/Copying memory: about .* left at/).first()).toBeVisible(guestWait);
       await expectPage(page.getByRole('progressbar', { name: 'Migrating' })).toBeVisible(guestWait);
       await saveScreenshot(page, 'first-machine-moving');
       await expectPage(page.getByText('on quorate-2', { exact: true })).toBeVisible(guestWait);
@@ -147,6 +149,9 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX_IMAGE))(
       await expectSameShell('moved');
       expect(listQemuProcesses()).toMatchObject([{ dir: expect.stringContaining('/quorate-2/') }]);
       await saveScreenshot(page, 'first-machine-moved');
+      await vmsPage.openTab('Summary');
+      await expectPage(page.getByText(/to quorate-2 in .*, guest paused for/)).toBeVisible();
+      await saveScreenshot(page, 'first-vm-last-migration');
     });
 
     it('backs up the running VM, and schedules backups', slow, async () => {

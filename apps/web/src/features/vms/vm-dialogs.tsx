@@ -157,10 +157,17 @@ export const CloneDialog = ({ vm: { name }, onClose }: Props) => {
 /** Migrates a VM to another node, and explains whether the disks are copied and whether the VM keeps running. */
 export const MigrateDialog = ({ vm, onClose }: Props) => {
   const api = useApi();
-  const { form, values } = useApiForm({
+  const { form, control, values } = useApiForm({
     schema: MigrateVmInputSchema,
-    defaultValues: { node: '', pool: '' },
-    toInput: ({ node, pool }) => ({ name: vm.name, node: toOptional(node), pool: toOptional(pool) }),
+    defaultValues: { node: '', pool: '', mibPerSecond: '' },
+    toInput: ({ node, pool, mibPerSecond }) => ({
+      name: vm.name,
+      node: toOptional(node),
+      pool: toOptional(pool),
+      bytesPerSecond: mibPerSecond === '' ? undefined : Math.round(Number(mibPerSecond) * 2 ** 20),
+    }),
+    fields: { bytesPerSecond: 'mibPerSecond' },
+    messages: { mibPerSecond: 'Enter at least 1 MiB/s, or leave the field empty.' },
   });
   const currentPool = vm.disks[0]?.pool ?? '';
   const staysOnSharedPool =
@@ -184,6 +191,13 @@ export const MigrateDialog = ({ vm, onClose }: Props) => {
       onClose={onClose}
     >
       <PlacementFields from={vm.node} defaultPoolLabel={`Current pool (${currentPool})`} />
+      <FormText
+        control={control}
+        name="mibPerSecond"
+        label="Bandwidth limit (MiB/s)"
+        placeholder="Node default"
+        inputMode="decimal"
+      />
       <p className="text-soft">
         {hasNoTargetNode && 'No other node is ready to run VMs. '}
         {staysOnSharedPool
