@@ -33,12 +33,13 @@ export const fillDisk = (file: string, { diskMib }: MigrationGuest): void => {
 const startQemu = (dir: string, { memoryMib }: MigrationGuest, endpoint: 'client' | 'server') => {
   const args = [
     ...['-nodefaults', '-machine', 'q35', '-display', 'none', '-device', 'VGA', '-m', `${memoryMib}M`],
-    ...['-serial', `file:${endpoint}.log`, '-qmp', 'stdio', '-device', 'virtio-blk-pci,drive=disk'],
+    // With `share-rw`, the target can resume while it still exports the disk.
+    ...['-serial', `file:${endpoint}.log`, '-qmp', 'stdio', '-device', 'virtio-blk-pci,drive=disk,share-rw=on'],
     ...['-blockdev', `driver=qcow2,node-name=disk,file.driver=file,file.filename=${endpoint}.qcow2`],
     ...['-object', `tls-creds-psk,id=tls,endpoint=${endpoint},dir=.,priority=NORMAL:-CIPHER-ALL:+AES-128-GCM`],
     ...(endpoint === 'server' ? ['-incoming', 'defer'] : []),
   ];
-  const child = spawn('qemu-system-x86_64', args, { cwd: dir, stdio: ['pipe', 'pipe', 'inherit'] });
+  const child = spawn('qemu-system-x86_64', args, { cwd: dir, stdio: ['pipe', 'pipe', 'ignore'] });
   const exited = once(child, 'exit');
   const eventTimesMs = new Map<string, number>();
   const responses: { readonly error?: { readonly desc: string } }[] = [];
