@@ -250,7 +250,7 @@ export const buildHostImage = async (log: (line: string) => void, requestedSuite
 
 /** Builds a variant of the host image with QEMU unless it is cached. Returns the image name. */
 const addQemu = async (log: (line: string) => void, baseImage: string): Promise<string> => {
-  const image = `${baseImage}-qemu`;
+  const image = `${baseImage}-qemu-restic`;
   if ((await command(podman('image', 'exists', image))).code === 0) return image;
   log('adding QEMU to the host image (once)');
   const name = `qs${randomBytes(2).toString('hex')}`;
