@@ -76,7 +76,9 @@ export const waitForPeer = async (
     signal.throwIfAborted();
     const { code, message } = error as NodeJS.ErrnoException;
     const reason = timeout.aborted ? 'timed out' : (code ?? message);
-    throw peerUnreachableError(`failed to connect to ${formatAddress(address)} (${reason})`);
+    const isLoopback = address.host.startsWith('127.') || address.host === '::1';
+    const remedy = isLoopback ? '; set node.transfer_address on the listening node' : '';
+    throw peerUnreachableError(`failed to connect to ${formatAddress(address)} (${reason})${remedy}`);
   } finally {
     socket.off('end', onEnd);
   }

@@ -384,6 +384,38 @@ describe.skipIf(installedQemu === null)('the data of a live migration', { tags: 
     await expectTaskSucceeds('migrate');
     await typeAndExpect('D', 'disk 1');
   });
+
+  it('makes another migration wait, which does not keep a crashed HA VM from restarting', async () => {
+    await restartH1(undefined, { max_migrations: 1 });
+    onTestFinished(() => restartH1());
+    await bootWithData();
+    const name = 'critical';
+    await expectTaskSucceeds('create', {
+      name,
+      image: 'tiny',
+      memoryBytes: 16 * MIB,
+      node: 'r0',
+      pool: 'shared',
+      ha: true,
+    });
+    const getHaVm = async () => VmSchema.parse(await replica.call('query', 'vms.get', { name }));
+    const migrateUntil = async (input: object, progress: string): Promise<string> => {
+      const { jobId: id } = VmTaskSchema.parse(await replica.call('mutation', 'vms.migrate', input));
+      await expect
+        .poll(() => replica.call('query', 'jobs.show', { id }), POLL_OPTIONS)
+        .toMatchObject({ progress: { message: expect.stringContaining(progress) } });
+      return id;
+    };
+    const slow = await migrateUntil({ name: 'web', bytesPerSecond: MIB }, 'copying disks');
+    const waiting = await migrateUntil({ name }, 'waiting for other migrations on node h1');
+
+    process.kill((await getHaVm()).pid ?? Number.NaN, 'SIGKILL');
+    expect(await waitForJob(waiting)).toContain('stopped unexpectedly while its migration was waiting');
+    await replica.call('mutation', 'jobs.cancel', { id: slow });
+    await expect.poll(getHaVm, POLL_OPTIONS).toMatchObject({ state: 'running', task: null });
+    await expectTaskSucceeds('delete', { name, confirm: name });
+    await expect.poll(getVm, POLL_OPTIONS).toMatchObject({ state: 'running', task: null });
+  });
 });
 
 describe.skipIf(installedQemu === null)('a migrated VM', { tags: ['extended'], timeout: 120_000 }, () => {

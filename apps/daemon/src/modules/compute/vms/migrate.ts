@@ -7,7 +7,7 @@
 import type { MigrateVmInput, VmTask } from '@quorate/core/api/vms';
 import { migrationCalls } from '@quorate/core/compute/migration-calls';
 import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
-import { ComputeNameSchema } from '@quorate/core/compute/vm';
+import { ComputeNameSchema, hasProcess } from '@quorate/core/compute/vm';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatElapsed } from '@quorate/core/text/format';
@@ -21,6 +21,7 @@ import { withMigrationSlots } from './migration-slots';
 import { type MigrationAttempt, resumeIfPausedByJob, type TransferResult, transferVm } from './migration-transfer';
 import { abandonMigration } from './migration-verdict';
 import { getRequirements, readPlacementState } from './placement-state';
+import { getVmState } from './queries';
 import type { StoredVm, VmRecord } from './store';
 import {
   defineTaskHandler,
@@ -173,8 +174,9 @@ export const createMigrationHandler = (deps: VmsDeps) =>
           // After this write, no earlier attempt can commit.
           await updateTaskRecord(deps, { name, run }, (current) => ({ ...current, move: { to: route.to, attempt } }));
           for (const node of [route.to, route.from]) await settle(node, run.signal);
+          const slots = { ...route, run, checkWhileWaiting: () => requireNoPendingRestart(deps, name) };
           // The job waits only now, when a guest that an earlier attempt left paused is running again.
-          pausedAtMs = await withMigrationSlots(deps.links, { ...route, run }, async (bytesPerSecond) => {
+          pausedAtMs = await withMigrationSlots(deps.links, slots, async (bytesPerSecond) => {
             const startedAtMs = deps.clock.monotonic();
             const result = await transferVm(deps, { ...route, attempt, bytesPerSecond }, task);
             const durationMs = Math.round(deps.clock.monotonic() - startedAtMs);
@@ -217,6 +219,18 @@ export const createMigrationHandler = (deps: VmsDeps) =>
       });
     },
   });
+
+/** Throws `VM_STATE` if an HA VM is down. Failover waits for a VM's job, so that job must not wait for a slot. */
+const requireNoPendingRestart = (deps: VmsDeps, name: string): void => {
+  const vm = deps.store.cache.get(name);
+  if (!vm?.value.spec.ha || vm.value.wanted !== 'running') return;
+  const state = getVmState(deps, vm);
+  if (state === 'unknown' || hasProcess(state)) return;
+  throw new AppError('VM_STATE', {
+    message: `VM ${name} stopped unexpectedly while its migration was waiting`,
+    hint: 'High availability restarts the VM. Migrate the VM again afterward if necessary.',
+  });
+};
 
 /** Commits the migration with a single write that assigns the VM to the target. */
 const commitMigration = async (

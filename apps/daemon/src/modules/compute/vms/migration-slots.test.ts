@@ -36,7 +36,7 @@ describe('migration limits', () => {
     expect(Math.max(...counts)).toBe(limit);
   });
 
-  it('report the wait, and release the slots of a canceled job and of a lost replica', async () => {
+  it('report the wait, and release the slots of a canceled or failed job and of a lost replica', async () => {
     const { links, disconnect, reconnect } = startNodes(1);
     const neverFinish = vi.fn(() => untilAborted(run.signal));
     void withMigrationSlots(links, { from: 'a', to: 'b', run }, neverFinish);
@@ -51,6 +51,9 @@ describe('migration limits', () => {
     await expect.poll(() => progress.mock.lastCall?.[0].words).toBe('waiting for other migrations on node b');
     cancellation.abort(new Error('canceled'));
     await expect(waiting).rejects.toThrow('canceled');
+    const checkWhileWaiting = () => expect.unreachable('the VM is down');
+    const failing = withMigrationSlots(links, { from: 'c', to: 'b', run, checkWhileWaiting }, neverFinish);
+    await expect(failing).rejects.toThrow('the VM is down');
 
     await disconnect();
     reconnect();

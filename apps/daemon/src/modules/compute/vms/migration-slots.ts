@@ -1,4 +1,5 @@
 /** Makes a migration wait until both of its nodes are below their limit `node.max_migrations`. */
+import { setTimeout } from 'node:timers/promises';
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { supportsChannels } from '@quorate/agent/client/node-channel';
 import { migrationCalls, migrationStreams } from '@quorate/core/compute/migration-calls';
@@ -10,8 +11,12 @@ type SlotRequest = {
   readonly to: string;
   /** The bandwidth limit that the user has requested. */
   readonly bytesPerSecond?: number | undefined;
+  /** Called every second while the migration waits. If it throws, the migration fails with that error. */
+  readonly checkWhileWaiting?: () => void;
   readonly run: Pick<JobRun, 'progress' | 'signal'>;
 };
+
+const CHECK_INTERVAL_MS = 1_000;
 
 /**
  * Runs `use` while this replica holds a migration slot on both nodes. Nodes older than 0.4.0 have no limits.
@@ -21,7 +26,7 @@ type SlotRequest = {
  */
 export const withMigrationSlots = async <T>(
   links: NodeLinks,
-  { from, to, run, bytesPerSecond: requestedRate }: SlotRequest,
+  { from, to, run, bytesPerSecond: requestedRate, checkWhileWaiting }: SlotRequest,
   use: (bytesPerSecond: number) => Promise<T>,
 ): Promise<T> => {
   const released = new AbortController();
@@ -34,7 +39,9 @@ export const withMigrationSlots = async <T>(
       const { isFull, bytesPerSecond } = await links.call({ node, call: migrationCalls.limits }, {}, { signal });
       if (bytesPerSecond > 0) rates.push(bytesPerSecond);
       if (isFull) run.progress({ percent: null, words: `waiting for other migrations on node ${node}` });
-      const slot = await links.open({ node, stream: migrationStreams.slot }, {}, signal);
+      const opening = links.open({ node, stream: migrationStreams.slot }, {}, signal);
+      while ((await Promise.race([opening, setTimeout(CHECK_INTERVAL_MS, null)])) === null) checkWhileWaiting?.();
+      const slot = await opening;
       // A broken link releases the slot, so the job must not continue when it gets the other slot.
       slot.once('error', (error) => released.abort(error));
       if (isFull) run.progress({ percent: null, words: 'preparing the migration' });
