@@ -33,7 +33,7 @@ type Sockets = Map<string, Server | Socket>;
 type End = Attempt & { readonly endpoint: 'client' | 'server'; readonly getSockets: () => Promise<Sockets> };
 
 /** Lets QEMU detect a dead peer even if the agent has died too. */
-const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 10_000 };
+const SOCKET_OPTIONS = { keepAlive: true, keepAliveInitialDelay: 10_000 };
 
 /**
  * Returns the first bytes of the connection for the memory. QEMU takes only one such connection, so without this token
