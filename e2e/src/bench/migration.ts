@@ -2,8 +2,11 @@
  * The "migration" benchmark live-migrates 1 GiB of memory, and 1 GiB of disk data, between two nodes. It compares the
  * CPU time of the replica, the agents and QEMU with that of two plain QEMU processes, in alternating rounds.
  */
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { WaitForJobsOutputSchema } from '@quorate/core/api/jobs';
+import { VmTaskSchema } from '@quorate/core/api/vms';
 import type { Cluster } from '../harness/cluster';
 import { createNodeHosts, createVmHelpers, type NodeHost } from '../harness/node-host';
 import { expectSuccess } from '../harness/run-command';
@@ -133,11 +136,16 @@ const measureMigration = async ({ cluster, nodes }: Site, guest: NamedGuest) => 
   };
   const before = readCpuMs((await vm(name)).pid);
   const startMs = performance.now();
-  await task('migrate', { name, node: 'target', liveOnly: true });
+  const { jobId } = VmTaskSchema.parse(await replica.mutate('vms.migrate', { name, node: 'target', liveOnly: true }));
+  // Frequent polling would add to the replica's CPU time.
+  const hasFinished = async () =>
+    WaitForJobsOutputSchema.parse(await replica.mutate('jobs.wait', { ids: [jobId], wait: 4 })).jobs.length > 0;
+  await waitFor(hasFinished, { timeoutMs: TIMEOUT_MS, description: 'the migration to finish' });
   const wallMs = performance.now() - startMs;
   const { pid, lastMigration } = await vm(name);
   const after = readCpuMs(pid);
-  if (lastMigration?.relayReason !== null) throw new Error(`the migration was relayed: ${lastMigration?.relayReason}`);
+  if (lastMigration?.relayReason !== null)
+    throw new Error(`the migration failed or was relayed: ${lastMigration?.relayReason}`);
   await task('delete', { name, confirm: name });
   const parts = (['replica', 'agents', 'QEMU'] as const).map((part) => ({ part, ms: after[part] - before[part] }));
   return {
