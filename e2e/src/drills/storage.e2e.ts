@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
+import { ListVmBackupsOutputSchema, VmBackupTaskSchema } from '@quorate/core/api/vm-backups';
 import { describe, expect, it } from 'vitest';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
@@ -100,25 +100,45 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
     );
   });
 
-  it('finishes a backup after a replica crashes, and cleans up the failed attempt', async () => {
-    const payload = { vm: 'web1', node: 'quorate-1' };
-    const enqueued = await runCli(1, `job enqueue vm.backup --payload ${JSON.stringify(payload)} --json`);
-    const { id } = JSON.parse(enqueued).job;
-    const copies = (index: number) =>
-      readdirSync(path.join(replicaAt(index).dataDir, 'node', 'pools', 'local')).filter((name) => name.includes(id));
-    await expect.poll(() => copies(0).length, { ...POLL, interval: 5 }).toBeGreaterThan(0);
-    // Kill the backup's target host, so that the attempt fails whichever replica runs the job.
+  it('keeps using the same node by default, so that backups are incremental', async () => {
+    const backUp = async (replica: number) =>
+      JSON.parse(await runCli(replica, 'vm backup create web1 --no-verify --json'));
+    const { repository } = await backUp(0);
+    for (const replica of [1, 2]) expect(await backUp(replica)).toMatchObject({ repository, isIncremental: true });
+  });
+
+  it('copies a backup from a node to a shared pool, and manages that repository', async () => {
+    const copy = JSON.parse(await runCli(0, `vm backup copy ${(await backups())[0]?.id} --pool nas --json`));
+    expect(await runCli(1, 'vm backup create web1 --pool nas --node quorate-2 --no-verify')).toContain(copy.repository);
+    expect(await runCli(1, `vm backup delete ${copy.id} --yes`)).toContain('Deleted VM backup');
+    expect(await runCli(2, `vm backup repository prune ${copy.repository}`)).toContain('Freed');
+    expect(await runCli(0, `vm backup repository check ${copy.repository} --read-data`)).toContain('has no errors');
+    expect(await runCli(1, 'vm backup repository list')).toMatch(/pool nas +1 .*passed/);
+    expect(await runCli(1, `vm backup repository export-password ${copy.repository}`)).toMatch(/^[0-9a-f]{64}\n$/);
+    const { text: metrics } = await replicaAt(2).call({ path: '/metrics', token: getCluster().adminToken() });
+    expect(metrics).toContain(`quorate_vm_backup_repository_intact{repository="${copy.repository}"} 1`);
+    expect(metrics).toMatch(/^quorate_vm_backup_latest_timestamp_seconds\{vm="web1"\} [1-9]/m);
+  });
+
+  it('finishes a backup after the replica that stores it crashes', async () => {
+    const request = { vm: 'web1', node: 'quorate-1' };
+    // The frozen destination keeps the backup from finishing before the crash.
+    process.kill(replicaAt(1).pid() ?? expect.fail('quorate-1 is not running'), 'SIGSTOP');
+    const { id } = VmBackupTaskSchema.parse(await replicaAt(2).mutate('vmBackups.create', request));
+    await expect.poll(() => replicaAt(2).query('jobs.show', { id }), POLL).not.toMatchObject({ phase: 'queued' });
     await replicaAt(1).killAll();
     replicaAt(1).start();
     await runCli(2, `job wait ${id}`);
-    // The manifest, the disk and the cloud-init seed.
-    expect([copies(0), copies(1).length]).toEqual([[], 3]);
+    await replicaAt(1).waitReady();
+    expect((await backups())[0]).toMatchObject({ id, verification: { outcome: 'passed' } });
   });
 
   it('restores a backup after the VM and its host are lost', async () => {
     const [{ id } = { id: '' }] = await backups();
     await runCli(1, 'vm create spare --image guest --memory 16M --node quorate-1');
-    await runCli(1, 'vm backup create spare --node quorate-0 --no-verify');
+    const spare = JSON.parse(await runCli(1, 'vm backup create spare --node quorate-2 --no-verify --json'));
+    await runCli(1, `vm backup copy ${spare.id} --node quorate-0`);
+    await runCli(1, `vm backup delete ${spare.id} --yes`);
     await replicaAt(0).killAll();
     for (const { pid } of findNodeProcesses(replicaAt(0).dataDir)) process.kill(pid, 'SIGKILL');
     rmSync(path.join(replicaAt(0).dataDir, 'node'), { recursive: true });
