@@ -1,6 +1,7 @@
 /** The jobs that create (`vm.backup`), copy (`vm.backup-copy`) and verify (`vm.backup-prove`) a VM backup. */
 
 import type { CopyVmBackupInput, VmBackupDestination, VmBackupPayload } from '@quorate/core/api/vm-backups';
+import type { Retention } from '@quorate/core/backup/retention';
 import { backupCalls } from '@quorate/core/compute/backup-calls';
 import { listFirmwareKinds } from '@quorate/core/compute/firmware';
 import { repositoryCalls } from '@quorate/core/compute/repository-calls';
@@ -39,6 +40,7 @@ import {
 } from './repositories';
 import { getOwnerTag } from './repository-jobs';
 import { sortBackupFiles } from './restore';
+import { willExpireAnother } from './retention';
 import type { Manifest, ResticBackupRecord, VmBackupRecord } from './store';
 import { verifyBackup } from './verification';
 
@@ -82,17 +84,27 @@ const describeVm = ({ spec, metadata }: VmRecord): Manifest['vm'] => ({
   firmwareVolumes: listFirmwareKinds(spec),
 });
 
+/** Throws `QUOTA_EXCEEDED` at the limit, unless retention will delete an older backup in exchange for the new one. */
+const requireQuota = async (
+  deps: BackupsDeps,
+  { record, retention }: Pick<NewBackup, 'retention'> & { readonly record: ResticBackupRecord },
+  signal: AbortSignal,
+): Promise<void> => {
+  const limit = Math.max(BACKUP_LIMIT.atLeast, BACKUP_LIMIT.perVm * (await deps.vms.read(signal)).all().length);
+  if ((await deps.index.countAuthenticated(signal)) < limit) return;
+  const backups = await deps.index.readByVmId(record.vm.id, signal);
+  if (retention !== null && willExpireAnother(record, { backups, retention })) return;
+  throw new AppError('QUOTA_EXCEEDED', {
+    message: `the limit of ${limit} VM backups has been reached`,
+    hint: 'Lower the retention, or delete old backups with "quorate vm backup delete".',
+  });
+};
+
 /** Writes the first record of a backup. The allocation guard prevents a concurrent deletion of the destination pool. */
 const insertRecord = async (deps: BackupsDeps, record: ResticBackupRecord, signal: AbortSignal): Promise<void> => {
   const { store } = deps;
   for (;;) {
-    const { vms, allocationGuard } = await deps.vms.inventory(signal);
-    const limit = Math.max(BACKUP_LIMIT.atLeast, BACKUP_LIMIT.perVm * vms.length);
-    if ((await deps.index.countAuthenticated(signal)) >= limit)
-      throw new AppError('QUOTA_EXCEEDED', {
-        message: `the limit of ${limit} VM backups has been reached`,
-        hint: 'Delete old backups with "quorate vm backup delete".',
-      });
+    const { allocationGuard } = await deps.vms.inventory(signal);
     if (!(await locationExists(deps, record.place, signal))) throw noAccessError(record.place);
     const compares = [store.unchanged(record.id, 0n), ...allocationGuard.compares];
     const then = [store.put(record.id, record), ...allocationGuard.then];
@@ -104,13 +116,15 @@ const insertRecord = async (deps: BackupsDeps, record: ResticBackupRecord, signa
 type NewBackup = {
   readonly description: Pick<Manifest, 'copyOf' | 'policy' | 'takenAtMs' | 'takenBy' | 'vm'>;
   readonly repository: OpenRepository;
+  /** Null for a copy, which never expires. */
+  readonly retention: Retention | null;
   readonly writeSnapshot: () => Promise<Pick<Manifest, 'content' | 'wasRunning'>>;
 };
 
 /** Runs the steps that DESIGN.md lists, and rolls the backup back if a step fails. */
 const storeBackup = async (
   deps: BackupsDeps,
-  { description, repository, writeSnapshot }: NewBackup,
+  { description, repository, retention, writeSnapshot }: NewBackup,
   { id, fence, signal }: JobRun,
 ) => {
   const record: ResticBackupRecord = {
@@ -126,6 +140,7 @@ const storeBackup = async (
     verification: null,
     work: { jobId: id, scratch: null },
   };
+  await requireQuota(deps, { record, retention }, signal);
   await insertRecord(deps, record, signal);
   deps.failpoint('vm-backup.recorded');
   try {
@@ -159,7 +174,7 @@ const hasLatestBackupFailed = async ({ index }: BackupsDeps, vmId: string, signa
 
 const createBackup = async (
   deps: BackupsDeps,
-  request: VmBackupPayload & { readonly takenBy: string },
+  request: VmBackupPayload & { readonly takenBy: string; readonly retention: Retention },
   run: JobRun,
 ) => {
   const { signal, progress: onProgress } = run;
@@ -167,7 +182,7 @@ const createBackup = async (
   const { node, spec } = vm;
   const project = vm.metadata?.project ?? DEFAULT_PROJECT;
   const repository = await prepareRepository(deps, { project, place, preferredNode: node }, signal);
-  const { policy, takenBy } = request;
+  const { policy, retention, takenBy } = request;
   const description = { vm: describeVm(vm), takenAtMs: Math.round(deps.clock.now()), takenBy, policy };
   const input = {
     id: spec.id,
@@ -186,13 +201,15 @@ const createBackup = async (
     );
     return { wasRunning, content: { ...content, files: sortBackupFiles(description.vm, content.files) } };
   };
-  return storeBackup(deps, { description, repository, writeSnapshot }, run).catch(async (thrown: unknown) => {
-    const { code, message, hint } = toAppError(thrown);
-    // The VM was being created, changed or migrated. The next attempt reads its record again.
-    if (code === 'CONFLICT' || code === 'NOT_FOUND')
-      throw new AppError(code, { message, hint, data: { isFinal: false } });
-    throw thrown;
-  });
+  return storeBackup(deps, { description, repository, retention, writeSnapshot }, run).catch(
+    async (thrown: unknown) => {
+      const { code, message, hint } = toAppError(thrown);
+      // The VM was being created, changed or migrated. The next attempt reads its record again.
+      if (code === 'CONFLICT' || code === 'NOT_FOUND')
+        throw new AppError(code, { message, hint, data: { isFinal: false } });
+      throw thrown;
+    },
+  );
 };
 
 /** Prevents a job that a user enqueued from deleting the backups of a policy, or the manual backups of other users. */
@@ -211,15 +228,15 @@ export const runBackupJob = async (deps: BackupsDeps, request: VmBackupPayload, 
   const { createdBy: takenBy } = await deps.queue.jobs.show(id, signal);
   requireRetentionOwner(request, takenBy);
   return reportBackupOutcome(deps, { vm: request.vm, run }, async () => {
+    const retention = request.retention ?? (await deps.policy.rules(signal)).retention;
     const createInTurn = async () => {
       const { node } = await getVm(deps, request.vm, signal);
-      return deps.backupQueue(node, run, () => createBackup(deps, { ...request, takenBy }, run));
+      return deps.backupQueue(node, run, () => createBackup(deps, { ...request, retention, takenBy }, run));
     };
     const latest = (await resumeEarlierAttempt(deps, run)) ?? (await createInTurn());
     const shouldVerify = request.verify ?? request.prove;
     const cleanUp = async (): Promise<void> => {
       await cleanUpBackups(deps, run);
-      const retention = request.retention ?? (await deps.policy.rules(signal)).retention;
       await applyRetention(deps, { latest, retention }, run);
     };
     try {
@@ -294,7 +311,7 @@ export const runCopyJob = async (deps: BackupsDeps, request: CopyVmBackupInput, 
   };
   const description = { vm, takenAtMs, takenBy, copyOf };
   await withBackupInUse(deps, { record, run }, () =>
-    storeBackup(deps, { description, repository, writeSnapshot }, run),
+    storeBackup(deps, { description, repository, retention: null, writeSnapshot }, run),
   );
   return { id };
 };

@@ -1,6 +1,6 @@
 import type { VerificationOutcome } from '@quorate/core/compute/backup-calls';
 import { expect, it } from 'vitest';
-import { findExpiredBackups } from './retention';
+import { findExpiredBackups, willExpireAnother } from './retention';
 import type { ResticBackupRecord } from './store';
 import { createBackupRecord } from './testing/backup-record';
 
@@ -23,4 +23,12 @@ it.each<[string, Partial<ResticBackupRecord>[], number[]]>([
   const retention = { newest: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
   const expired = findExpiredBackups(backups, { latest, retention, nowMs: latest.takenAtMs });
   expect(expired.map(({ takenAtMs }) => new Date(takenAtMs).getUTCDate())).toEqual(expiredDays);
+});
+
+it('predicts whether a planned backup will replace an older backup', () => {
+  const planned = createBackupRecord(2, { phase: 'taking', content: null });
+  const backups = [createBackupRecord(1, verified('passed'))];
+  const retention = { newest: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
+  expect(willExpireAnother(planned, { backups, retention })).toBe(true);
+  expect(willExpireAnother(planned, { backups, retention: { ...retention, newest: 2 } })).toBe(false);
 });

@@ -1,7 +1,7 @@
 /** Decides which backups of a VM have expired. The functions are pure. */
 import { planPrune, type Retention } from '@quorate/core/backup/retention';
 import { formatSnapshotName } from '@quorate/core/backup/snapshot-name';
-import { getVerification, isAuthenticated, type VmBackupRecord } from './store';
+import { getVerification, isAuthenticated, type ResticBackupRecord, type VmBackupRecord } from './store';
 
 /**
  * Names the set of backups that are counted together: those of one policy, or else those of one schedule or of all
@@ -44,4 +44,14 @@ export const findExpiredBackups = (
   return group.filter((record) =>
     (hasFailed(record) ? expiredAmongAll : expiredAmongUsable).has(toSnapshotName(record)),
   );
+};
+
+/** Returns true if one of a VM's `backups` expires as soon as the planned backup is complete and verified. */
+export const willExpireAnother = (
+  planned: ResticBackupRecord,
+  { backups, retention }: { readonly backups: readonly VmBackupRecord[]; readonly retention: Retention },
+): boolean => {
+  const verification = { at: '', outcome: 'passed', message: '', consoleText: '' } as const;
+  const latest = { ...planned, phase: 'kept', verification } as const;
+  return findExpiredBackups([...backups, latest], { latest, retention, nowMs: planned.takenAtMs }).length > 0;
 };
