@@ -159,11 +159,11 @@ const createOperations = (nodes: Nodes) => {
     await vms().task('delete', { name: 'restored', confirm: 'restored' });
     expect(listVolumes('restored')).toEqual([]);
   };
-  /** Leaves a pack that is partly unused, so that the next prune has to write a new pack. */
+  /** Leaves 6 MiB unused in one pack. restic writes a new pack only if over 5% of the repository is unused. */
   const createUnusedData = async (): Promise<void> => {
-    await writeInGuest(12);
+    await writeInGuest(7);
     const id = await finishBackup(await startBackup());
-    await writeInGuest(10);
+    await writeInGuest(6);
     const kept = await finishBackup(await startBackup());
     const unwanted = [id, ...acknowledged].filter((other) => other !== kept && other !== state.firstBackup.id);
     for (const other of new Set(unwanted)) await expectSuccess(await startDelete(other));
