@@ -47,7 +47,7 @@ export type RestoreSiteInput = z.output<typeof RestoreSiteInputSchema>;
 /** The 202 response: the job will carry out the request. */
 export const SiteTaskSchema = z.object({ jobId: JobIdSchema });
 
-/** The result of the job `site.restore`. The job fails if it could not restore everything. */
+/** The result of the job `backup.site-restore`. The job fails if it could not restore everything. */
 export const SiteRestoreResultSchema = z.object({
   files: z.number(),
   images: z.number(),

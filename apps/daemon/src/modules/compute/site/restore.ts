@@ -1,5 +1,5 @@
 /**
- * The job `site.restore`. Every step determines what is still missing, so the job can be interrupted and repeated. A
+ * The job `backup.site-restore`. Every step determines what is still missing, so the job can be interrupted and repeated. A
  * file, image or VM that cannot be restored does not stop the others.
  */
 

@@ -43,19 +43,19 @@ export const startSiteService = (
         const { confirm: _, fallbackPool, ...options } = input;
         const { generation } = deps;
         const payload = { ...options, ...(fallbackPool && { fallbackPool }), by: mutation.actor.name, generation };
-        const job = { ...buildVmJob('site.restore', payload), queue: 'backup', uniqueKey: `generation-${generation}` };
+        const job = { ...buildVmJob('backup.site-restore', payload), queue: 'backup', uniqueKey: `generation-${generation}` };
         return enqueue(job, mutation);
       },
     },
     kinds: [
       defineVmJobKind({
-        kind: 'site.upload',
+        kind: 'backup.site-upload',
         schema: z.object({}),
         timeoutMs: JOB_TIMEOUT_MS,
         run: (_, run) => runUploadJob(deps, run),
       }),
       defineVmJobKind({
-        kind: 'site.restore',
+        kind: 'backup.site-restore',
         schema: SiteRestoreOptionsSchema.extend({ by: z.string(), generation: z.number() }),
         timeoutMs: JOB_TIMEOUT_MS,
         run: ({ generation, ...options }, run) => {

@@ -15,7 +15,7 @@ import { type Content, type ContentBucket, isAvailable, listContent, withContent
 import type { SiteDeps } from './deps';
 import { uploadContent } from './transfer';
 
-export const UPLOAD_JOB = { ...buildVmJob('site.upload', {}), queue: 'backup', uniqueKey: 'all' };
+export const UPLOAD_JOB = { ...buildVmJob('backup.site-upload', {}), queue: 'backup', uniqueKey: 'all' };
 
 const CHECK_INTERVAL_MS = 15_000;
 /** The intervals at which the bucket is listed while the content does not change, with and without missing copies. */
@@ -24,7 +24,7 @@ const LIST_INTERVAL_MS = { incomplete: 5 * 60_000, complete: 3_600_000 };
 const REPORT_AFTER_MS = 3_600_000;
 const ABANDONED_UPLOAD_MS = 48 * 3_600_000;
 
-/** Runs the job `site.upload`. A failed upload does not prevent the other uploads, and fails the job at the end. */
+/** Runs the job `backup.site-upload`. A failed upload does not prevent the other uploads, and fails the job at the end. */
 export const runUploadJob = async (deps: SiteDeps, run: JobRun): Promise<{ uploaded: number }> => {
   // Only one of these jobs exists at a time, so the job also uploads what is added while it runs.
   for (let uploaded = 0; ; ) {
