@@ -13,6 +13,7 @@ const scheduled = { takenBy: 'schedule:nightly' };
 it.each<[string, Partial<ResticBackupRecord>[], number[]]>([
   ['counts the manual backups of all users together', [{ takenBy: 'bob' }, nightly, scheduled, {}], [1]],
   ['counts each policy separately', [{}, nightly, { policy: 'weekly' }, scheduled, nightly], [2]],
+  ['counts the manual runs of a schedule separately', [scheduled, { takenBy: 'schedule:nightly/manual' }], []],
   ['counts each schedule separately', [{}, scheduled, { takenBy: 'schedule:weekly' }, scheduled], [2]],
   ['ignores copies', [{ copyOf: 'backup000009' }, {}], []],
   ['keeps the newest verified backup', [verified('passed'), verified('passed'), verified('inconclusive'), {}], [3, 1]],

@@ -292,7 +292,7 @@ describe('a schedule', () => {
     const first = await schedules.run('a', request);
     expect((await schedules.run('a', request)).job.id).toBe(first.job.id);
     expect((await schedules.run('a', createMutation())).job.id).not.toBe(first.job.id);
-    expect((await allJobs(service)).map(({ createdBy }) => createdBy)).toEqual(['schedule:a', 'schedule:a']);
+    expect((await allJobs(service)).map(({ createdBy }) => createdBy)).toEqual(Array(2).fill('schedule:a/manual'));
   });
 });
 

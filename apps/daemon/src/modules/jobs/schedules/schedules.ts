@@ -76,7 +76,8 @@ export const createSchedules = (deps: SchedulesDeps) => ({
     const { value } = await requireSchedule(deps, name, signal);
     requireCreateJob(actor, value.job);
     return deps.jobs.enqueue(toScheduledJob(value), {
-      by: formatScheduleCreator(name),
+      // The retention of VM backups counts each creator separately, so a manual run displaces no scheduled backup.
+      by: `${formatScheduleCreator(name)}/manual`,
       idempotencyKey: idempotency.seed('run schedule').toString('hex'),
       signal,
     });
