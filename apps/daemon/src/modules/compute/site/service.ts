@@ -43,7 +43,11 @@ export const startSiteService = (
         const { confirm: _, fallbackPool, ...options } = input;
         const { generation } = deps;
         const payload = { ...options, ...(fallbackPool && { fallbackPool }), by: mutation.actor.name, generation };
-        const job = { ...buildVmJob('backup.site-restore', payload), queue: 'backup', uniqueKey: `generation-${generation}` };
+        const job = {
+          ...buildVmJob('backup.site-restore', payload),
+          queue: 'backup',
+          uniqueKey: `generation-${generation}`,
+        };
         return enqueue(job, mutation);
       },
     },
