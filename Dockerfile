@@ -23,6 +23,7 @@ COPY packages/host/package.json packages/host/
 COPY packages/kit/package.json packages/kit/
 COPY packages/pki/package.json packages/pki/
 COPY packages/qemu/package.json packages/qemu/
+COPY packages/network/package.json packages/network/
 COPY packages/restic/package.json packages/restic/
 COPY e2e/package.json e2e/
 RUN npm install --no-save --ignore-scripts --include=dev --no-audit --no-fund

@@ -14,9 +14,10 @@ const WORKSPACES = {
   'packages/qemu': { imports: ['core', 'kit'] },
   'packages/host': { imports: ['core', 'kit'] },
   'packages/restic': { imports: ['core', 'kit'] },
-  'apps/agent': { imports: ['core', 'kit', 'pki', 'qemu', 'host', 'restic'] },
+  'packages/network': { imports: ['core', 'kit'] },
+  'apps/agent': { imports: ['core', 'kit', 'pki', 'qemu', 'host', 'restic', 'network'] },
   'apps/daemon': {
-    imports: ['core', 'client', 'kit', 'etcd', 'pki', 'qemu', 'host', 'restic', 'agent'],
+    imports: ['core', 'client', 'kit', 'etcd', 'pki', 'qemu', 'host', 'restic', 'network', 'agent'],
     layers: [
       'config',
       'platform',
