@@ -48,6 +48,16 @@ export const ResolvedGroupSchema = z.object({
 });
 export type ResolvedGroup = z.infer<typeof ResolvedGroupSchema>;
 
+/** The health check of a load balancer's backends. */
+export const BackendCheckSchema = z.strictObject({
+  httpPath: z
+    .string()
+    .regex(/^\/[\w./?=&~%:,+-]{0,255}$/, 'must be a URL path without spaces or quotes, such as /healthz')
+    .optional()
+    .describe('Path that must return HTTP status 2xx or 3xx. By default, the check only opens a TCP connection.'),
+  intervalSeconds: z.number().int().min(1).max(300).default(2).describe('Time between two checks of a backend.'),
+});
+
 /** A load balancer whose label selector has been resolved to backends. */
 export const ResolvedBalancerSchema = z.object({
   id: IdSchema,
@@ -57,8 +67,12 @@ export const ResolvedBalancerSchema = z.object({
   port: PortSchema,
   ownerIndex: NodeIndexSchema.nullable(),
   backends: z.array(z.object({ vm: ComputeNameSchema, address: z.ipv4(), port: PortSchema })),
+  /** Default: a TCP check. */
+  healthCheck: BackendCheckSchema.optional(),
   /** The port on every node. An empty `allowedSources` admits all clients. */
-  published: z.object({ port: PortSchema, allowedSources: z.array(CidrSchema) }).nullable(),
+  published: z
+    .object({ port: PortSchema, allowedSources: z.array(CidrSchema), virtualIps: z.array(z.ipv4()).optional() })
+    .nullable(),
 });
 export type ResolvedBalancer = z.infer<typeof ResolvedBalancerSchema>;
 
