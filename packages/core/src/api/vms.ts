@@ -101,6 +101,9 @@ export const VmSchema = z.object({
       /** The VLAN of the NIC or of its network. */
       vlan: z.number().int().optional(),
       rateLimitMbps: z.number().int().optional(),
+      /** The filters of a NIC on a bridge. An overlay network always applies both. */
+      securityGroups: z.boolean().optional(),
+      antiSpoofing: z.boolean().optional(),
     }),
   ),
   /** How to log in, or null if the VM has no forward to port 22 and no known address on a bridge. */
@@ -255,6 +258,14 @@ export const NicRequestSchema = z.strictObject({
   rateLimitMbps: RateLimitMbpsSchema.nullable()
     .optional()
     .describe('Limit for each direction in Mbit/s, or null for none. Only for bridge networks.'),
+  securityGroups: z
+    .boolean()
+    .optional()
+    .describe("Apply the VM's security groups to this NIC. Off by default on a bridge, and always on otherwise."),
+  antiSpoofing: z
+    .boolean()
+    .optional()
+    .describe('Drop packets with a forged source address. Off by default on a bridge, and always on otherwise.'),
 });
 export type NicRequest = z.output<typeof NicRequestSchema>;
 const Nics = z.array(NicRequestSchema).max(MAX_NICS);

@@ -153,6 +153,9 @@ const KINDS = {
   'compute/images': {
     refusal: 'refers to an image file that backups do not include; use "quorate image create" instead',
   },
+  'compute/security-groups': {
+    refusal: 'changes the firewall of running VMs; use "quorate security-group create" instead',
+  },
   'compute/catalogs': {
     refusal: 'names a server that new VMs trust; check its URL, and use "quorate image catalog set" instead',
   },

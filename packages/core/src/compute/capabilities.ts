@@ -12,6 +12,7 @@ export type Capability =
   | 'hardware-2'
   | `${'native' | 'emulate' | 'uefi'}-${GuestArchitecture}`
   | CpuLevel
+  | 'firewall'
   | 'restic'
   | 'secure-boot'
   | 'tpm';
@@ -31,6 +32,8 @@ const DESCRIPTIONS: Readonly<Record<Capability, string>> = {
   'emulate-aarch64': describePackage('QEMU for aarch64', 'qemu-system-arm'),
   'uefi-x86_64': describePackage('the UEFI firmware OVMF', 'ovmf'),
   'uefi-aarch64': describePackage('the UEFI firmware for aarch64', 'qemu-efi-aarch64'),
+  firewall:
+    'cannot enforce security groups or anti-spoofing (this requires Quorate 0.4.0, its network service, and the kernel module nf_conntrack_bridge or br_netfilter)',
   restic: describePackage('the backup program restic', 'restic'),
   'secure-boot': describePackage('UEFI firmware with Secure Boot', 'ovmf'),
   tpm: describePackage('the TPM emulator swtpm', 'swtpm'),

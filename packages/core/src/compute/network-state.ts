@@ -119,6 +119,9 @@ export const LocalPortSchema = z.object({
   address: z.ipv4().nullable(),
   /** Null for a filtered NIC on a host bridge. */
   vni: VniSchema.nullable(),
+  /** The filters of a NIC on a host bridge. */
+  securityGroups: z.boolean().optional(),
+  antiSpoofing: z.boolean().optional(),
   forwards: z.array(ForwardSchema),
 });
 export type LocalPort = z.infer<typeof LocalPortSchema>;

@@ -1,4 +1,4 @@
-/** The slot, model, VLAN tag and rate limit of a NIC: how they are planned and validated. Pure. */
+/** The slot, model, VLAN tag, rate limit and filters of a NIC: how they are planned and validated. Pure. */
 import { AppError } from '../errors/app-error';
 import { requireHardwareVersion2 } from './hardware-rules';
 import { getSlot, MAX_NICS, type NetworkConfig, type VmNic, type VmSpec } from './vm';
@@ -9,6 +9,8 @@ export type NicOptionsRequest = {
   readonly model?: VmNic['model'] | undefined;
   readonly vlan?: number | null | undefined;
   readonly rateLimitMbps?: number | null | undefined;
+  readonly securityGroups?: boolean | undefined;
+  readonly antiSpoofing?: boolean | undefined;
 };
 
 /** Returns the VLAN of a NIC, or undefined if the NIC is on the bridge's untagged network. */
@@ -27,12 +29,19 @@ export const getNicModel = (vm: SomeVmSettings, { model }: Pick<VmNic, 'model'>)
 export const planNicOptions = (
   { network, ...request }: NicOptionsRequest & { readonly network: NetworkConfig },
   existing: VmNic | undefined,
-): Pick<VmNic, 'model' | 'vlan' | 'rateLimitMbps'> => {
+): Pick<VmNic, 'model' | 'vlan' | 'rateLimitMbps' | 'securityGroups' | 'antiSpoofing'> => {
   const {
     model = existing?.model,
     vlan = existing?.network.name === network.name ? existing.vlan : undefined,
     rateLimitMbps = network.type === 'bridge' ? existing?.rateLimitMbps : undefined,
+    securityGroups = existing?.securityGroups,
+    antiSpoofing = existing?.antiSpoofing,
   } = request;
+  if (network.type === 'nat' && (securityGroups === false || antiSpoofing === false))
+    throw new AppError('INVALID_INPUT', {
+      message: `security groups and anti-spoofing cannot be turned off in the overlay network ${network.name}`,
+      hint: 'Omit the option, or use a bridge network.',
+    });
   if (network.type === 'nat' && (vlan || rateLimitMbps))
     throw new AppError('INVALID_INPUT', {
       message: `${vlan ? 'a VLAN tag' : 'a rate limit'} requires a bridge network, but ${network.name} is a NAT network`,
@@ -47,6 +56,8 @@ export const planNicOptions = (
     ...(model && { model }),
     ...(vlan && network.vlan === undefined && { vlan }),
     ...(rateLimitMbps && { rateLimitMbps }),
+    ...(network.type === 'bridge' && securityGroups && { securityGroups }),
+    ...(network.type === 'bridge' && antiSpoofing && { antiSpoofing }),
   };
 };
 
@@ -61,8 +72,17 @@ export const assignSlots = (kept: readonly (number | undefined)[]): Pick<VmNic, 
 
 /** Returns the request for the NIC of a clone, which has the original's options but its own addresses. */
 export const toClonedNicRequest = (nic: VmNic, index: number) => {
-  const { network, model, vlan, rateLimitMbps } = nic;
-  return { network: network.name, forwards: [], slot: getSlot(nic, index), model, vlan, rateLimitMbps };
+  const { network, model, vlan, rateLimitMbps, securityGroups, antiSpoofing } = nic;
+  return {
+    network: network.name,
+    forwards: [],
+    slot: getSlot(nic, index),
+    model,
+    vlan,
+    rateLimitMbps,
+    securityGroups,
+    antiSpoofing,
+  };
 };
 
 /**
@@ -75,6 +95,7 @@ export const validateNicOptions = (vm: SomeVmSettings & Pick<VmSpec, 'name' | 'n
   for (const nic of vm.nics) {
     if (getVlan(nic) !== undefined) requireHardwareVersion2(vm, 'a VLAN tag');
     if (nic.rateLimitMbps !== undefined) requireHardwareVersion2(vm, 'a network rate limit');
+    if (nic.securityGroups || nic.antiSpoofing) requireHardwareVersion2(vm, 'filtering on a bridge');
     if ((nic.model ?? 'virtio') !== 'virtio') requireHardwareVersion2(vm, `the NIC model ${nic.model}`);
   }
 };

@@ -142,6 +142,9 @@ export const VmNicSchema = z.object({
   vlan: VlanSchema.optional(),
   /** The limit for each direction, in megabits per second. Only for a NIC on a bridge. */
   rateLimitMbps: RateLimitMbpsSchema.optional(),
+  /** These two filters are optional on a bridge. An overlay network always applies both. */
+  securityGroups: z.literal(true).optional(),
+  antiSpoofing: z.literal(true).optional(),
   /** Set only in a node's description of a running process, for a NIC that is incomplete and must be removed. */
   isDetaching: z.literal(true).optional(),
 });

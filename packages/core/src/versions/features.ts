@@ -19,6 +19,8 @@ export const features = {
   'fence-offset': '0.4.0',
   /** Scans for VM backups: an older replica would trust a forged manifest, restore it and count it for retention. */
   'authenticated-vm-backups': '0.4.0',
+  /** Security groups: an older replica would place a VM on a node that cannot enforce them. */
+  'security-groups': '0.4.0',
   /** Image catalogs: an older replica cannot download an image while it creates a VM. */
   'image-catalogs': '0.4.0',
   /** User data, resets and saved SSH keys: an older replica would create the VM without them. */

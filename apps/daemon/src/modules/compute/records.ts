@@ -6,6 +6,7 @@ import { networkRulesCodec } from './networks/rules-store';
 import { networkCodec } from './networks/store';
 import { nodeCodec } from './nodes/store';
 import { imageCodec, poolCodec } from './pools/store';
+import { securityGroupCodec } from './security-groups/store';
 import { sshKeysCodec } from './ssh-keys/store';
 import { vmCodec } from './vms/store';
 
@@ -20,6 +21,7 @@ export const computeRecords = {
   'compute/images': imageCodec.decode,
   'compute/nodes': nodeCodec.decode,
   'compute/ssh-keys': sshKeysCodec.decode,
+  'compute/security-groups': securityGroupCodec.decode,
   'compute/vm-backup-policies': vmBackupPolicyCodec.decode,
   'compute/vms': vmCodec.decode,
 } satisfies RecordDecoders;

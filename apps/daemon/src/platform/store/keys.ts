@@ -17,7 +17,15 @@ export const keysForKind = (kind: StoredKind) => ({
   getKey: (id: string): string => `${ROOT}/${kind}/${id}`,
 });
 
-export type ResourceKind = 'vms' | 'nodes' | 'pools' | 'images' | 'load-balancers' | 'networks' | 'vm-backup-policies';
+export type ResourceKind =
+  | 'vms'
+  | 'nodes'
+  | 'pools'
+  | 'images'
+  | 'load-balancers'
+  | 'networks'
+  | 'security-groups'
+  | 'vm-backup-policies';
 
 /**
  * Returns the keys of a project's resources of one kind. The default project has no segment of its own, so that its

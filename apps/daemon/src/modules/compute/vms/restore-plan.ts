@@ -14,7 +14,7 @@ import { LOCATE_TIMEOUT_MS } from './locator';
 import type { PlacementState } from './placement-state';
 
 /** The options of a backed-up NIC that a request can replace or remove. */
-const NIC_OPTIONS = ['model', 'vlan', 'rateLimitMbps'] as const;
+const NIC_OPTIONS = ['model', 'vlan', 'rateLimitMbps', 'securityGroups', 'antiSpoofing'] as const;
 
 type Template = Awaited<ReturnType<VmsDeps['backups']['getVmTemplate']>>;
 type Restore = { readonly input: RestoreVmBackupInput; readonly template: Template; readonly cluster: PlacementState };
