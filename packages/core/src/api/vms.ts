@@ -92,6 +92,9 @@ export const VmSchema = z.object({
       network: z.string(),
       mac: z.string(),
       address: z.string().nullable(),
+      /** Only NICs in overlay networks have `ipv6Address` and `dnsName`. */
+      ipv6Address: z.string().optional(),
+      dnsName: z.string().optional(),
       /** The addresses that the guest agent reports for this NIC. The guest can report any address. */
       guestAddresses: z.array(z.string()).optional(),
       forwards: z.array(ForwardSchema),

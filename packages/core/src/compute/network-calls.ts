@@ -1,7 +1,9 @@
 /** The calls that a replica makes to a node's agent about networks. */
 import { z } from 'zod';
-import { nodeCall } from './link';
+import { agentRequest, nodeCall } from './link';
+import { NetworkReportSchema } from './network-report';
 import { ProtectionSchema, RuleSetSchema } from './network-rules';
+import { PatchSchema } from './state-patch';
 import { ForwardSchema } from './vm';
 
 /**
@@ -20,6 +22,17 @@ export type FilterUpdate = z.infer<typeof FilterUpdateSchema>;
 export const networkCalls = {
   /** Each replica sends this when a link starts and after every change. Resolves when the node enforces the update. */
   filter: nodeCall('network.filter', FilterUpdateSchema, z.object({})),
+  /**
+   * Updates the node's `ClusterNetworkState`. The patch applies to the state of `baseRevision` from the same replica, or
+   * contains the whole state if `baseRevision` is null. If the node does not have the base, nothing changes.
+   */
+  state: nodeCall(
+    'network.state',
+    z.object({ replica: z.string(), baseRevision: z.string().nullable(), patch: PatchSchema }),
+    z.object({ isBaseKnown: z.boolean() }),
+  ),
+  /** Each replica calls this periodically and before a VM starts, so it must not wait for a VM or a probe. */
+  report: nodeCall('network.report', z.object({}), NetworkReportSchema),
   /** Returns the first of the TCP ports that the node can forward now. Nodes before 0.4.0 reject the call. */
   findFreePort: nodeCall(
     'network.find-free-port',
@@ -36,4 +49,10 @@ export const networkCalls = {
       details: z.array(z.object({ name: z.string(), mtu: z.number(), isVlanAware: z.boolean() })).optional(),
     }),
   ),
+};
+
+/** The requests that an agent sends about its networks. */
+export const networkRequests = {
+  /** Resolves after the replica has sent the node a state that includes every acknowledged change. */
+  refresh: agentRequest('network.refresh', z.object({}), z.object({})),
 };

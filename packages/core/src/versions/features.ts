@@ -61,6 +61,11 @@ export const features = {
   'rbd-pools': '0.4.0',
   /** The VLAN, MTU and DNS options of networks: an older replica would leave them out of a VM's NICs. */
   'network-options': '0.4.0',
+  /**
+   * Security groups, load balancers and the health checks of networks: an older replica would ignore them when it places
+   * a VM or assigns an address, and cannot read a status with their codes.
+   */
+  'overlay-networks': '0.4.0',
 } as const satisfies Record<string, string>;
 export type Feature = keyof typeof features;
 

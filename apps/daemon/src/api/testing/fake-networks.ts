@@ -1,17 +1,20 @@
 import type { Network } from '@quorate/core/api/networks';
 import { DEFAULT_NETWORK, getNatAddresses, type NetworkPlan } from '@quorate/core/compute/network';
 import { NO_RULES } from '@quorate/core/compute/network-rules';
+import { getOverlayNames } from '@quorate/core/compute/overlay';
 import { AppError } from '@quorate/core/errors/app-error';
+import { getTypeFields } from '../../modules/compute/networks/describe';
 import { planNetwork } from '../../modules/compute/networks/plan-network';
 import type { ApiServices } from '../../platform/rpc/services';
 
 const buildNetwork = (plan: NetworkPlan, vms: Network['vms'] = []): Network => ({
   ...plan,
+  ...getTypeFields(plan),
   labels: {},
   description: '',
   dns: plan.type === 'nat' ? [getNatAddresses(plan.cidr ?? '').dns] : (plan.dns ?? []),
   nodes: plan.bridge === null ? null : [0, 1, 2].map((index) => ({ node: `quorate-${index}`, hasBridge: index < 2 })),
-  vms,
+  vms: vms.map((vm) => ({ ...vm, ...getOverlayNames(vm.name, { network: plan, mac: vm.mac }) })),
   rules: NO_RULES,
   ...(plan === DEFAULT_NETWORK
     ? { isBuiltIn: true, createdAt: null, createdBy: null }

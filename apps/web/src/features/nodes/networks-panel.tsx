@@ -26,7 +26,7 @@ import { Skeleton } from '../../ui/skeleton';
 import { Cell, RowHead, Table } from '../../ui/table';
 
 const TYPES = [
-  { value: 'nat', label: 'NAT (no setup required)' },
+  { value: 'overlay', label: 'NAT (no setup required)' },
   { value: 'bridge', label: 'Bridge (an existing Linux bridge on the nodes)' },
 ] as const;
 const TYPE_DESCRIPTIONS = {
@@ -85,7 +85,7 @@ const NetworkPanel = ({
   const { name, type, bridge, cidr, gateway, range, vms } = network;
   const nodesWithoutBridge = network.nodes?.filter(({ hasBridge }) => !hasBridge).map(({ node }) => node) ?? [];
   const facts = [
-    type === 'nat' ? 'NAT' : `bridge ${bridge}`,
+    type === 'overlay' ? 'NAT' : `bridge ${bridge}`,
     network.vlan && `VLAN ${network.vlan}`,
     cidr ?? 'addresses from an external DHCP server',
     gateway && `gateway ${gateway}`,
@@ -106,7 +106,7 @@ const NetworkPanel = ({
       note={facts.filter(Boolean).join(', ')}
       actions={
         <>
-          {type === 'nat' && (
+          {type === 'overlay' && (
             <RowButton
               verb="Edit rules…"
               name={name}
@@ -219,7 +219,7 @@ const RulesDialog = ({
 
 const NEW_NETWORK = {
   name: '',
-  type: 'nat' as Network['type'],
+  type: 'overlay' as Network['type'],
   bridge: 'br0',
   cidr: '',
   gateway: '',
@@ -291,7 +291,7 @@ const CreateNetworkDialog = ({ onClose }: { readonly onClose: () => void }) => {
         label="Subnet (CIDR)"
         placeholder="10.93.0.0/24"
         hint={
-          type === 'nat'
+          type === 'overlay'
             ? 'Leave empty to choose an unused subnet automatically.'
             : "Leave empty to use the network's own DHCP server."
         }
@@ -305,7 +305,7 @@ const CreateNetworkDialog = ({ onClose }: { readonly onClose: () => void }) => {
         </div>
       )}
       <div className="grid grid-cols-2 gap-3">
-        {(type === 'nat' || isManagedBridge(values)) && (
+        {(type === 'overlay' || isManagedBridge(values)) && (
           <FormText control={control} name="dns" label="DNS servers" mono />
         )}
         <FormText control={control} name="searchDomains" label="Search domains" mono />

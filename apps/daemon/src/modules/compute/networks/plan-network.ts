@@ -10,6 +10,8 @@ import {
 } from '@quorate/core/compute/network';
 import { AppError } from '@quorate/core/errors/app-error';
 
+type Subnet = Pick<NetworkPlan, 'name' | 'cidr'>;
+
 /** The address ranges that are not routed on the internet (RFC 1918 and RFC 6598). */
 const PRIVATE_BLOCKS = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10'];
 /** QEMU's user-mode network stack has a fixed MTU. */
@@ -20,10 +22,10 @@ const MAX_NAT_MTU = 1_500;
  *
  * @throws AppError `INVALID_INPUT`, or `IN_USE` if the subnet overlaps with one of `others`.
  */
-export const planNetwork = (input: CreateNetworkInput, others: readonly NetworkPlan[]): NetworkPlan => {
+export const planNetwork = (input: CreateNetworkInput, others: readonly Subnet[]): NetworkPlan => {
   const { mtu, searchDomains, vlan } = input;
   const plan = {
-    ...(input.type === 'nat' ? planNat(input, others) : planBridge(input)),
+    ...(input.type === 'bridge' ? planBridge(input) : planNat(input, others)),
     ...(mtu && { mtu }),
     ...(searchDomains?.length && { searchDomains }),
     ...(vlan && { vlan }),
@@ -51,7 +53,7 @@ export const planNetwork = (input: CreateNetworkInput, others: readonly NetworkP
 
 const planNat = (
   { name, bridge, gateway, dns, range, ...input }: CreateNetworkInput,
-  others: readonly NetworkPlan[],
+  others: readonly Subnet[],
 ): NetworkPlan => {
   if (bridge !== undefined || gateway !== undefined || input.vlan !== undefined)
     throw invalidInput(

@@ -6,14 +6,12 @@
 import { randomBytes } from 'node:crypto';
 import type { CreateNetworkInput, ListNetworksOutput, Network, SetNetworkRulesInput } from '@quorate/core/api/networks';
 import type { NicRequest } from '@quorate/core/api/vms';
-import { DEFAULT_NETWORK, getNatAddresses, type NetworkPlan, planNics } from '@quorate/core/compute/network';
+import { DEFAULT_NETWORK, type NetworkPlan, planNics } from '@quorate/core/compute/network';
 import { networkCalls } from '@quorate/core/compute/network-calls';
-import { type NetworkRules, NO_RULES } from '@quorate/core/compute/network-rules';
+import { NO_RULES } from '@quorate/core/compute/network-rules';
 import type { NodeBridges } from '@quorate/core/compute/nic-options';
 import type { NodeInfo } from '@quorate/core/compute/node';
-import { NetworkConfigSchema } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
-import { getLabelFields } from '@quorate/core/resources/metadata';
 import { findMembersWithoutFeature, requireFeature } from '@quorate/core/versions/features';
 import type { Op } from '@quorate/etcd/api';
 import { withTimeout } from '@quorate/kit/abort';
@@ -21,6 +19,7 @@ import type { ServiceContext } from '../../../platform/context';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
 import { createNodeQueryCache } from '../nodes/query-cache';
 import { createVmsStore, type VmInventory } from '../vms/store';
+import { listAttachedVms, toApiNetwork, toNetworkPlan } from './describe';
 import { type FilterSources, type FilterUpdatesContext, startFilterUpdates } from './filter-updates';
 import { planNetwork } from './plan-network';
 import { createNetworkRulesStore } from './rules-store';
@@ -278,11 +277,6 @@ const requireFilteringNodes = (nodes: readonly NodeInfo[]): void => {
 const newMac = (): string =>
   ['52', '54', ...[...randomBytes(4)].map((byte) => byte.toString(16).padStart(2, '0'))].join(':');
 
-const toNetworkPlan = (network: NetworkPlan): NetworkPlan => ({
-  ...NetworkConfigSchema.parse(network),
-  range: network.range,
-});
-
 const requireNetwork = (name: string, records: readonly NetworkRecord[]): NetworkPlan => {
   const found = [DEFAULT_NETWORK, ...records].find((network) => network.name === name);
   if (found) return found;
@@ -291,42 +285,6 @@ const requireNetwork = (name: string, records: readonly NetworkRecord[]): Networ
     hint: 'Run "quorate network list" to list the networks.',
     data: { name },
   });
-};
-
-const listAttachedVms = (name: string, { vms }: VmInventory): Network['vms'] =>
-  vms.flatMap(({ value: { spec, node } }) =>
-    spec.nics
-      .filter(({ network }) => network.name === name)
-      .map(({ mac, address, forwards }) => ({ name: spec.name, node, mac, address, forwards })),
-  );
-
-type NetworkState = {
-  readonly rules: NetworkRules;
-  readonly inventory: VmInventory;
-  readonly nodeBridges: readonly { readonly node: string; readonly bridges: readonly string[] | null }[];
-};
-
-const toApiNetwork = (
-  network: NetworkPlan | NetworkRecord,
-  { inventory, nodeBridges, rules }: NetworkState,
-): Network => {
-  const { type, bridge, cidr, dns = [] } = network;
-  return {
-    ...toNetworkPlan(network),
-    ...getLabelFields('id' in network ? network.metadata : undefined),
-    dns: type === 'nat' && cidr !== null && dns.length === 0 ? [getNatAddresses(cidr).dns] : dns,
-    rules,
-    isBuiltIn: !('id' in network),
-    nodes:
-      bridge === null
-        ? null
-        : nodeBridges.flatMap(({ node, bridges }) =>
-            bridges === null ? [] : [{ node, hasBridge: bridges.includes(bridge) }],
-          ),
-    vms: listAttachedVms(network.name, inventory),
-    createdAt: 'id' in network ? network.createdAt : null,
-    createdBy: 'id' in network ? network.createdBy : null,
-  };
 };
 
 const describeNetwork = ({ bridge, cidr }: NetworkPlan): string =>

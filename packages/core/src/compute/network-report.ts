@@ -1,0 +1,42 @@
+/**
+ * What a node reports about its networks. Replicas request the report periodically and keep it in memory. Only the
+ * node's identity is stored in etcd.
+ */
+import { z } from 'zod';
+import { PeerSchema } from './network-state';
+
+/** Long texts and lists are truncated, because rejecting the report would hide the problem that it describes. */
+const TextSchema = z.string().overwrite((text) => text.slice(0, 300));
+const boundedList = <Item extends z.ZodType>(item: Item) => z.array(item).overwrite((items) => items.slice(0, 1_024));
+
+/**
+ * - `kernel`: overlay networks with the kernel's WireGuard.
+ * - `wireguard-go`: overlay networks with WireGuard in user space, which is much slower between nodes.
+ * - `user`: no overlay networks. VMs get QEMU's restricted user networking, which provides only port forwards.
+ */
+export const NetworkModeSchema = z.enum(['kernel', 'wireguard-go', 'user']);
+
+/** The latest probe of another node. `small-mtu` means that small packets arrive and full-size packets do not. */
+export const ProbeSchema = z.object({ node: TextSchema, result: z.enum(['ok', 'unreachable', 'small-mtu']) });
+
+export const NetworkReportSchema = z.object({
+  mode: NetworkModeSchema,
+  /** The node's WireGuard key and socket. Null in the mode `user`, or while they are unknown. */
+  identity: PeerSchema.pick({ publicKey: true, endpoint: true }).nullable(),
+  /** The programs and kernel features that the node lacks, such as "dnsmasq". */
+  missing: boundedList(TextSchema).default([]),
+  /** True if the node's configuration accepts a mode other than `kernel`, as in the lab. */
+  isFallbackAllowed: z.boolean().default(false),
+  /** Why the network service does not respond, or null. */
+  serviceError: TextSchema.nullable().default(null),
+  /** The parts of the desired state that could not be applied. Each message names its network, port or VM. */
+  failures: boundedList(TextSchema).default([]),
+  probes: boundedList(ProbeSchema).default([]),
+  /** What drops the guests' outbound traffic on the host, such as "Docker (chain FORWARD)", or null. */
+  outboundBlocker: TextSchema.nullable().default(null),
+  /** The destinations of the host's IPv4 routes as CIDR blocks, without the default route. */
+  hostRoutes: boundedList(z.cidrv4()).default([]),
+  /** The names of the running VMs that are not connected to their overlay networks until they restart. */
+  vmsNeedingRestart: boundedList(TextSchema).default([]),
+});
+export type NetworkReport = z.infer<typeof NetworkReportSchema>;

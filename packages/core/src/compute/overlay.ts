@@ -1,0 +1,45 @@
+/**
+ * The properties of an overlay network that follow from its configuration. They are not stored, so the default network
+ * and the networks that 0.3.2 created have them too, and a restore does not change them.
+ */
+import { OVERLAY_MTU } from './network-state';
+import type { NetworkConfig, VmNic } from './vm';
+
+const FNV_OFFSET_BASIS = 0xcbf29ce484222325n;
+const FNV_PRIME = 0x100000001b3n;
+
+/** Returns the DNS domain of an overlay network. The top-level domain `internal` is reserved for private use. */
+export const getNetworkDomain = (network: string): string => `${network}.internal`;
+
+/** Returns the MTU of the guests in an overlay network, in bytes. */
+export const getOverlayMtu = ({ mtu }: Pick<NetworkConfig, 'mtu'>): number => mtu ?? OVERLAY_MTU;
+
+/**
+ * Returns the network's unique local /64 (RFC 4193), as four groups followed by `::/64`. The global ID is the FNV-1a
+ * hash of the name and the IPv4 subnet. Networks are isolated from each other, so a collision is harmless.
+ */
+export const getIpv6Cidr = ({ name, cidr }: Pick<NetworkConfig, 'name' | 'cidr'>): string => {
+  let hash = FNV_OFFSET_BASIS;
+  for (const character of `${name}/${cidr}`)
+    hash = BigInt.asUintN(64, (hash ^ BigInt(character.charCodeAt(0))) * FNV_PRIME);
+  const groups = [0xfd00n | (hash >> 56n), (hash >> 40n) & 0xffffn, (hash >> 24n) & 0xffffn, 1n];
+  return `${groups.map((group) => group.toString(16)).join(':')}::/64`;
+};
+
+/** Returns the address that a NIC derives from its MAC address in a /64 (modified EUI-64, RFC 4291 appendix A). */
+export const getIpv6Address = (ipv6Cidr: string, mac: string): string => {
+  const prefix = [...(ipv6Cidr.split('::')[0] ?? '').split(':'), '0', '0', '0'].slice(0, 4);
+  const digits = mac.replaceAll(':', '');
+  const interfaceId = BigInt(`0x${digits.slice(0, 6)}fffe${digits.slice(6)}`) ^ (2n << 56n);
+  const groups = [48n, 32n, 16n, 0n].map((shift) => ((interfaceId >> shift) & 0xffffn).toString(16));
+  return [...prefix, ...groups].join(':');
+};
+
+/** Returns the IPv6 address and the DNS name of a VM's NIC. A NIC on a host bridge has neither. */
+export const getOverlayNames = (
+  vm: string,
+  { network, mac }: Pick<VmNic, 'network' | 'mac'>,
+): { readonly ipv6Address?: string; readonly dnsName?: string } =>
+  network.type === 'nat'
+    ? { ipv6Address: getIpv6Address(getIpv6Cidr(network), mac), dnsName: `${vm}.${getNetworkDomain(network.name)}` }
+    : {};
