@@ -89,6 +89,13 @@ groups:
         annotations:
           summary: "A storage pool is nearly full"
           description: 'Run "quorate pool list" to see the free space. Enlarge the file system, or delete or migrate VMs.'
+      - alert: QuorateLoadBalancerUnhealthy
+        expr: max(quorate_health_check_status{code="LOAD_BALANCER_UNHEALTHY"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A load balancer has no healthy backend, or a node does not serve it"
+          description: 'Run "quorate load-balancer list" to find the load balancer, and check its backends.'
       - alert: QuoratePoolUnusable
         expr: max(quorate_health_check_status{code="POOL_UNUSABLE"}) == 1
         for: 1m

@@ -18,6 +18,7 @@ import { fileCommand } from './commands/file';
 import { imageCommand } from './commands/image';
 import { jobCommand } from './commands/job';
 import { kvCommand } from './commands/kv';
+import { loadBalancerCommand } from './commands/load-balancer';
 import { loginCommand } from './commands/login';
 import { logoutCommand } from './commands/logout';
 import { metricsCommand } from './commands/metrics';
@@ -50,7 +51,16 @@ import { flattenCommands } from './usage/tree';
 /** The top-level commands, grouped and ordered as in the help text. */
 const GROUPS: Readonly<Record<string, readonly CommandFactory[]>> = {
   'Getting started:': [statusCommand, loginCommand, logoutCommand, whoamiCommand, configCommand],
-  'Compute:': [vmCommand, nodeCommand, imageCommand, poolCommand, networkCommand, sshKeyCommand, resourceCommand],
+  'Compute:': [
+    vmCommand,
+    nodeCommand,
+    imageCommand,
+    poolCommand,
+    networkCommand,
+    loadBalancerCommand,
+    sshKeyCommand,
+    resourceCommand,
+  ],
   'Cluster:': [clusterCommand, upgradeCommand, settingsCommand, certificateCommand, caCommand, clusterKeyCommand],
   'Backup and recovery:': [backupCommand, restoreCommand, recoverCommand, recoveryKitCommand, siteCommand],
   'Jobs and data:': [jobCommand, queueCommand, scheduleCommand, workerCommand, kvCommand, fileCommand],

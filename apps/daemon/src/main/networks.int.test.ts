@@ -1,5 +1,6 @@
 // Tests the API for VM networks on an in-process replica without nodes.
 
+import { LoadBalancerSchema } from '@quorate/core/api/load-balancers';
 import { ListNetworksOutputSchema } from '@quorate/core/api/networks';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { keysForKind } from '../platform/store/keys';
@@ -97,5 +98,59 @@ describe('networks', () => {
     await remove('office');
     await expect(remove('office')).rejects.toThrow('network office does not exist');
     await expect(remove('default')).rejects.toThrow('is built in');
+  });
+});
+
+describe('load balancers', () => {
+  const save = async (verb: string, { name, resourceVersion, ...spec }: Record<string, unknown>) => {
+    const input = { name, resourceVersion, spec: { network: 'shop', port: 80, selector: 'app=web', ...spec } };
+    return LoadBalancerSchema.parse(await replica.call('mutation', `loadBalancers.${verb}`, input));
+  };
+  beforeAll(async () => {
+    await create({ name: 'shop', cidr: '10.77.0.0/24' });
+    await create({ name: 'physical', type: 'bridge', bridge: 'br0' });
+    await save('create', { name: 'first', published: { port: 30_080 } });
+  });
+
+  it('get distinct addresses and ports when they are created concurrently', async () => {
+    const created = await Promise.all(['a', 'b', 'c'].map((name) => save('create', { name })));
+    expect(created.map(({ address }) => address).sort()).toEqual(['10.77.0.4', '10.77.0.5', '10.77.0.6']);
+    const updates = await Promise.allSettled(
+      created.map(({ name }) => save('update', { name, published: { port: 30_081 } })),
+    );
+    expect(updates.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected', 'rejected']);
+  });
+
+  it.each([
+    [{ name: 'first' }, 'already exists'],
+    [{ address: '10.77.0.3' }, 'already assigned to load balancer first'],
+    [{ address: '10.77.0.2' }, 'not a valid'],
+    [{ published: { port: 30_080 } }, 'already used by load balancer first'],
+    [{ published: { port: 61_050 } }, 'already used by Quorate'],
+    [{ network: 'physical' }, 'requires an overlay network'],
+    [{ selector: ' ' }, 'must not be empty'],
+    [{ healthCheck: { httpPath: '/\n  bind :22' } }, 'must be a URL path'],
+  ])('are not created from invalid input: %j', async (input, expectedMessage) => {
+    await expect(save('create', { name: 'bad', ...input })).rejects.toThrow(expectedMessage);
+    await expect(replica.call('query', 'loadBalancers.get', { name: 'bad' })).rejects.toThrow('does not exist');
+  });
+
+  it('keep their address and labels in an update, and reject an outdated update', async () => {
+    const { name, address, resourceVersion } = await save('create', { name: 'edited' });
+    await replica.call('mutation', 'resources.loadBalancers.update', { name, labels: { env: 'prod' } });
+    await expect(save('update', { name, resourceVersion })).rejects.toThrow('has changed');
+    expect(await save('update', { name, port: 81 })).toMatchObject({
+      address,
+      labels: { env: 'prod' },
+      spec: { port: 81 },
+    });
+  });
+
+  it('prevent the deletion of their network', async () => {
+    await create({ name: 'used' });
+    await save('create', { name: 'user', network: 'used' });
+    await expect(remove('used')).rejects.toThrow('in use by these load balancers: user');
+    await replica.call('mutation', 'loadBalancers.delete', { name: 'user' });
+    await remove('used');
   });
 });

@@ -31,7 +31,7 @@ export const LoadBalancerSchema = z.object({
       detail: z.string(),
     }),
   ),
-  /** The `HOST:PORT` addresses of the published port, starting with the cluster's virtual IP. */
+  /** Up to 16 `HOST:PORT` addresses of the published port, starting with the cluster's virtual IP. */
   endpoints: z.array(z.string()),
   createdAt: z.string(),
   createdBy: z.string(),

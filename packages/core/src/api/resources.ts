@@ -14,7 +14,15 @@ import {
   MetadataSchema,
 } from '../resources/metadata';
 
-export const ResourceKindSchema = z.enum(['vm', 'node', 'pool', 'image', 'network', 'vm-backup-policy']);
+export const ResourceKindSchema = z.enum([
+  'vm',
+  'node',
+  'pool',
+  'image',
+  'network',
+  'load-balancer',
+  'vm-backup-policy',
+]);
 export type ApiResourceKind = z.infer<typeof ResourceKindSchema>;
 /** The name of each kind in messages. */
 export const RESOURCE_NOUNS = {
@@ -23,6 +31,7 @@ export const RESOURCE_NOUNS = {
   pool: 'storage pool',
   image: 'image',
   network: 'network',
+  'load-balancer': 'load balancer',
   'vm-backup-policy': 'VM backup policy',
 } as const satisfies Record<ApiResourceKind, string>;
 /** The name of each kind's router in `resources`. */
@@ -32,13 +41,15 @@ export const RESOURCE_ROUTERS = {
   pool: 'pools',
   image: 'images',
   network: 'networks',
+  'load-balancer': 'loadBalancers',
   'vm-backup-policy': 'vmBackupPolicies',
 } as const satisfies Record<ApiResourceKind, string>;
 
 /** Returns the plural of a kind or of its noun. */
 export const pluralizeKind = (text: string): string => `${text.replace(/y$/, 'ie')}s`;
 /** Returns the CLI command that manages a kind, such as "quorate pool". */
-export const getKindCommand = (kind: ApiResourceKind): string => `quorate ${kind.replaceAll('-', ' ')}`;
+export const getKindCommand = (kind: ApiResourceKind): string =>
+  `quorate ${kind === 'vm-backup-policy' ? 'vm backup policy' : kind}`;
 
 export const ResourceSchema = z.object({
   kind: ResourceKindSchema,

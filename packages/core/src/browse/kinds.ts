@@ -156,6 +156,9 @@ const KINDS = {
   'compute/security-groups': {
     refusal: 'changes the firewall of running VMs; use "quorate security-group create" instead',
   },
+  'compute/load-balancers': {
+    refusal: 'has an address and a port that may be in use now; use "quorate load-balancer create" instead',
+  },
   'compute/catalogs': {
     refusal: 'names a server that new VMs trust; check its URL, and use "quorate image catalog set" instead',
   },

@@ -96,3 +96,10 @@ export const resolveBalancer = (balancer: BalancerResource, input: ResolveInput)
     published: spec.published && { ...spec.published, virtualIps },
   };
 };
+
+/** Returns true if a list such as `80,20000-29999` includes the port. */
+export const isPortInRanges = (port: number, ranges: string): boolean =>
+  ranges
+    .split(',')
+    .map((range) => range.split('-').map(Number))
+    .some(([first = 0, last = first]) => port >= first && port <= last);

@@ -1,6 +1,7 @@
 /** The calls that a replica makes to a node's agent about networks. */
 import { z } from 'zod';
 import { agentRequest, nodeCall } from './link';
+import { BalancerReportSchema } from './load-balancer';
 import { NetworkReportSchema } from './network-report';
 import { ProtectionSchema, RuleSetSchema } from './network-rules';
 import { PatchSchema } from './state-patch';
@@ -38,6 +39,12 @@ export const networkCalls = {
     'network.find-free-port',
     z.object({ ports: z.array(ForwardSchema.shape.hostPort).max(64) }),
     z.object({ port: ForwardSchema.shape.hostPort.nullable() }),
+  ),
+  /** Returns the state of the load balancers on the node. Only the owner of a load balancer lists its backends. */
+  balancers: nodeCall(
+    'network.balancers',
+    z.object({}),
+    z.object({ balancers: z.array(BalancerReportSchema).max(1_000) }),
   ),
   /** Lists the network bridges that currently exist on the host. */
   bridges: nodeCall(

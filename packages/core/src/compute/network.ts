@@ -96,7 +96,7 @@ export const createAddressIndex = () => {
     remove: (vm: VmWithNics): void => update(vm, (holders) => holders.filter((name) => name !== vm.name)),
     hasMac: (mac: string): boolean => macs.has(mac),
     /** Returns the names of the VMs that hold each IP address of a network, by the address as a number. */
-    getHolders: (network: string): ReadonlyMap<number, readonly string[]> | undefined => byNetwork.get(network),
+    getHolders: (network: string): Pick<Map<number, readonly string[]>, 'get'> | undefined => byNetwork.get(network),
   };
 };
 export type AddressIndex = ReturnType<typeof createAddressIndex>;
@@ -201,7 +201,8 @@ export const findForwardConflict = (
 const getReservedAddresses = ({ type, cidr, gateway, dns = [] }: NetworkPlan): readonly (string | null)[] =>
   type === 'nat' && cidr !== null ? Object.values(getNatAddresses(cidr)) : [gateway, ...dns];
 
-const requireAvailable = (network: NetworkPlan, address: string, findHolder: FindHolder): void => {
+/** Throws `INVALID_INPUT` if the network cannot assign the address, or `IN_USE` if the address is taken. */
+export const requireAvailable = (network: NetworkPlan, address: string, findHolder: FindHolder): void => {
   const { name, cidr } = network;
   if (cidr === null)
     throw new AppError('INVALID_INPUT', {
@@ -219,7 +220,8 @@ const requireAvailable = (network: NetworkPlan, address: string, findHolder: Fin
     });
 };
 
-const findFreeAddress = (network: NetworkPlan, findHolder: FindHolder): string | null => {
+/** Returns the lowest free address, or null if Quorate assigns no addresses. Throws `QUOTA_EXCEEDED`. */
+export const findFreeAddress = (network: NetworkPlan, findHolder: FindHolder): string | null => {
   const { name, cidr, range } = network;
   if (cidr === null) return null;
   const [first, last] =

@@ -32,6 +32,7 @@ export type ComputeFacts = {
   POOL_UNUSABLE: readonly { readonly pool: string; readonly node: string; readonly reason: string }[];
   VM_BACKUP_REPOSITORY_CORRUPT: readonly { readonly id: string; readonly location: string }[];
   SITE_BACKUP_INCOMPLETE: readonly { readonly kind: 'file' | 'image'; readonly name: string }[];
+  LOAD_BALANCER_UNHEALTHY: readonly { readonly name: string; readonly reason: string }[];
   VM_BACKUP_FAILED: readonly { readonly vm: string; readonly reason: string }[];
   /** `dueAtMs` is the first time of the schedule since which the VM has not been backed up. */
   VM_BACKUP_OVERDUE: readonly ({ readonly vm: string; readonly dueAtMs: number } & (
@@ -140,6 +141,15 @@ export const computeMessages = {
     evidence: describeFirst(missing, ({ kind, name }) => `${kind} ${name}`),
     remedy:
       'Run "quorate site upload" to retry the upload and see its errors. After the loss of all hosts, run "quorate site restore" first.',
+    subject: null,
+  }),
+  LOAD_BALANCER_UNHEALTHY: (balancers) => ({
+    severity: 'warning',
+    title: `${balancers.length === 1 ? `Load balancer ${balancers[0]?.name} is` : `${balancers.length} load balancers are`} unhealthy.`,
+    why: 'Connections fail if a load balancer has no healthy backend, or if a node cannot listen on its port.',
+    evidence: describeFirst(balancers, ({ name, reason }) => `${name}: ${shorten(reason)}`),
+    remedy:
+      'Run "quorate load-balancer show NAME". Check that the backend VMs run, have matching labels and accept connections on the target port. If another process uses the published port, stop that process or publish a different port.',
     subject: null,
   }),
   VM_BACKUP_FAILED: (vms) => ({

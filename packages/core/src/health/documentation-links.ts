@@ -44,6 +44,7 @@ export const healthCheckDocumentationLinks = {
   POOL_UNUSABLE: 'guides/storage-and-images#health-checks',
   VM_BACKUP_REPOSITORY_CORRUPT: 'guides/vm-backup-repositories#check-a-repository',
   SITE_BACKUP_INCOMPLETE: 'guides/site-recovery#files-and-images',
+  LOAD_BALANCER_UNHEALTHY: 'guides/vm-load-balancers#health-checks',
   VM_BACKUP_FAILED: 'guides/vm-backups#health-checks',
   VM_BACKUP_OVERDUE: 'guides/vm-backups#health-checks',
   FILES_UNDER_REPLICATED: 'guides/replicated-files#troubleshooting',

@@ -109,6 +109,7 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   POOL_UNUSABLE: [{ pool: 'nas', node: 'host-4', reason: 'its file system may not be mounted' }],
   VM_BACKUP_REPOSITORY_CORRUPT: [{ id: '3fa85f645717', location: 'the object store' }],
   SITE_BACKUP_INCOMPLETE: [{ kind: 'image', name: 'golden' }],
+  LOAD_BALANCER_UNHEALTHY: [{ name: 'shop', reason: 'All backends are down.' }],
   VM_BACKUP_FAILED: [{ vm: 'web1', reason: 'storage pool local is full' }],
   VM_BACKUP_OVERDUE: [{ vm: 'web1', schedule: 'web1-nightly', dueAtMs: Date.UTC(2026, 5, 6, 3) }],
   FILES_UNDER_REPLICATED: { name: 'quorate-1', files: [{ file: 'debian.iso', reason: 'w' }] },

@@ -33,6 +33,8 @@ export const features = {
   'site-restore': '0.4.0',
   /** VM backup policies: an older replica would skip the ticks of their schedules. */
   'vm-backup-policies': '0.4.0',
+  /** Load balancers: an older replica would assign their addresses and ports to VMs. */
+  'load-balancers': '0.4.0',
   /** One HA lease per node: an older replica would revoke the whole lease when one VM stops. */
   'node-lease': '0.4.0',
   /** Editing labels and descriptions: an older replica could overwrite an edit with an outdated copy of the record. */

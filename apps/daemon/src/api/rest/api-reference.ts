@@ -222,6 +222,8 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'pools.create': '{"name":"fast","path":"/srv/fast","nodes":["n1"]}',
   'pools.edit': '{"nodes":["n1","n2"]}',
   'images.copy': '{"node":"n2"}',
+  'loadBalancers.create': '{"name":"shop","spec":{"selector":"app=web","port":80}}',
+  'loadBalancers.update': '{"spec":{"selector":"app=web","port":80,"published":{"port":30080}}}',
   'vmBackupPolicies.create': '{"name":"nightly","spec":{"selector":"env=prod","schedule":{"cron":"0 3 * * *"}}}',
   'vmBackupPolicies.update': '{"spec":{"isPaused":true}}',
   'vmBackups.restoreInPlace': '{"confirm":"web1"}',

@@ -41,6 +41,7 @@ export const fakeResources = (): ApiServices['resources'] => ({
   node: fakeKind('node', 'quorate-0'),
   pool: fakeKind('pool', 'shared'),
   image: fakeKind('image', 'debian-13'),
+  'load-balancer': fakeKind('load-balancer', 'shop'),
   network: fakeKind('network', 'office'),
   'vm-backup-policy': fakeKind('vm-backup-policy', 'nightly'),
 });

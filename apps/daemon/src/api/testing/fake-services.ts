@@ -18,6 +18,7 @@ import { fakeConsoles } from './fake-consoles';
 import { fakeDuties } from './fake-duties';
 import { fakeFiles } from './fake-files';
 import { fakeDiagnostics, fakeKv } from './fake-kv-diagnostics';
+import { fakeLoadBalancers } from './fake-load-balancers';
 import { fakeNetworks } from './fake-networks';
 import { fakeNodes } from './fake-nodes';
 import { fakeRecovery } from './fake-recovery';
@@ -171,6 +172,7 @@ const fakeFeatureServices = (record: RecordCall) =>
     diagnostics: fakeDiagnostics(clusterStatus),
     kv: fakeKv(),
     files: fakeFiles(),
+    loadBalancers: fakeLoadBalancers(),
     networks: fakeNetworks(),
     vms: fakeVms(),
     site: fakeSite(),

@@ -11,6 +11,7 @@ import { createVmBackupsService } from './backups/service';
 import { createCatalogsService } from './catalogs/service';
 import { createConsolesService } from './consoles/service';
 import { startComputeHealth } from './health/service';
+import { startLoadBalancersService } from './load-balancers/service';
 import { startNetworksService } from './networks/service';
 import { createNodesApi } from './nodes/api';
 import { watchDepartures } from './nodes/departed-replicas';
@@ -30,6 +31,7 @@ type ComputeContext = ContextOf<
   | typeof startNetworksService
   | typeof createVmBackupsService
   | typeof startVmsService
+  | typeof startLoadBalancersService
   | typeof startSiteService
   | typeof startVmBackupPoliciesService
   | typeof startComputeHealth
@@ -102,6 +104,13 @@ export const startComputeModule = (
     listNodes: async (signal) => nodes.last() ?? nodes.all(signal),
     listPools: pools.known,
   });
+  const loadBalancers = startLoadBalancersService(context, {
+    links,
+    nodes: () => nodes.last() ?? [],
+    listNetworks: networks.places,
+    publishProblems: health.publish,
+    preferVirtualIpHolders: cluster.active.preferHolders,
+  });
   const site = startSiteService(context, {
     links,
     nodes: nodes.all,
@@ -114,22 +123,20 @@ export const startComputeModule = (
     reportMissing: (missing) => health.publish({ SITE_BACKUP_INCOMPLETE: missing }),
   });
 
-  const directoryScan = storagePoolScanKind({
-    pools: splitList(context.config.workers.pools),
-    directory: context.paths.scans,
-    clock: context.clock,
-  });
   const kinds = [pools, catalogs, backups, vms, site].flatMap((service) => service.kinds);
   return {
     nodeApi: nodes.endpoints,
     // A cluster that is known to have no nodes has no VMs, and does not need to load the VM cache.
     metricsText: async () =>
-      nodes.last()?.length === 0 ? '' : (await Promise.all([vms.metricsText(), backups.metricsText()])).join(''),
-    jobKinds: withDirectoryScans([directoryScan, policies.kind, ...kinds]),
+      nodes.last()?.length === 0
+        ? ''
+        : (await Promise.all([vms.metricsText(), backups.metricsText(), loadBalancers.metricsText()])).join(''),
+    jobKinds: withDirectoryScans([createDirectoryScanKind(context), policies.kind, ...kinds]),
     services: {
       consoles: createConsolesService(context, links),
       imageCatalogs: catalogs.api,
       images: pools.images,
+      loadBalancers: loadBalancers.api,
       networks,
       nodes: nodesApi,
       pools: pools.pools,
@@ -143,3 +150,10 @@ export const startComputeModule = (
     },
   };
 };
+
+const createDirectoryScanKind = (context: ComputeContext) =>
+  storagePoolScanKind({
+    pools: splitList(context.config.workers.pools),
+    directory: context.paths.scans,
+    clock: context.clock,
+  });

@@ -2,6 +2,7 @@ import type { RecordDecoders } from '../../platform/store/record-decoders';
 import { vmBackupPolicyCodec } from './backup-policies/store';
 import { repositoryCodec, vmBackupCodec } from './backups/store';
 import { catalogCodec } from './catalogs/store';
+import { loadBalancerCodec } from './load-balancers/store';
 import { networkRulesCodec } from './networks/rules-store';
 import { networkCodec } from './networks/store';
 import { nodeCodec } from './nodes/store';
@@ -19,6 +20,7 @@ export const computeRecords = {
   'compute/backup-repositories': repositoryCodec.decode,
   'compute/catalogs': catalogCodec.decode,
   'compute/images': imageCodec.decode,
+  'compute/load-balancers': loadBalancerCodec.decode,
   'compute/nodes': nodeCodec.decode,
   'compute/ssh-keys': sshKeysCodec.decode,
   'compute/security-groups': securityGroupCodec.decode,

@@ -2,6 +2,7 @@ import { t } from '../../platform/rpc/init';
 import { vmBackupPoliciesRouter } from './backup-policies/router';
 import { vmBackupRepositoriesRouter, vmBackupsRouter } from './backups/router';
 import { imageCatalogsRouter } from './catalogs/router';
+import { loadBalancersRouter } from './load-balancers/router';
 import { networksRouter } from './networks/router';
 import { nodesRouter } from './nodes/router';
 import { imagesRouter } from './pools/images-router';
@@ -21,6 +22,7 @@ export const computeRoutes = {
   vmBackups: t.mergeRouters(vmBackupsRouter, restoreInPlaceRouter),
   vmBackupRepositories: vmBackupRepositoriesRouter,
   nodes: nodesRouter,
+  loadBalancers: loadBalancersRouter,
   networks: networksRouter,
   site: siteRouter,
   vmBackupPolicies: vmBackupPoliciesRouter,

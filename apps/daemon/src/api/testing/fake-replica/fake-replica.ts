@@ -14,6 +14,7 @@ import { fakeAlerts } from '../fake-alerts';
 import { fakeDuties } from '../fake-duties';
 import { fakeFiles } from '../fake-files';
 import { fakeDiagnostics, fakeKv } from '../fake-kv-diagnostics';
+import { fakeLoadBalancers } from '../fake-load-balancers';
 import { fakeNetworks } from '../fake-networks';
 import { fakeNodes } from '../fake-nodes';
 import { fakeServices } from '../fake-services';
@@ -116,6 +117,7 @@ export const startFakeReplica = async (options: FakeReplicaOptions): Promise<Fak
     diagnostics: fakeDiagnostics(status),
     kv: fakeKv(hasSampleData, cluster.requireQuorum),
     files: fakeFiles(hasSampleData),
+    loadBalancers: fakeLoadBalancers(hasSampleData),
     networks: fakeNetworks(hasSampleData),
     images: fakeImages(hasSampleData),
     pools: fakePools(hasSampleData),

@@ -59,16 +59,14 @@ export const createVirtualIpService = (context: VirtualIpContext) => {
   const addresses = [...getVirtualIpAddresses(virtual)];
   const { name } = context.self();
   const driver = virtual && createVirtualIpDriver(virtual, { name, searchPath: context.searchPath });
-  const detail =
-    addresses.length === 0
-      ? 'This replica is now the active replica'
-      : `This replica now holds the virtual IP ${addresses.join(', ')}`;
+  const detail = describeActivation(addresses);
   const onAcquired = () => context.events.record({ type: 'replica.activated', subject: name, detail });
   const waitBeforeAcquire = async (signal: AbortSignal): Promise<void> => {
     if (shouldDeferToOthers(context)) await systemClock.sleep(LEADER_DELAY_MS, signal);
   };
   /** The open connections that have carried a request to the virtual IP. */
   const connections = new Set<Socket>();
+  let preferredHolders: readonly string[] = [];
   const holder =
     driver &&
     createVirtualIpHolder({
@@ -76,7 +74,7 @@ export const createVirtualIpService = (context: VirtualIpContext) => {
       store,
       driver,
       clock: context.clock,
-      isEligible: () => isEligible(context),
+      isEligible: () => isEligible(context, preferredHolders),
       waitBeforeAcquire,
       onAcquired,
       closeConnections: () => drainAndClose(connections),
@@ -90,6 +88,10 @@ export const createVirtualIpService = (context: VirtualIpContext) => {
 
   return {
     isActive,
+    /** Reserves the virtual IP for these replicas while at least one of them is eligible. */
+    preferHolders: (replicas: readonly string[]): void => {
+      preferredHolders = replicas;
+    },
     /**
      * Is called with the socket of each request. Tracks the socket and returns true if it is connected to the virtual
      * IP.
@@ -188,15 +190,17 @@ const drainAndClose = async (connections: ReadonlySet<Socket>): Promise<void> =>
  * Returns whether this replica may hold the virtual IP. A witness never does, and a replica in maintenance mode does
  * only if no other replica can. A suspended cluster must not take the original cluster's address.
  */
-const isEligible = ({ gate, observer }: VirtualIpContext): boolean => {
+const isEligible = ({ gate, observer }: VirtualIpContext, preferredHolders: readonly string[]): boolean => {
   const candidates = observer.feed
     .get()
     .members.filter(
       ({ role, phase, leadership, isSelf }) =>
         role === 'voter' && (isSelf || isUp({ phase })) && leadership !== 'never',
     );
-  const preferred = candidates.filter(({ maintenance }) => maintenance === null);
-  return gate.isOpen() && (preferred.length > 0 ? preferred : candidates).some(({ isSelf }) => isSelf);
+  const inService = candidates.filter(({ maintenance }) => maintenance === null);
+  const preferred = inService.filter(({ name }) => preferredHolders.includes(name));
+  const eligible = [preferred, inService].find((group) => group.length > 0) ?? candidates;
+  return gate.isOpen() && eligible.some(({ isSelf }) => isSelf);
 };
 
 /**
@@ -208,3 +212,8 @@ const shouldDeferToOthers = ({ observer }: VirtualIpContext): boolean => {
   const voters = observer.feed.get().members.filter(({ role }) => role === 'voter');
   return voters.length > 2 && voters.some(({ isSelf, isLeader }) => isSelf && isLeader);
 };
+
+const describeActivation = (addresses: readonly string[]): string =>
+  addresses.length === 0
+    ? 'This replica is now the active replica'
+    : `This replica now holds the virtual IP ${addresses.join(', ')}`;

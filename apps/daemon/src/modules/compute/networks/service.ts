@@ -17,6 +17,8 @@ import type { Op } from '@quorate/etcd/api';
 import { withTimeout } from '@quorate/kit/abort';
 import type { ServiceContext } from '../../../platform/context';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
+import { requireNoBalancerConflict, requireNoBalancers, withBalancerAddresses } from '../load-balancers/conflicts';
+import { createLoadBalancersStore } from '../load-balancers/store';
 import { createNodeQueryCache } from '../nodes/query-cache';
 import { createVmsStore, type VmInventory } from '../vms/store';
 import { listAttachedVms, toApiNetwork, toNetworkPlan } from './describe';
@@ -89,7 +91,9 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
         ...request,
         network: toNetworkPlan(requireNetwork(request.network, records)),
       }));
-      return planNics({ ...vm, requests: resolved, newMac });
+      const balancers = await createLoadBalancersStore(context.resources).read(signal);
+      requireNoBalancerConflict(vm.name, requests, balancers);
+      return planNics({ ...vm, addresses: withBalancerAddresses(vm.addresses, balancers), requests: resolved, newMac });
     },
     getBridges,
     /** Lists all networks, including the default network. */
@@ -199,6 +203,7 @@ const createNetworkMutations = (context: NetworksContext, deps: MutationDeps) =>
         if (idempotency.isRetry && !unreadable.includes(name) && !records.some((record) => record.name === name))
           return { name };
         if (!unreadable.includes(name)) audit.change({ before: requireNetwork(name, records) });
+        requireNoBalancers(name, await createLoadBalancersStore(context.resources).read(signal));
         const users = [
           ...new Set(listAttachedVms(name, inventory).map((vm) => vm.name)),
           ...inventory.unreadable.map((vm) => `possibly ${vm}`),

@@ -13,6 +13,7 @@ import type { ServiceContext } from '../../../platform/context';
 import { createResourceApi, type ResourceApi, type ResourceView } from '../../../platform/resources/resource-api';
 import type { Resource } from '../../../platform/resources/resource-store';
 import { createPoliciesStore, toPolicyRun } from '../backup-policies/store';
+import { createLoadBalancersStore } from '../load-balancers/store';
 import { createNetworksStore, getNetworkSpec } from '../networks/store';
 import type { NodeRecord, NodesStore } from '../nodes/store';
 import { tinyImage } from '../pools/ready-image';
@@ -111,6 +112,14 @@ export const createResourceRegistry = (
       store: pools,
       toView: ({ value }, status) => ({ spec: poolResource.getSpec(value), status }),
       builtIn: { name: LOCAL_POOL, getView: getLocalPoolView },
+    }),
+    'load-balancer': createResourceApi(deps, {
+      kind: 'load-balancer',
+      store: createLoadBalancersStore(resources),
+      toView: ({ value }, status) => ({
+        spec: value.spec,
+        status: { ...status, report: { ...status.report, address: value.address, node: value.owner } },
+      }),
     }),
     image: createResourceApi(deps, {
       kind: 'image',

@@ -76,6 +76,7 @@ export const resourcesRouter = t.router({
   nodes: createKindRouter('node', 'operator'),
   pools: createKindRouter('pool', 'admin'),
   images: createKindRouter('image', 'operator'),
+  loadBalancers: createKindRouter('load-balancer', 'operator'),
   networks: createKindRouter('network', 'admin'),
   vmBackupPolicies: createKindRouter('vm-backup-policy', 'operator'),
 });

@@ -3,6 +3,7 @@ import { networkCalls } from '@quorate/core/compute/network-calls';
 import { getSshAccess, listCandidatePorts, SSH_PORT, type SshAccess } from '@quorate/core/compute/ssh-access';
 import type { VmNic } from '@quorate/core/compute/vm';
 import { withTimeout } from '@quorate/kit/abort';
+import { createLoadBalancersStore } from '../load-balancers/store';
 import type { VmsDeps } from './deps';
 import type { VmRecord } from './store';
 
@@ -18,16 +19,18 @@ const ASSUMED_PORTS = '22000-32767';
  * @returns The NICs, which are unchanged if they already have a forward, or if the node has no port for one.
  */
 export const withSshForward = async (
-  { links, nodeRecords, store }: VmsDeps,
+  { links, nodeRecords, resources, store }: VmsDeps,
   { node, nics }: { readonly node: string; readonly nics: VmNic[] },
   signal: AbortSignal,
 ): Promise<VmNic[]> => {
   const target = nics.find(({ network }) => network.type === 'nat');
   if (target === undefined || nics.some(({ forwards }) => forwards.length > 0)) return nics;
   const allowedPorts = (await nodeRecords.read(signal)).get(node)?.value.facts.forwardPorts ?? ASSUMED_PORTS;
+  const balancers = await createLoadBalancersStore(resources).read(signal);
+  const isFree = (port: string) => store.cache.find('port', port).length + balancers.find('port', port).length === 0;
   const ports: number[] = [];
   for (const port of listCandidatePorts(allowedPorts, Math.random()))
-    if (store.cache.find('port', String(port)).length === 0 && ports.push(port) === MAX_CANDIDATES) break;
+    if (isFree(String(port)) && ports.push(port) === MAX_CANDIDATES) break;
   // If the node cannot check the ports now, it still checks the chosen port when it starts the VM.
   const { port: hostPort } = await links
     .call({ node, call: networkCalls.findFreePort }, { ports }, { signal: withTimeout(signal, CHECK_TIMEOUT_MS) })

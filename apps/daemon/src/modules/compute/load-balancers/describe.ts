@@ -1,0 +1,86 @@
+/** Derives the API view and the metrics of load balancers from their records and reports. */
+import type { LoadBalancer } from '@quorate/core/api/load-balancers';
+import { BackendHealthSchema, type BackendVm, listBackends } from '@quorate/core/compute/load-balancer';
+import type { NodeInfo } from '@quorate/core/compute/node';
+import { getLabelFields } from '@quorate/core/resources/metadata';
+import { Gauge, Registry } from 'prom-client';
+import type { Resource } from '../../../platform/resources/resource-store';
+import { canServe } from './owner';
+import type { LoadBalancerRecord, LoadBalancerReport } from './store';
+
+export type ClusterView = {
+  readonly vms: readonly BackendVm[];
+  readonly nodes: readonly NodeInfo[];
+  readonly virtualIps: readonly string[];
+};
+
+const MAX_ENDPOINTS = 16;
+
+const summarize = (
+  { owner, spec }: LoadBalancerRecord,
+  backends: LoadBalancer['backends'],
+  report: LoadBalancerReport | null,
+): Pick<LoadBalancer, 'message' | 'state'> => {
+  const count = (health: string): number => backends.filter((backend) => backend.health === health).length;
+  if (owner === null) return { state: 'unavailable', message: 'No ready node supports overlay networks.' };
+  if (backends.length === 0)
+    return { state: 'unavailable', message: `No VM in network ${spec.network} matches ${spec.selector}.` };
+  if (count('down') === backends.length) return { state: 'unavailable', message: 'All backends are down.' };
+  const [error] = report?.nodeErrors ?? [];
+  if (error !== undefined) return { state: 'degraded', message: `Node ${error.node}: ${error.message}.` };
+  if (count('down') > 0)
+    return { state: 'degraded', message: `Backends down: ${count('down')} of ${backends.length}.` };
+  if (count('up') === 0) return { state: 'pending', message: 'The backends have not been checked yet.' };
+  return { state: 'healthy', message: '' };
+};
+
+const listEndpoints = (port: number, { nodes, virtualIps }: ClusterView): string[] => {
+  const serving = nodes.filter(canServe);
+  const hosts = [
+    ...(serving.some(({ isReplica }) => isReplica) ? virtualIps.filter((ip) => !ip.includes(':')) : []),
+    ...serving.map(({ forwardHost, name }) => forwardHost ?? name),
+  ];
+  return hosts.slice(0, MAX_ENDPOINTS).map((host) => `${host}:${port}`);
+};
+
+/** Returns a load balancer as the API shows it. A backend that is missing from the report has unknown health. */
+export const describeLoadBalancer = (
+  balancer: Resource<LoadBalancerRecord>,
+  report: LoadBalancerReport | null,
+  cluster: ClusterView,
+): LoadBalancer => {
+  const { name, spec, address, owner, createdAt, createdBy } = balancer.value;
+  const reported = new Map(report?.backends.map((backend) => [`${backend.address}:${backend.port}`, backend]));
+  const backends = listBackends(balancer, cluster.vms).map((backend) => ({
+    ...backend,
+    ...(reported.get(`${backend.address}:${backend.port}`) ?? { health: 'unknown' as const, detail: '' }),
+  }));
+  return {
+    name,
+    ...getLabelFields(balancer.metadata),
+    resourceVersion: balancer.metadata.resourceVersion,
+    spec,
+    address,
+    node: owner,
+    ...summarize(balancer.value, backends, report),
+    backends,
+    endpoints: spec.published === null ? [] : listEndpoints(spec.published.port, cluster),
+    createdAt,
+    createdBy,
+  };
+};
+
+/** Returns the metrics of load balancers in the Prometheus text format. */
+export const renderLoadBalancerMetrics = async (balancers: readonly LoadBalancer[]): Promise<string> => {
+  const registry = new Registry();
+  const gauge = new Gauge({
+    name: 'quorate_load_balancer_backends',
+    help: 'Number of backends of the load balancer, by health: up, down or unknown.',
+    labelNames: ['load_balancer', 'health'],
+    registers: [registry],
+  });
+  for (const { name, backends } of balancers)
+    for (const health of BackendHealthSchema.options)
+      gauge.labels(name, health).set(backends.filter((backend) => backend.health === health).length);
+  return `\n${await registry.metrics()}`;
+};
