@@ -18,6 +18,7 @@ import type { AgentContext } from './context';
 import { listFirmwareCapabilities } from './firmware/capabilities';
 import { startHostWatchdog } from './host-watchdog';
 import { startNetworkService } from './networks/service';
+import { locateNetworkService } from './networks/service-location';
 import { createPoolService } from './pools/service';
 import { createRepositoryService } from './repositories/service';
 import { startSeedService } from './seeds';
@@ -39,12 +40,16 @@ export const startServices = async (
     { searchPath: context.searchPath, accel: config.accel, dir: context.dir },
     context.signal,
   );
-  const launcher = await chooseLauncher({
-    searchPath: context.searchPath,
-    agentDir: context.dir,
-    version: qemu?.version ?? '',
-    signal: context.signal,
-  });
+  const networkLocation = await locateNetworkService(config);
+  const launcher = await chooseLauncher(
+    {
+      searchPath: context.searchPath,
+      agentDir: context.dir,
+      version: qemu?.version ?? '',
+      signal: context.signal,
+    },
+    networkLocation.commandPrefix,
+  );
   const pools = createPoolService(context, proxySettings);
   const networks = await startNetworkService(context, { qemuVersion: qemu?.version, forwarding: config, launcher });
   const seeds = await startSeedService(context, { img: qemu?.img ?? null, pools });

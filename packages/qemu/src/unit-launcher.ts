@@ -72,17 +72,28 @@ done
 exit 0
 `;
 
+/** Returns the name of the Quorate system unit in which this process runs as root, or null. */
+export const findOwnUnit = async (): Promise<string | null> => {
+  if (process.getuid?.() !== 0) return null;
+  const cgroups = (await readFileIfExists('/proc/self/cgroup')) ?? '';
+  return /\/system\.slice\/(quorate[\w-]*\.service)$/m.exec(cgroups)?.[1] ?? null;
+};
+
 /**
  * Returns the systemd launcher if this process runs as root in a Quorate system unit, and the detached launcher
  * otherwise. `version` is the QEMU version.
+ *
+ * @param commandPrefix - A command that replaces itself with QEMU, such as `nsenter`. Units do not use it.
  */
-export const chooseLauncher = async (host: Omit<Host, 'unit' | 'users'>): Promise<Launcher> => {
-  const unit = /\/system\.slice\/(quorate[\w-]*\.service)$/m.exec(
-    (await readFileIfExists('/proc/self/cgroup')) ?? '',
-  )?.[1];
+export const chooseLauncher = async (
+  host: Omit<Host, 'unit' | 'users'>,
+  commandPrefix: readonly string[] = [],
+): Promise<Launcher> => {
+  const unit = await findOwnUnit();
   const users = await readGuestUsers();
-  if (unit !== undefined && process.getuid?.() === 0) return unitLauncher({ ...host, unit, users });
-  return detachedLauncher(host.searchPath, (await canChangeUser()) ? users : null, host.version);
+  if (unit !== null) return unitLauncher({ ...host, unit, users });
+  const launcher = detachedLauncher(host.searchPath, (await canChangeUser()) ? users : null, host.version);
+  return { ...launcher, launch: (run) => launcher.launch({ ...run, command: [...commandPrefix, ...run.command] }) };
 };
 
 type Host = {

@@ -62,12 +62,13 @@ const FAILURES = {
 /** A burst holds 100 ms of traffic, and at least two of the 64 KiB segments that a TAP device passes in one piece. */
 const BURST = { bytesPerMbps: 12_500, minBytes: 2 ** 17 };
 
-/** Returns the function that runs iproute2 commands on this host. */
+/** Returns the function that runs iproute2 commands on this host. See `ServiceLocation` for `commandPrefix`. */
 export const createNetworkToolRunner =
-  (searchPath: string): RunNetworkTool =>
+  (searchPath: string, commandPrefix: readonly string[] = []): RunNetworkTool =>
   async (tool, args, { input = '', signal }) => {
     const env = { PATH: `${searchPath}:/usr/sbin:/sbin`, LC_ALL: 'C' };
-    const { code, stdout, stderr } = await exec(tool, args, { input, env, signal, maxBytes: 2 ** 24 }).catch(
+    const [file = tool, ...rest] = [...commandPrefix, tool, ...args];
+    const { code, stdout, stderr } = await exec(file, rest, { input, env, signal, maxBytes: 2 ** 24 }).catch(
       (cause: unknown) => {
         if (!isAppError(cause, 'UNSUPPORTED')) throw cause;
         throw new AppError('NODE_UNSCHEDULABLE', {

@@ -10,6 +10,7 @@ import { BackupConfigSchema } from './backup-schema';
 import { DurationSchema } from './duration';
 import { EtcdConfigSchema } from './etcd-schema';
 import { FilesConfigSchema } from './files-schema';
+import { NodeNetworkConfigSchema } from './node-network-schema';
 import { OidcConfigSchema } from './oidc-schema';
 import { TRANSFER_KEYS } from './transfer-schema';
 import { VirtualIpConfigSchema } from './virtual-ip';
@@ -247,6 +248,7 @@ export const ConfigSchema = z.strictObject({
           "Host ports that operators can forward to VMs. Exclude ports used by other services on the host. The default excludes Quorate's own ports.",
         ),
       ...TRANSFER_KEYS,
+      network: NodeNetworkConfigSchema,
       allow_shared_user: z
         .boolean()
         .default(false)
