@@ -31,6 +31,7 @@ import { recoveryKitCommand } from './commands/recovery-kit';
 import { resourceCommand } from './commands/resource';
 import { restoreCommand } from './commands/restore';
 import { scheduleCommand } from './commands/schedule';
+import { securityGroupCommand } from './commands/security-group';
 import { sessionCommand } from './commands/session';
 import { settingsCommand } from './commands/settings';
 import { siteCommand } from './commands/site';
@@ -57,6 +58,7 @@ const GROUPS: Readonly<Record<string, readonly CommandFactory[]>> = {
     imageCommand,
     poolCommand,
     networkCommand,
+    securityGroupCommand,
     loadBalancerCommand,
     sshKeyCommand,
     resourceCommand,

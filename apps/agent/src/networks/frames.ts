@@ -3,8 +3,9 @@
  * based on the frame's bytes, and a frame is dropped unless a rule here allows it. The "NAT backend" is QEMU's
  * user-mode network stack, of which each NIC has its own.
  */
+
+import { CLOUD_METADATA_ADDRESSES } from '@quorate/core/compute/cloud-metadata';
 import type { AddressRange, FilterRule, GuestFilter } from '@quorate/core/compute/network-rules';
-import { CLOUD_METADATA_ADDRESSES } from '@quorate/kit/cloud-metadata';
 
 /** A guest's NIC. IPv4 addresses are 32-bit numbers. */
 export type Nic = {

@@ -22,6 +22,7 @@ import {
   validateInput,
 } from './command';
 import { defineLabelCommand, SELECTOR_OPTION, type SelectorOptions } from './labels';
+import { networkExplainCommand } from './network-explain';
 import { YES_OPTION } from './vm-task';
 
 const NAME_ARGUMENT = ['<network>', 'name of the network'] as const;
@@ -245,5 +246,6 @@ export const networkCommand = defineCommandGroup('network', 'Manage VM networks.
   createCommand,
   defineLabelCommand('network', 'office'),
   setRulesCommand,
+  networkExplainCommand,
   deleteCommand,
 ]);

@@ -20,11 +20,13 @@ import { type TaskOptions, VM_ARGUMENT } from './vm-task';
 
 type NicOptions = Partial<Readonly<Record<'address' | 'mac' | 'model' | 'vlan' | 'rate', string>>> & {
   readonly forward?: readonly string[];
+  readonly securityGroups?: string;
+  readonly antiSpoofing?: string;
 };
 type NicEdit = TaskOptions & { readonly name: string; readonly verb: string; readonly change: object };
 
 const SLOT_ARGUMENT = ['<slot>', 'slot of the NIC, as shown by "quorate vm nic list"'] as const;
-const INLINE_OPTIONS = ['mac', 'model', 'vlan', 'rate'];
+const INLINE_OPTIONS = ['mac', 'model', 'vlan', 'rate', 'security-groups', 'anti-spoofing'];
 
 const COLUMNS: readonly Column<Vm['nics'][number]>[] = [
   { title: 'SLOT', cell: ({ slot }) => String(slot ?? '-') },
@@ -34,6 +36,11 @@ const COLUMNS: readonly Column<Vm['nics'][number]>[] = [
   { title: 'MODEL', cell: ({ model }) => model ?? 'virtio' },
   { title: 'VLAN', cell: ({ vlan }) => String(vlan ?? '-') },
   { title: 'RATE LIMIT', cell: ({ rateLimitMbps }) => (rateLimitMbps ? `${rateLimitMbps} Mbit/s` : '-') },
+  {
+    title: 'FILTERS',
+    cell: (nic) =>
+      [nic.securityGroups && 'security-groups', nic.antiSpoofing && 'anti-spoofing'].filter(Boolean).join(),
+  },
   {
     title: 'FORWARDED PORTS',
     cell: ({ forwards }) =>
@@ -58,13 +65,21 @@ const parseNumberOrNone = (option: string, text: string | undefined): number | n
   return text === 'none' ? null : parseWholeNumber(option, text);
 };
 
+const parseSwitch = (option: string, text: string | undefined): boolean | undefined => {
+  if (text === undefined) return undefined;
+  if (text === 'on' || text === 'off') return text === 'on';
+  throw new AppError('INVALID_INPUT', { message: `${option} must be "on" or "off"` });
+};
+
 /** The API's schema validates the result. */
-const parseNicOptions = ({ address, mac, model, vlan, rate, forward }: NicOptions) => ({
+const parseNicOptions = ({ address, mac, model, vlan, rate, forward, securityGroups, antiSpoofing }: NicOptions) => ({
   address,
   ...(mac !== undefined && { mac: mac.toLowerCase() }),
   model: model as NicRequest['model'],
   vlan: parseNumberOrNone('--vlan', vlan),
   rateLimitMbps: parseNumberOrNone('--rate', rate),
+  securityGroups: parseSwitch('--security-groups', securityGroups),
+  antiSpoofing: parseSwitch('--anti-spoofing', antiSpoofing),
   forwards: forward?.filter((text) => text !== 'none').map(parsePortForward),
 });
 
@@ -75,9 +90,10 @@ export const parseNetworkOption = (text: string): Omit<NicRequest, 'forwards'> =
   if (invalid !== undefined)
     throw new AppError('INVALID_INPUT', {
       message: `invalid option ${JSON.stringify(invalid.join('='))} in --network`,
-      hint: 'The options are mac=ADDRESS, model=MODEL, vlan=ID and rate=MBITS, for example --network office,vlan=20.',
+      hint: 'The options are mac=ADDRESS, model=MODEL, vlan=ID, rate=MBITS, security-groups=on and anti-spoofing=on, for example --network office,vlan=20.',
     });
-  const { forwards: _, ...nic } = parseNicOptions({ ...Object.fromEntries(options), address });
+  const { 'security-groups': securityGroups, 'anti-spoofing': antiSpoofing, ...others } = Object.fromEntries(options);
+  const { forwards: _, ...nic } = parseNicOptions({ ...others, securityGroups, antiSpoofing, address });
   return { network, ...nic };
 };
 
@@ -87,6 +103,8 @@ const withNicOptions = (command: Command): Command =>
     .addOption(new Option('--model <model>', 'device model').choices(NicModelSchema.options))
     .option('--vlan <id>', 'VLAN tag on a VLAN-aware bridge, or "none"')
     .option('--rate <mbits>', 'limit for each direction in Mbit/s, for a NIC on a bridge, or "none"')
+    .option('--security-groups <on|off>', "apply the VM's security groups to a NIC on a bridge")
+    .option('--anti-spoofing <on|off>', 'drop packets with a forged source address from a NIC on a bridge')
     .option(
       '--forward <[udp:]host:guest>',
       'forward a port on the node to this NIC; repeat for each port, or use "none"',

@@ -24,7 +24,7 @@ const SHORT_FLAGS: readonly (readonly [long: string, short: string])[] = [
 ];
 
 /** Commands of these nouns accept `--yes` even if they never prompt, so scripts can pass it to all of them. */
-const NOUNS_THAT_ACCEPT_YES = ['vm', 'node', 'pool', 'image', 'network'];
+const NOUNS_THAT_ACCEPT_YES = ['vm', 'node', 'pool', 'image', 'network', 'security-group'];
 
 /** Adds the standard aliases and short options to a complete command tree. */
 export const applyConventions = (program: Command): void => {

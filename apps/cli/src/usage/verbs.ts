@@ -101,6 +101,7 @@ export const SYNONYMS: readonly Synonyms[] = [
     meant: ['vm'],
   },
   { typed: ['host'], impact: 'read-only', meant: ['node'] },
+  { typed: ['firewall', 'sg', 'acl'], impact: 'read-only', meant: ['security-group'] },
   { typed: ['storage'], impact: 'read-only', meant: ['pool'] },
   { typed: ['replica', 'replicas'], impact: 'read-only', meant: ['member'] },
   { typed: ['context', 'contexts'], impact: 'read-only', meant: ['config'] },

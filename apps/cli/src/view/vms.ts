@@ -137,6 +137,8 @@ const formatNicLine = ({
   model = 'virtio',
   vlan,
   rateLimitMbps,
+  securityGroups,
+  antiSpoofing,
 }: Vm['nics'][number]): string =>
   [
     `network ${network}`,
@@ -145,6 +147,8 @@ const formatNicLine = ({
     ...(model === 'virtio' ? [] : [model]),
     ...(vlan === undefined ? [] : [`VLAN ${vlan}`]),
     ...(rateLimitMbps === undefined ? [] : [`limited to ${rateLimitMbps} Mbit/s`]),
+    ...(securityGroups ? ['security groups'] : []),
+    ...(antiSpoofing ? ['anti-spoofing'] : []),
     ...forwards.map(
       ({ protocol, hostPort, guestPort }) => `node port ${hostPort}/${protocol} → guest port ${guestPort}`,
     ),

@@ -20,6 +20,7 @@ export const ResourceKindSchema = z.enum([
   'pool',
   'image',
   'network',
+  'security-group',
   'load-balancer',
   'vm-backup-policy',
 ]);
@@ -31,6 +32,7 @@ export const RESOURCE_NOUNS = {
   pool: 'storage pool',
   image: 'image',
   network: 'network',
+  'security-group': 'security group',
   'load-balancer': 'load balancer',
   'vm-backup-policy': 'VM backup policy',
 } as const satisfies Record<ApiResourceKind, string>;
@@ -41,6 +43,7 @@ export const RESOURCE_ROUTERS = {
   pool: 'pools',
   image: 'images',
   network: 'networks',
+  'security-group': 'securityGroups',
   'load-balancer': 'loadBalancers',
   'vm-backup-policy': 'vmBackupPolicies',
 } as const satisfies Record<ApiResourceKind, string>;

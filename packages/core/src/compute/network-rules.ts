@@ -3,7 +3,9 @@
  * the administrator's rules to each agent, which compiles them into a filter for the node's switch.
  */
 import { z } from 'zod';
-import { numberToIpv4, parseCidr } from './network';
+import { CLOUD_METADATA_ADDRESSES } from './cloud-metadata';
+import { cidrContains, toHostCidr } from './ip-ranges';
+import { ipv4ToNumber, numberToIpv4, parseCidr } from './network';
 
 /** Names that an allow list may use for endpoints whose addresses follow the cluster. */
 const NAMED_SERVICES: readonly string[] = ['api', 'object-store'];
@@ -12,6 +14,15 @@ const ALL_PORTS = { firstPort: 0, lastPort: 65_535 };
 const DESTINATION = /^([\d.]+)(?:\/(\d{1,2}))?(?::(\d{1,5})(?:-(\d{1,5}))?)?$/;
 const FORMAT_MESSAGE =
   'a destination must be an IPv4 address or CIDR block with optional ports, such as 10.0.0.5, 10.0.0.0/24:443 or 10.0.0.5:8000-8099';
+
+/** The destinations that no rule can allow: loopback, link-local, multicast, cloud metadata and Quorate's own ranges. */
+export const BLOCKED_RANGES: readonly string[] = [
+  '0.0.0.0/8',
+  '127.0.0.0/8',
+  '169.254.0.0/16',
+  '224.0.0.0/3',
+  ...CLOUD_METADATA_ADDRESSES.map(toHostCidr),
+];
 
 /** IPv4 addresses as numbers. Both ends are included. */
 export type AddressRange = { readonly first: number; readonly last: number };
@@ -126,3 +137,35 @@ export const compileFilter = (endpoints: readonly Endpoints[], networks: RuleSet
 /** Fewer addresses first, then fewer ports. The sort is stable, so a deny rule stays before an equal allow rule. */
 const bySpecificity = (a: Destination, b: Destination): number =>
   a.last - a.first - (b.last - b.first) || a.lastPort - a.firstPort - (b.lastPort - b.firstPort);
+
+const formatRule = ({ isAllowed, first, last, firstPort, lastPort }: FilterRule): string => {
+  const prefix = first === last ? '' : `/${32 - Math.log2(last - first + 1)}`;
+  const ports = firstPort === 0 ? '' : `:${[...new Set([firstPort, lastPort])].join('-')}`;
+  return `${isAllowed ? 'allow' : 'deny'} ${numberToIpv4(first)}${prefix}${ports}`;
+};
+
+/**
+ * Predicts whether a guest can open a connection to an IPv4 address outside its network. `port` is 0 for ICMP.
+ *
+ * @returns The verdict, its reason as a sentence, and the rule that decides, or null if a default decides.
+ */
+export const checkDestination = (
+  { blocked, networks }: GuestFilter,
+  { network, address, port }: { readonly network: string; readonly address: string; readonly port: number },
+): { readonly isAllowed: boolean; readonly message: string; readonly rule: string | null } => {
+  const deny = (message: string) => ({ isAllowed: false, message, rule: null });
+  const range = BLOCKED_RANGES.find((cidr) => cidrContains(cidr, address));
+  if (range !== undefined) return deny(`Guests can never reach the reserved range ${range}.`);
+  const number = ipv4ToNumber(address);
+  const hasAddress = ({ first, last }: AddressRange): boolean => first <= number && number <= last;
+  const matching = (networks.find((entry) => entry.network === network)?.rules ?? []).filter(
+    (rule) => hasAddress(rule) && rule.firstPort <= port && port <= rule.lastPort,
+  );
+  const isProtected = blocked.some(({ ports, ranges }) => ports.includes(port) && ranges.some(hasAddress));
+  if (isProtected && !matching.some((rule) => rule.isAllowed && rule.firstPort > 0))
+    return deny(`This port of the control plane or the object store is protected. See "quorate network set-rules".`);
+  if (matching[0] === undefined)
+    return { isAllowed: true, message: `No rule of network ${network} denies this destination.`, rule: null };
+  const rule = formatRule(matching[0]);
+  return { isAllowed: matching[0].isAllowed, message: `Network ${network} has the rule "${rule}".`, rule };
+};

@@ -5,12 +5,13 @@
 import { compareNatural } from '../cluster/natural-order';
 import { AppError } from '../errors/app-error';
 import type { ErrorCode } from '../errors/codes';
-import type { Labels } from '../resources/metadata';
-import { type CapableNode, findMissingCapabilities } from './capabilities';
+import { DEFAULT_PROJECT, type Labels } from '../resources/metadata';
+import { type CapableNode, findMissingCapabilities, hasCapability } from './capabilities';
 import type { ClusterLoad, NodeLoad, PlacementVm } from './cluster-load';
 import { findForwardConflict } from './network';
 import type { NodeState } from './node';
 import { hasAntiAffinity } from './placement-rules';
+import { type GroupDefinition, requiresFirewall } from './security-groups';
 import { getOwnedVolumes, type NetworkConfig, type PoolLocation, type VmSpec } from './vm';
 import { getInsertedIsos } from './vm-disks';
 
@@ -30,6 +31,8 @@ export type PlacementCluster = {
   readonly poolNodes: ReadonlyMap<string, ReadonlySet<string>>;
   /** How many times a node's memory and CPUs can be allocated. A `cpu` ratio of 0 means no limit. */
   readonly overcommit: { readonly memory: number; readonly cpu: number };
+  /** A VM that one of these groups selects requires a node that can enforce them. Default: none. */
+  readonly securityGroups?: readonly GroupDefinition[];
   /** An additional check. Returns why the node cannot run the VM, as a sentence, or null. */
   readonly checkNode?: (vm: PlacementVm, node: string) => string | null;
 };
@@ -68,6 +71,11 @@ const MAX_NODES_IN_ERROR = 8;
 const NO_NODES_HINT =
   'Run "sudo quorated node enable" on a replica, or add a host with "quorate node token create". A node that has just started needs a few seconds to register.';
 
+const findFirewallProblem = (vm: PlacementVm, node: PlacementNode, { securityGroups = [] }: PlacementCluster) =>
+  !hasCapability(node, 'firewall') && requiresFirewall(securityGroups, { ...vm, project: DEFAULT_PROJECT })
+    ? findMissingCapabilities(node, ['firewall'])
+    : null;
+
 /** Evaluates one node for a VM, and reports every reason against the node. */
 export const evaluateNode = (vm: PlacementVm, node: PlacementNode, cluster: PlacementCluster): NodeEvaluation => {
   const { name } = node;
@@ -85,6 +93,8 @@ export const evaluateNode = (vm: PlacementVm, node: PlacementNode, cluster: Plac
   if (node.state === 'cordoned' && existing === undefined) reject(`${name} is cordoned`);
   if (node.qemuVersion === null) reject(`${name} does not have QEMU installed`, 'QEMU_MISSING');
   else reject(findMissingCapabilities(node, vm.capabilities ?? []));
+  // A stopped VM can stay on a node that cannot filter its traffic.
+  if (vm.memoryBytes > 0 || existing === undefined) reject(findFirewallProblem(vm, node, cluster));
   for (const pool of new Set(vm.pools))
     if (!cluster.poolNodes.get(pool)?.has(name)) reject(`${name} does not have storage pool ${pool}`);
   reject(cluster.checkNode?.(vm, name) ?? null);

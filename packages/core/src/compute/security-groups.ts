@@ -6,7 +6,7 @@ import type { ResolvedGroup, ResolvedRule } from './network-state';
 import { type RulePeer, type SecurityGroupSpec, type SecurityRule, toPortRange } from './security-rules';
 import type { VmNic } from './vm';
 
-const PROXY_CIDR = '198.18.0.0/15';
+export const PROXY_CIDR = '198.18.0.0/15';
 
 export type GroupDefinition = { readonly name: string; readonly project: string; readonly spec: SecurityGroupSpec };
 export type LabeledVm = { readonly project: string; readonly labels: Labels; readonly nics: readonly VmNic[] };

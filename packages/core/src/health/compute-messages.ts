@@ -23,6 +23,7 @@ export type ComputeFacts = {
   /** `vms` are the HA VMs that no other node could run if `node` failed. */
   VM_HA_CAPACITY_LOW: readonly { readonly node: string; readonly vms: readonly string[] }[];
   NODE_WATCHDOG_FAILED: readonly { readonly node: string; readonly reason: string }[];
+  VM_FIREWALL_NOT_ENFORCED: readonly { readonly vm: string; readonly reason: string }[];
   /** `isFull` means that writes can fail at any moment. */
   POOL_NEARLY_FULL: readonly (PoolDirectory & {
     readonly freeBytes: number;
@@ -92,6 +93,14 @@ export const computeMessages = {
     ),
     remedy:
       'Add a node to the shared storage pool, return a drained or cordoned node to service, or stop VMs that you do not need. Run "quorate cluster simulate --nodes NAME" to see why the VMs of a node could not restart.',
+    subject: null,
+  }),
+  VM_FIREWALL_NOT_ENFORCED: (vms) => ({
+    severity: 'warning',
+    title: `The firewall rules of ${vms.length === 1 ? `VM ${vms[0]?.vm}` : `${vms.length} VMs`} are not enforced.`,
+    why: 'The VM was already running when the rules began to apply to it, and its node cannot filter its traffic.',
+    evidence: describeFirst(vms, ({ vm, reason }) => `${vm}: ${reason}`),
+    remedy: 'Restart the VM on a node that can enforce security groups, or stop the VM.',
     subject: null,
   }),
   NODE_WATCHDOG_FAILED: (nodes) => ({

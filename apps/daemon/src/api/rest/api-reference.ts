@@ -224,6 +224,9 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'images.copy': '{"node":"n2"}',
   'loadBalancers.create': '{"name":"shop","spec":{"selector":"app=web","port":80}}',
   'loadBalancers.update': '{"spec":{"selector":"app=web","port":80,"published":{"port":30080}}}',
+  'securityGroups.create':
+    '{"name":"db","spec":{"selector":"app=db","inbound":[{"protocol":"tcp","ports":["5432"],"peer":{"type":"selector","selector":"app=web"}}]}}',
+  'securityGroups.update': '{"spec":{"selector":"app=db","inbound":[{"protocol":"any","peer":{"type":"network"}}]}}',
   'vmBackupPolicies.create': '{"name":"nightly","spec":{"selector":"env=prod","schedule":{"cron":"0 3 * * *"}}}',
   'vmBackupPolicies.update': '{"spec":{"isPaused":true}}',
   'vmBackups.restoreInPlace': '{"confirm":"web1"}',

@@ -43,5 +43,6 @@ export const fakeResources = (): ApiServices['resources'] => ({
   image: fakeKind('image', 'debian-13'),
   'load-balancer': fakeKind('load-balancer', 'shop'),
   network: fakeKind('network', 'office'),
+  'security-group': fakeKind('security-group', 'db'),
   'vm-backup-policy': fakeKind('vm-backup-policy', 'nightly'),
 });

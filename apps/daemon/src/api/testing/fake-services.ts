@@ -26,6 +26,7 @@ import { fakeRecoveryKit } from './fake-recovery-kit';
 import { fakeRejoins } from './fake-rejoins';
 import { fakeResources } from './fake-resources';
 import { fakeRestore } from './fake-restore';
+import { fakeSecurityGroups } from './fake-security-groups';
 import { fakeSite } from './fake-site';
 import { fakeSshKeys } from './fake-ssh-keys';
 import { fakeStorage } from './fake-storage';
@@ -179,6 +180,7 @@ const fakeFeatureServices = (record: RecordCall) =>
     sshKeys: fakeSshKeys(),
     consoles: fakeConsoles(),
     ...fakeStorage(),
+    securityGroups: fakeSecurityGroups(),
     vmBackupPolicies: fakeVmBackupPolicies(),
     imageCatalogs: fakeImageCatalogs(),
     nodes: fakeNodes(),

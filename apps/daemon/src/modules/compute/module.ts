@@ -20,6 +20,7 @@ import { storagePoolScanKind, withDirectoryScans } from './pools/jobs/storage-po
 import { createPoolsService } from './pools/service';
 import { startReadinessChecks } from './resources/readiness';
 import { createResourceRegistry } from './resources/registry';
+import { createSecurityGroupsService } from './security-groups/service';
 import { startSiteService } from './site/service';
 import { createSshKeysService } from './ssh-keys/service';
 import { startVmsService } from './vms/service';
@@ -141,6 +142,7 @@ export const startComputeModule = (
       nodes: nodesApi,
       pools: pools.pools,
       resources: createResourceRegistry(context, store),
+      securityGroups: createSecurityGroupsService(context, { nodes: nodes.all, readFilter: networks.readFilter }),
       site: site.api,
       vmBackupPolicies: policies.api,
       sshKeys,

@@ -8,6 +8,7 @@ import { nodesRouter } from './nodes/router';
 import { imagesRouter } from './pools/images-router';
 import { poolsRouter } from './pools/router';
 import { resourcesRouter } from './resources/router';
+import { securityGroupsRouter } from './security-groups/router';
 import { siteRouter } from './site/router';
 import { sshKeysRouter } from './ssh-keys/router';
 import { restoreInPlaceRouter } from './vms/restore-in-place-router';
@@ -25,6 +26,7 @@ export const computeRoutes = {
   loadBalancers: loadBalancersRouter,
   networks: networksRouter,
   site: siteRouter,
+  securityGroups: securityGroupsRouter,
   vmBackupPolicies: vmBackupPoliciesRouter,
   sshKeys: sshKeysRouter,
   resources: resourcesRouter,

@@ -7,7 +7,7 @@ import type { ComputeFacts } from '@quorate/core/health/compute-messages';
 import type { KnownPool } from '../pools/deps';
 import type { VmResource } from '../vms/store';
 
-type Cluster = Pick<PlacementCluster, 'overcommit'> & {
+type Cluster = Pick<PlacementCluster, 'overcommit' | 'securityGroups'> & {
   readonly vms: readonly Pick<VmResource, 'value' | 'metadata'>[];
   readonly nodes: readonly NodeInfo[];
   readonly pools: readonly Pick<KnownPool, 'place' | 'nodes'>[];
@@ -21,7 +21,7 @@ export const findCapacityProblems = async ({
   vms,
   nodes,
   pools,
-  overcommit,
+  ...limits
 }: Cluster): Promise<ComputeFacts['VM_HA_CAPACITY_LOW']> => {
   if (!vms.some(({ value }) => value.spec.ha && value.wanted === 'running')) return [];
   const load = createClusterLoad();
@@ -36,7 +36,7 @@ export const findCapacityProblems = async ({
     if (value.spec.ha && isRunning) haVmsByNode.get(value.node)?.push(vm);
   }
   const poolNodes = new Map(pools.map((pool) => [pool.place.name, new Set(pool.nodes)]));
-  const findUnplaced = createFailoverEstimator({ nodes, load, poolNodes, overcommit });
+  const findUnplaced = createFailoverEstimator({ nodes, load, poolNodes, ...limits });
   const problems: ComputeFacts['VM_HA_CAPACITY_LOW'][number][] = [];
   for (const [node, haVms] of haVmsByNode) {
     // Yield after each node, so that a large cluster does not delay lease renewals.

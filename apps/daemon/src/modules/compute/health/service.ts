@@ -17,6 +17,8 @@ import { getVmBackupIndex } from '../backups/backup-index';
 import { describeLocation } from '../backups/locations';
 import { createRepositoriesStore } from '../backups/store';
 import type { KnownPool } from '../pools/deps';
+import { findUnenforcedVms } from '../security-groups/enforcement';
+import { createSecurityGroupsStore } from '../security-groups/store';
 import { createVmsStore, type VmsStore } from '../vms/store';
 import { findCapacityProblems } from './capacity';
 import { createPoolMonitor } from './pool-monitor';
@@ -46,6 +48,7 @@ export const startComputeHealth = (context: HealthContext, { links, listNodes, l
   const { clock, config, logger, observer, signal } = context;
   const overcommit = { memory: config.vms.memory_overcommit_ratio, cpu: config.vms.cpu_overcommit_ratio };
   const vms = createVmsStore(context.resources);
+  const groups = createSecurityGroupsStore(context.resources);
   const poolMonitor = createPoolMonitor({ links, clock });
   const findOverdue = createOverdueFinder(context, vms);
   let problems: Partial<ComputeFacts> = {};
@@ -81,11 +84,13 @@ export const startComputeHealth = (context: HealthContext, { links, listNodes, l
       lastInputs = [];
       return replaceProblems({ SITE_BACKUP_INCOMPLETE: problems.SITE_BACKUP_INCOMPLETE ?? [] });
     }
-    const [cache, pools] = await Promise.all([vms.read(runSignal), listPools(runSignal)]);
+    const [cache, pools] = await Promise.all([vms.read(runSignal), listPools(runSignal), groups.read(runSignal)]);
+    const securityGroups = groups.definitions();
+    publish({ VM_FIREWALL_NOT_ENFORCED: findUnenforcedVms(cache, { groups: securityGroups, nodes }) });
     const resources = cache.all();
     // The cache returns the same array until a record changes.
-    if (resources !== lastInputs[0] || !isDeepStrictEqual([nodes, pools], lastInputs.slice(1))) {
-      lastInputs = [resources, nodes, pools];
+    if (resources !== lastInputs[0] || !isDeepStrictEqual([nodes, pools, securityGroups], lastInputs.slice(1))) {
+      lastInputs = [resources, nodes, pools, securityGroups];
       // A node that is not ready has its own health check.
       const alive = new Set(nodes.filter(({ isAlive }) => isAlive).map(({ name }) => name));
       poolMonitor.setPools(pools.map((pool) => ({ ...pool, nodes: pool.nodes.filter((node) => alive.has(node)) })));
@@ -93,7 +98,8 @@ export const startComputeHealth = (context: HealthContext, { links, listNodes, l
       publishPools();
       checkPools();
       publish({ NODE_WATCHDOG_FAILED: findWatchdogFailures(nodes) });
-      publish({ VM_HA_CAPACITY_LOW: await findCapacityProblems({ vms: resources, nodes, pools, overcommit }) });
+      const cluster = { vms: resources, nodes, pools, overcommit, securityGroups };
+      publish({ VM_HA_CAPACITY_LOW: await findCapacityProblems(cluster) });
     }
     publish({ VM_BACKUP_REPOSITORY_CORRUPT: await findCorruptRepositories(context, runSignal) });
     if (clock.monotonic() < overdueDueAtMs) return;

@@ -5,7 +5,7 @@
 
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { type FilterUpdate, networkCalls } from '@quorate/core/compute/network-calls';
-import type { Endpoints } from '@quorate/core/compute/network-rules';
+import { compileFilter, type Endpoints } from '@quorate/core/compute/network-rules';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { createAddressHistory, isHostName } from '@quorate/host/address-history';
@@ -34,7 +34,7 @@ const SEND_TIMEOUT_MS = 15_000;
 /** An unchanged update is sent again after this time, in case a node has lost it. */
 const RESEND_EVERY_MS = 600_000;
 
-/** Starts the update loop. Returns a function that makes the loop check for changes immediately. */
+/** Starts the update loop. `updateFilters` makes the loop check for changes immediately. */
 export const startFilterUpdates = (
   context: FilterUpdatesContext,
   { links, nodes, objectStore, store }: FilterSources & { readonly store: NetworkRulesStore },
@@ -133,5 +133,10 @@ export const startFilterUpdates = (
     if (latestUpdate === null || sending.has(node)) loop.wake();
     else void send(node, latestUpdate, latest);
   });
-  return loop.wake;
+  /** Returns the filter that nodes build from this replica's update. */
+  const readFilter = async (readSignal: AbortSignal) => {
+    const { protection, rules } = await buildUpdate(readSignal);
+    return compileFilter(protection.endpoints, rules.networks);
+  };
+  return { updateFilters: loop.wake, readFilter };
 };

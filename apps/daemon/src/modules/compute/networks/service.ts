@@ -40,7 +40,7 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
   const { etcd } = context;
   const { getBridges, fetchAllBridges } = createBridgeQueries(context, sources);
   const rulesStore = createNetworkRulesStore(etcd);
-  const updateFilters = startFilterUpdates(context, { ...sources, store: rulesStore });
+  const { updateFilters, readFilter } = startFilterUpdates(context, { ...sources, store: rulesStore });
   const store = createNetworksStore(context.resources);
   const vms = createVmsStore(context.resources);
 
@@ -65,6 +65,7 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
     /** Returns one network. Throws `NOT_FOUND`. */
     get: async (name: string, signal: AbortSignal): Promise<Network> =>
       (await describeAll([requireNetwork(name, (await store.all(signal)).records)], signal))[0] as Network,
+    readFilter,
     ...createNetworkMutations(context, { sources, store, rulesStore, vms, describeAll, updateFilters }),
 
     /**

@@ -18,6 +18,7 @@ import { createNetworksStore, getNetworkSpec } from '../networks/store';
 import type { NodeRecord, NodesStore } from '../nodes/store';
 import { tinyImage } from '../pools/ready-image';
 import { createPoolsStore, type ImageRecord, imageResource, poolResource } from '../pools/store';
+import { createSecurityGroupsStore } from '../security-groups/store';
 import { getLastFenceBefore, isConfirmed } from '../vms/confirm-restored-records';
 import { getConditions } from '../vms/queries';
 import { createVmsStore } from '../vms/store';
@@ -137,6 +138,11 @@ export const createResourceRegistry = (
         spec: value.spec,
         status: { ...status, report: status.report && toPolicyRun(status.report) },
       }),
+    }),
+    'security-group': createResourceApi(deps, {
+      kind: 'security-group',
+      store: createSecurityGroupsStore(resources),
+      toView: ({ value }, status) => ({ spec: value.spec, status }),
     }),
     network: createResourceApi(deps, {
       kind: 'network',

@@ -78,5 +78,6 @@ export const resourcesRouter = t.router({
   images: createKindRouter('image', 'operator'),
   loadBalancers: createKindRouter('load-balancer', 'operator'),
   networks: createKindRouter('network', 'admin'),
+  securityGroups: createKindRouter('security-group', 'operator'),
   vmBackupPolicies: createKindRouter('vm-backup-policy', 'operator'),
 });

@@ -32,6 +32,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Labels } from '@quorate/core/resources/metadata';
 import { requireFeature } from '@quorate/core/versions/features';
 import type { KnownPool } from '../pools/deps';
+import { createSecurityGroupsStore } from '../security-groups/store';
 import type { VmsDeps } from './deps';
 
 type VmRequirements = Omit<PlacementRequest, 'vm'> &
@@ -68,11 +69,13 @@ const BRIDGES_MAX_AGE_MS = 3_000;
  */
 export const readPlacementState = async (deps: VmsDeps, signal: AbortSignal) => {
   const { allocations, config, store } = deps;
+  const groups = createSecurityGroupsStore(deps.resources);
   // The VMs are read first. If a node or pool is removed after this read, the allocation guard fails.
-  const inventory = await store.inventory(signal);
+  const [inventory] = await Promise.all([store.inventory(signal), groups.read(signal)]);
   const [nodes, pools] = await Promise.all([deps.nodes(signal), deps.pools.known(signal)]);
   const cluster: PlacementCluster = {
     nodes,
+    securityGroups: groups.definitions(),
     load: createClusterLoad(allocations.load),
     poolNodes: new Map(pools.map((entry) => [entry.place.name, new Set(entry.nodes)])),
     overcommit: { memory: config.vms.memory_overcommit_ratio, cpu: config.vms.cpu_overcommit_ratio },

@@ -1,0 +1,221 @@
+// Implements `quorate security-group`.
+
+import {
+  CreateSecurityGroupInputSchema,
+  ListSecurityGroupsOutputSchema,
+  NamedSecurityGroupSchema,
+  SecurityGroupSchema,
+  UpdateSecurityGroupInputSchema,
+} from '@quorate/core/api/security-groups';
+import {
+  DIRECTIONS,
+  type Direction,
+  formatSecurityRule,
+  parseSecurityRule,
+  type SecurityGroupSpec,
+  type SecurityRule,
+} from '@quorate/core/compute/security-rules';
+import { AppError } from '@quorate/core/errors/app-error';
+import { type Command, Option } from 'commander';
+import type { Session } from '../session';
+import { formatGroup, formatGroups } from '../view/security-groups';
+import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { defineLabelCommand, SELECTOR_OPTION, type SelectorOptions } from './labels';
+import { YES_OPTION } from './vm-task';
+
+type RuleOptions = Partial<Record<Direction, readonly string[]>>;
+type SpecOptions = RuleOptions & { readonly selector?: string; readonly allVms?: boolean };
+/** Returns the rules of one direction after adding or deleting `rule`. `index` is its position, or -1. */
+type EditRules = (rules: SecurityRule[], found: { rule: SecurityRule; text: string; index: number }) => SecurityRule[];
+
+const collect = (value: string, before: readonly string[] = []) => [...before, value];
+
+const defineNamedCommand = (path: string, description: string, examples: readonly string[] = ['db']): Command =>
+  defineCommand(
+    path.replace('rule ', ''),
+    description,
+    examples.map((example) => `quorate security-group ${path} ${example}`),
+  ).argument('<name>', 'name of the security group');
+
+const withRuleOptions = (command: Command, suffix = ''): Command =>
+  command
+    .option('--inbound <rule>', `"PROTOCOL[:PORTS] from PEER"; repeat for each rule${suffix}`, collect)
+    .option('--outbound <rule>', `"PROTOCOL[:PORTS] to PEER"; repeat for each rule${suffix}`, collect);
+
+const withSpecOptions = (command: Command): Command =>
+  withRuleOptions(command, ', or use "none" or "unrestricted"')
+    .option('-l, --selector <selector>', 'apply the group to the VMs whose labels match, such as app=db')
+    .addOption(new Option('--all-vms', 'apply the group to all VMs').conflicts('selector'));
+
+const rejectInput = (message: string, hint: string): never => {
+  throw new AppError('INVALID_INPUT', { message, hint });
+};
+
+/** Returns the fields of the spec that the options set. */
+const parseSpecOptions = (options: SpecOptions): Partial<SecurityGroupSpec> => {
+  // An unset shell variable must not select all VMs.
+  if (options.selector?.trim() === '') rejectInput('the selector is empty', 'Use --all-vms to select all VMs.');
+  const selector = options.allVms ? '' : options.selector;
+  const spec: Partial<SecurityGroupSpec> = selector === undefined ? {} : { selector };
+  for (const direction of DIRECTIONS) {
+    const texts = options[direction];
+    if (texts === undefined) continue;
+    if (texts.join() === 'unrestricted') spec[direction] = null;
+    else spec[direction] = texts.join() === 'none' ? [] : texts.map((text) => parseSecurityRule(text, direction));
+  }
+  return spec;
+};
+
+const getGroup = async (session: Session, name: string) => {
+  const input = validateInput(NamedSecurityGroupSchema, { name }, 'security-group');
+  return (await session.connect()).request(SecurityGroupSchema, (api, callOptions) =>
+    api.securityGroups.get.query(input, callOptions),
+  );
+};
+
+const updateGroup = async (session: Session, name: string, change: (spec: SecurityGroupSpec) => SecurityGroupSpec) => {
+  const { spec, resourceVersion } = await getGroup(session, name);
+  const request = { name, spec: change(spec), resourceVersion };
+  const input = validateInput(UpdateSecurityGroupInputSchema, request, 'security-group set');
+  const group = await (await session.connect()).request(SecurityGroupSchema, (api, callOptions) =>
+    api.securityGroups.update.mutate(input, callOptions),
+  );
+  printResult(session, group, () => formatGroup(group));
+};
+
+const listCommand: CommandFactory = (run) =>
+  defineCommand('list', 'List security groups.', ['quorate security-group list'])
+    .option(...SELECTOR_OPTION)
+    .action(
+      run(async (session, { selector }: SelectorOptions) => {
+        const list = await (await session.connect()).request(ListSecurityGroupsOutputSchema, (api, callOptions) =>
+          api.securityGroups.list.query({ selector }, callOptions),
+        );
+        printResult(session, list, () => formatGroups(list.groups, session.terminal));
+      }),
+    );
+
+const showCommand: CommandFactory = (run) =>
+  defineNamedCommand('show', 'Show the rules of a security group and the VMs that it applies to.').action(
+    run(async (session, _options, [name = '']) => {
+      const group = await getGroup(session, name);
+      printResult(session, group, () => formatGroup(group));
+    }),
+  );
+
+const createCommand: CommandFactory = (run) =>
+  withSpecOptions(
+    defineNamedCommand(
+      'create',
+      'Create a security group. A direction that you omit is not restricted. The protocol is tcp, udp, icmp or any. The peer is any, network, proxy (load balancers, port forwards and "quorate ssh"), lb:NAME, a CIDR block or a label selector.',
+      [
+        "db --selector app=db --inbound 'tcp:5432 from app=web' --inbound 'tcp:22 from proxy'",
+        "internal --all-vms --outbound 'any to network'",
+      ],
+    ),
+  ).action(
+    run(async (session, options: SpecOptions, [name = '']) => {
+      const { selector, inbound = null, outbound = null } = parseSpecOptions(options);
+      if (selector === undefined || (inbound ?? outbound) === null)
+        return rejectInput(
+          'a security group requires a selection of VMs and at least one restricted direction',
+          'Specify --selector or --all-vms, and --inbound or --outbound. "--inbound none" allows no inbound traffic.',
+        );
+      const spec = { selector, inbound, outbound };
+      const input = validateInput(CreateSecurityGroupInputSchema, { name, spec }, 'security-group create');
+      const group = await (await session.connect()).request(SecurityGroupSchema, (api, callOptions) =>
+        api.securityGroups.create.mutate(input, callOptions),
+      );
+      printResult(session, group, () => formatGroup(group));
+    }),
+  );
+
+const setCommand: CommandFactory = (run) =>
+  withSpecOptions(
+    defineNamedCommand(
+      'set',
+      'Change a security group. --inbound and --outbound replace all rules of their direction. Omitted options keep their values.',
+      ["db --outbound 'tcp:443 to any'", 'db --outbound unrestricted'],
+    ),
+  ).action(
+    run(async (session, options: SpecOptions, [name = '']) => {
+      const changes = parseSpecOptions(options);
+      if (Object.keys(changes).length === 0)
+        rejectInput('no change was specified', 'Specify --selector, --all-vms, --inbound or --outbound.');
+      await updateGroup(session, name, (spec) => ({ ...spec, ...changes }));
+    }),
+  );
+
+const defineRuleCommand =
+  (verb: string, description: string, edit: EditRules): CommandFactory =>
+  (run) =>
+    withRuleOptions(defineNamedCommand(`rule ${verb}`, description, ["db --inbound 'icmp from network'"])).action(
+      run(async (session, options: RuleOptions, [name = '']) => {
+        const edits = DIRECTIONS.flatMap((direction) =>
+          (options[direction] ?? []).map((text) => ({ direction, rule: parseSecurityRule(text, direction) })),
+        );
+        if (edits.length === 0) rejectInput('no rule was specified', 'Specify --inbound or --outbound.');
+        await updateGroup(session, name, (spec) => {
+          for (const { direction, rule } of edits) {
+            // The first rule would deny all other traffic, which a user who adds an allow rule does not expect.
+            const rules =
+              spec[direction] ??
+              rejectInput(
+                `security group ${name} does not restrict ${direction} traffic`,
+                `To allow only certain traffic, run "quorate security-group set ${name} --${direction} RULE".`,
+              );
+            const text = formatSecurityRule(rule, direction);
+            const index = rules.findIndex((other) => formatSecurityRule(other, direction) === text);
+            spec[direction] = edit(rules, { rule, text, index });
+          }
+          return spec;
+        });
+      }),
+    );
+
+const ruleCommand = defineCommandGroup('rule', 'Add or delete individual rules.', [
+  defineRuleCommand('add', 'Add rules to a security group.', (rules, { rule, index }) =>
+    index < 0 ? [...rules, rule] : rules,
+  ),
+  defineRuleCommand('delete', 'Delete rules. Established connections stay open.', (rules, { text, index }) => {
+    if (index >= 0) return rules.toSpliced(index, 1);
+    throw new AppError('NOT_FOUND', {
+      message: `the security group has no rule "${text}"`,
+      hint: 'Specify the rule as "quorate security-group show" prints it.',
+    });
+  }),
+]);
+
+const deleteCommand: CommandFactory = (run) =>
+  defineNamedCommand(
+    'delete',
+    'Delete a security group. VMs without another group accept all traffic from their network.',
+  )
+    .option(...YES_OPTION)
+    .action(
+      run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
+        const input = validateInput(NamedSecurityGroupSchema, { name }, 'security-group delete');
+        if (!yes)
+          await confirm(session, {
+            expected: name,
+            operation: `deleting security group ${name}`,
+            action: 'delete this security group',
+            pastParticiple: 'deleted',
+          });
+        const result = await (await session.connect()).request(NamedSecurityGroupSchema, (api, callOptions) =>
+          api.securityGroups.delete.mutate(input, callOptions),
+        );
+        printResult(session, result, () => `Deleted security group ${name}.\n`);
+      }),
+    );
+
+/** The `quorate security-group` command group. */
+export const securityGroupCommand = defineCommandGroup('security-group', 'Manage firewall rules for VMs.', [
+  listCommand,
+  showCommand,
+  createCommand,
+  setCommand,
+  ruleCommand,
+  defineLabelCommand('security-group', 'db'),
+  deleteCommand,
+]);

@@ -1,0 +1,31 @@
+/** Finds the VMs whose security groups are not enforced, for the API and for the health check. */
+import { type CapableNode, hasCapability } from '@quorate/core/compute/capabilities';
+import type { ExplainVm } from '@quorate/core/compute/explain-connection';
+import { type GroupDefinition, requiresFirewall } from '@quorate/core/compute/security-groups';
+import { hasProcess } from '@quorate/core/compute/vm';
+import type { VmsStore } from '../vms/store';
+
+type Cluster = {
+  readonly groups: readonly GroupDefinition[];
+  readonly nodes: readonly (CapableNode & { readonly name: string })[];
+};
+export type VmEnforcement = ExplainVm & { readonly node: string; readonly isRunning: boolean };
+
+/** Lists all VMs. `warning` is null if a VM needs no filtering or its node filters it. */
+export const listEnforcement = (vms: VmsStore['cache'], { groups, nodes }: Cluster): VmEnforcement[] => {
+  const capable = new Set(nodes.filter((node) => hasCapability(node, 'firewall')).map(({ name }) => name));
+  return vms.all().map(({ name, metadata: { project, labels }, value: { node, spec, wanted } }) => {
+    const { report } = vms.status(name);
+    const isRunning = report === null ? wanted === 'running' : hasProcess(report.state);
+    const vm = { name, node, project, labels, nics: spec.nics, isRunning };
+    if (!capable.has(node) && requiresFirewall(groups, vm))
+      return { ...vm, warning: `Node ${node} cannot enforce the VM's rules. Migrate the VM to another node.` };
+    return { ...vm, warning: null };
+  });
+};
+
+/** Returns the facts for the health check `VM_FIREWALL_NOT_ENFORCED`. */
+export const findUnenforcedVms = (vms: VmsStore['cache'], cluster: Cluster) =>
+  listEnforcement(vms, cluster).flatMap(({ name, isRunning, warning }) =>
+    isRunning && warning !== null ? [{ vm: name, reason: warning }] : [],
+  );

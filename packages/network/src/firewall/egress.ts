@@ -1,0 +1,50 @@
+/** Renders the filter for traffic that leaves an overlay network. `checkDestination` in core makes the same decision. */
+import { numberToIpv4 } from '@quorate/core/compute/network';
+import {
+  type AddressRange,
+  BLOCKED_RANGES,
+  type FilterRule,
+  type GuestFilter,
+} from '@quorate/core/compute/network-rules';
+import { type Chain, formatRange, formatSet, matchAny } from './syntax';
+
+const DESTINATION_PORT = 'meta l4proto { tcp, udp } th dport';
+
+const formatAddresses = ({ first, last }: AddressRange): string => formatRange(numberToIpv4(first), numberToIpv4(last));
+
+const formatMatch = ({ firstPort, lastPort, ...range }: FilterRule): string =>
+  `ip daddr ${formatAddresses(range)}${firstPort === 0 ? '' : ` ${DESTINATION_PORT} ${formatRange(firstPort, lastPort)}`}`;
+
+/** Returns the chain `egress`, which accepts or drops every packet, and the chains that it uses. */
+export const renderEgress = ({ blocked, networks }: GuestFilter, network: string): Chain[] => {
+  const rules = networks.find((entry) => entry.network === network)?.rules ?? [];
+  // Allowing a whole subnet must not open the management ports in it by accident.
+  const explicit = rules.filter(({ isAllowed, firstPort }) => isAllowed && firstPort > 0);
+  const toProtected = blocked
+    .filter(({ ports }) => ports.length > 0)
+    .flatMap(({ ports, ranges }) =>
+      matchAny(`${DESTINATION_PORT} ${formatSet(ports)} ip daddr`, ranges.map(formatAddresses), 'goto protected_ports'),
+    );
+  return [
+    {
+      name: 'network_rules',
+      rules: [...rules.map((rule) => `${formatMatch(rule)} ${rule.isAllowed ? 'accept' : 'drop'}`), 'accept'],
+    },
+    { name: 'protected_ports', rules: [...explicit.map((rule) => `${formatMatch(rule)} goto network_rules`), 'drop'] },
+    {
+      name: 'egress',
+      rules: [
+        'meta nfproto ipv6 drop',
+        // Other protocols, such as GRE, could carry packets past this filter.
+        'meta l4proto != { tcp, udp, icmp } drop',
+        // NAT skips invalid packets, so they would leave with the guest's address.
+        'ct state invalid drop',
+        `ip daddr ${formatSet(BLOCKED_RANGES)} drop`,
+        ...new Set(toProtected),
+        // A new deny rule does not close established TCP connections.
+        'meta l4proto tcp ct state established accept',
+        'goto network_rules',
+      ],
+    },
+  ];
+};

@@ -1,0 +1,98 @@
+/**
+ * Renders security groups as chains in the bridge family. The chains see every frame that enters or leaves a TAP device,
+ * so they cover bridged and routed traffic alike.
+ */
+import { getEui64Address, isIpv6, LINK_LOCAL_CIDR } from '@quorate/core/compute/ip-ranges';
+import type { LocalPort, ResolvedGroup, ResolvedRule } from '@quorate/core/compute/network-state';
+import { DIRECTIONS, type Direction } from '@quorate/core/compute/security-rules';
+import { RARP } from './anti-spoofing';
+import { type Chain, filterHook, formatRange, formatSet, matchAny, quoteTap } from './syntax';
+import { acceptEstablished, type Tracking } from './tracking';
+
+type GroupsInput = {
+  readonly groups: readonly ResolvedGroup[];
+  readonly ports: readonly LocalPort[];
+  readonly tracking: Tracking;
+  /** The addresses of an overlay network, or null for host bridges. */
+  readonly overlay: { readonly gateway: string; readonly dns: string; readonly ipv6Cidr: string } | null;
+};
+/** An expression that identifies a port in a packet, and its values for a port. */
+type PortKey = readonly [expression: string, getValues: (port: LocalPort) => string | string[]];
+
+/** Without this traffic, a guest could not get an address or find its neighbors. */
+const LINK_RULES = [
+  `meta protocol { arp, ${RARP} } accept`,
+  'ip6 hoplimit 255 icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert, nd-router-solicit } accept',
+  'ip6 hoplimit 1 icmpv6 type { mld-listener-query, mld-listener-report, mld2-listener-report } accept',
+];
+const ALWAYS_ALLOWED = {
+  inbound: [
+    ...LINK_RULES,
+    'ip6 hoplimit 255 icmpv6 type nd-router-advert accept',
+    'meta protocol ip udp sport 67 udp dport 68 accept',
+    `ip6 saddr ${LINK_LOCAL_CIDR} udp dport 546 accept`,
+  ],
+  outbound: [...LINK_RULES, 'ip daddr 255.255.255.255 udp dport 67 accept', 'ip6 daddr ff02::1:2 udp dport 547 accept'],
+};
+
+const renderRule = ({ protocol, ports, peers }: ResolvedRule, direction: Direction): string[] =>
+  (['ip', 'ip6'] as const).flatMap((family) => {
+    const transport = protocol === 'icmp' && family === 'ip6' ? 'ipv6-icmp' : protocol;
+    const ranges = ports.map(({ first, last }) => formatRange(first, last));
+    const action = [
+      ...(protocol === 'any' ? [] : [`meta l4proto ${transport}`]),
+      ...(ranges.length === 0 ? [] : [`th dport ${formatSet(ranges)}`]),
+      'accept',
+    ];
+    const blocks = peers.filter((peer) => isIpv6(peer) === (family === 'ip6'));
+    return matchAny(`${family} ${direction === 'inbound' ? 'saddr' : 'daddr'}`, blocks, action.join(' '));
+  });
+
+/** Returns the chains that enforce the groups of local ports. Connections are tracked even if there are no groups yet. */
+export const renderGroups = ({ groups, ports, tracking, overlay }: GroupsInput): Chain[] => {
+  const local = groups
+    .map((group) => {
+      const macs = new Set(group.members);
+      return { ...group, ports: ports.filter(({ mac }) => macs.has(mac)) };
+    })
+    .filter((group) => group.ports.length > 0);
+  const getRestrictions = (direction: Direction) =>
+    local
+      .filter((group) => group[direction] !== null)
+      .map((group, index) => ({ name: `${direction}_${index}`, ports: group.ports, rules: group[direction] ?? [] }));
+  const enforce = (direction: Direction, keys: readonly PortKey[]): string[] => {
+    const restrictions = getRestrictions(direction);
+    const restricted = [...new Set(restrictions.flatMap((group) => group.ports))];
+    const match = (members: readonly LocalPort[], action: string) =>
+      keys.flatMap(([expression, getValues]) => matchAny(expression, members.flatMap(getValues), action));
+    return [
+      ...acceptEstablished(tracking),
+      `jump ${direction}_always`,
+      ...restrictions.flatMap((group) => match(group.ports, `jump ${group.name}`)),
+      ...match(restricted, 'drop'),
+    ];
+  };
+  const servers = overlay === null ? [] : [overlay.gateway, overlay.dns];
+  const toServers = matchAny('ip daddr', servers, 'meta l4proto { tcp, udp } th dport { 53, 67 } accept');
+  const chains: Chain[] = [
+    { name: 'inbound_always', rules: ALWAYS_ALLOWED.inbound },
+    { name: 'outbound_always', rules: [...ALWAYS_ALLOWED.outbound, ...toServers] },
+    ...DIRECTIONS.flatMap((direction) =>
+      getRestrictions(direction).map(({ name, rules }) => ({
+        name,
+        rules: rules.flatMap((rule) => renderRule(rule, direction)),
+      })),
+    ),
+    // br_netfilter runs at priority 0 of the prerouting hook.
+    { name: 'outbound', hook: filterHook('prerouting', 10), rules: enforce('outbound', [['iifname', quoteTap]]) },
+    { name: 'inbound', hook: filterHook('postrouting', -10), rules: enforce('inbound', [['oifname', quoteTap]]) },
+  ];
+  if (overlay === null) return chains;
+  // A denied packet must not leave through any other port either. The kernel would then record its connection, and the
+  // protected guest could send "replies" that its outbound rules do not allow.
+  const byAddress = enforce('inbound', [
+    ['ip daddr', ({ address }) => address ?? []],
+    ['ip6 daddr', ({ mac }) => [overlay.ipv6Cidr, LINK_LOCAL_CIDR].map((cidr) => getEui64Address(cidr, mac))],
+  ]);
+  return [...chains, { name: 'inbound_by_address', hook: filterHook('prerouting', 20), rules: byAddress }];
+};

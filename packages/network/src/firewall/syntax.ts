@@ -1,0 +1,39 @@
+/**
+ * Building blocks for nftables tables. Tables use only anonymous sets, and their chains keep the policy `accept` and
+ * end with an explicit `drop`. `ruleset.ts` relies on both to replace the rules atomically.
+ */
+
+/** A chain. `hook` is the declaration of a base chain, such as `type filter hook input priority 0`. */
+export type Chain = { readonly name: string; readonly hook?: string; readonly rules: readonly string[] };
+export type Table = {
+  readonly family: 'bridge' | 'inet' | 'ip';
+  readonly name: string;
+  readonly chains: readonly Chain[];
+};
+
+/** Returns the declaration of a base chain that filters. */
+export const filterHook = (hook: string, priority: number): string => `type filter hook ${hook} priority ${priority}`;
+
+/** Formats an anonymous set, which must not be empty. */
+export const formatSet = (values: readonly (string | number)[]): string => `{ ${[...new Set(values)].join(', ')} }`;
+
+/** Returns the rule `KEY { VALUES } ACTION`, or no rule if there are no values to match. */
+export const matchAny = (key: string, values: readonly (string | number)[], action: string): string[] =>
+  values.length === 0 ? [] : [`${key} ${formatSet(values)} ${action}`];
+
+/** Formats a range of ports or addresses that includes both ends. */
+export const formatRange = <T>(first: T, last: T): string => (first === last ? `${first}` : `${first}-${last}`);
+
+/** Returns the quoted name of a port's TAP device. */
+export const quoteTap = ({ tap }: { readonly tap: string }): string => `"${tap}"`;
+
+/** Formats a table as input for `nft -f`. */
+export const formatTable = ({ family, name, chains }: Table): string => {
+  const lines = chains.flatMap(({ name: chain, hook, rules }) => [
+    `chain ${chain} {`,
+    ...(hook === undefined ? [] : [`${hook}; policy accept;`]),
+    ...rules,
+    '}',
+  ]);
+  return [`table ${family} ${name} {`, ...lines, '}\n'].join('\n');
+};
