@@ -56,7 +56,7 @@ export type QuorateClient = {
     schema: S,
     file: { readonly path: string; readonly body: Readable; readonly sizeBytes: number },
   ) => Promise<z.output<S>>;
-  /** Connects to a VM console through the replica that responded most recently. Resolves when the console closes. */
+  /** Connects to a VM console or tunnel through the replica that responded most recently. Resolves when it closes. */
   readonly attachConsole: (ticket: VmConsole, handlers: ConsoleHandlers) => Promise<void>;
   /** Returns the URLs of all configured and discovered replicas. The list is empty for an admin socket. */
   readonly knownUrls: () => readonly string[];

@@ -108,7 +108,7 @@ describe.skipIf(installedQemu === null || process.arch !== 'x64')('the image cat
   }, async () => {
     files.clear();
     expect(await outputOf(`vm create third --image debian/13 --ssh-key ${keyFile} --no-start`)).toContain(
-      'No port is forwarded to SSH',
+      'quorate ssh ',
     );
   });
 

@@ -25,6 +25,7 @@ import { metricsCommand } from './commands/metrics';
 import { networkCommand } from './commands/network';
 import { nodeCommand } from './commands/node';
 import { poolCommand } from './commands/pool';
+import { portForwardCommand } from './commands/port-forward';
 import { queueCommand } from './commands/queue';
 import { recoverCommand } from './commands/recover';
 import { recoveryKitCommand } from './commands/recovery-kit';
@@ -35,6 +36,7 @@ import { securityGroupCommand } from './commands/security-group';
 import { sessionCommand } from './commands/session';
 import { settingsCommand } from './commands/settings';
 import { siteCommand } from './commands/site';
+import { sshCommand, sshConfigCommand } from './commands/ssh';
 import { sshKeyCommand } from './commands/ssh-key';
 import { statusCommand } from './commands/status';
 import { tokenCommand } from './commands/token';
@@ -63,6 +65,7 @@ const GROUPS: Readonly<Record<string, readonly CommandFactory[]>> = {
     sshKeyCommand,
     resourceCommand,
   ],
+  'Access to VMs:': [sshCommand, sshConfigCommand, portForwardCommand],
   'Cluster:': [clusterCommand, upgradeCommand, settingsCommand, certificateCommand, caCommand, clusterKeyCommand],
   'Backup and recovery:': [backupCommand, restoreCommand, recoverCommand, recoveryKitCommand, siteCommand],
   'Jobs and data:': [jobCommand, queueCommand, scheduleCommand, workerCommand, kvCommand, fileCommand],

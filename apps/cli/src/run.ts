@@ -1,7 +1,7 @@
 import { toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { type Command, CommanderError } from 'commander';
-import type { ActionWrapper } from './commands/command';
+import { type ActionWrapper, ExitStatus } from './commands/command';
 import { COMPLETE_COMMAND, printCandidates } from './completion/candidates';
 import { getOutputFormat } from './output';
 import { formatErrorJson, formatErrorText } from './print-error';
@@ -37,6 +37,7 @@ export const runQuorate = async (args: readonly string[], deps: SessionDeps): Pr
     return deps.signal.aborted ? getErrorDefinition('CANCELLED').exit : 0;
   } catch (thrown) {
     if (deps.signal.aborted) return getErrorDefinition('CANCELLED').exit;
+    if (thrown instanceof ExitStatus) return thrown.status;
     if (thrown instanceof CommanderError && thrown.exitCode === 0) return 0;
     const listArgs = thrown instanceof CommanderError ? asListCommand(thrown, program, args) : null;
     if (listArgs !== null) return runQuorate(listArgs, deps);

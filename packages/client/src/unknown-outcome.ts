@@ -21,6 +21,7 @@ const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
   'jobs.wait',
   'recordRestore.plan',
   'vms.console',
+  'vms.tunnel',
 ]);
 /**
  * A replica stores no result for these mutations, so it may reject a second attempt because the first attempt

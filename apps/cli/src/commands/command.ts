@@ -21,6 +21,15 @@ export type ActionWrapper = <O extends object>(
 /** Builds a command. The program passes in `run`, which the command uses to wrap its handler. */
 export type CommandFactory = (run: ActionWrapper) => Command;
 
+/** Thrown to exit with the status of another program, which has already printed its own error. */
+export class ExitStatus extends Error {
+  readonly status: number;
+  constructor(status: number) {
+    super(`exit status ${status}`);
+    this.status = status;
+  }
+}
+
 /** Creates a command with a description and optional example command lines, which are appended to its help. */
 export const defineCommand = (name: string, description: string, examples: readonly string[] = []): Command => {
   const command = new Command(name).description(description);

@@ -1,5 +1,6 @@
-// Connects `quorate vm console` to a VM's console over a WebSocket.
+// Connects the CLI to a VM's console or to a TCP tunnel over a WebSocket.
 
+import type { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { CONSOLE_PING_MS, parseCloseError, splitIntoMessages } from '@quorate/client/console-socket';
 import { toResponseError, unreachableError } from '@quorate/client/exchange';
@@ -14,7 +15,9 @@ const PING_TIMEOUT_MS = 2.5 * CONSOLE_PING_MS;
 export type ConsoleHandlers = {
   readonly signal: AbortSignal;
   /** Called when the console is open. `send` transmits keystrokes to the VM. */
-  readonly onOpen: (send: (bytes: Uint8Array) => void) => void;
+  readonly onOpen?: (send: (bytes: Uint8Array) => void) => void;
+  /** The data for a tunnel, which is read with backpressure. Its end is sent as an empty message. */
+  readonly input?: Readable;
   /** Receives console output. Reading is paused until the returned promise resolves. */
   readonly onBytes: (bytes: Buffer) => Promise<void>;
 };
@@ -28,7 +31,7 @@ export type ConsoleHandlers = {
 export const attachConsole = async (
   { url, origin, options }: Route,
   protocols: readonly string[],
-  { signal, onOpen, onBytes }: ConsoleHandlers,
+  { signal, onOpen, onBytes, input }: ConsoleHandlers,
 ): Promise<void> => {
   const { WebSocket } = await import('ws');
   signal.throwIfAborted();
@@ -40,6 +43,16 @@ export const attachConsole = async (
     perMessageDeflate: false,
   });
   const pingTimer = setTimeout(() => (socket.isPaused ? pingTimer.refresh() : socket.terminate()), PING_TIMEOUT_MS);
+  // A paused socket reads no pings, so unsolicited pongs show the replica that this client is alive (RFC 6455, 5.5.3).
+  const pongTimer = setTimeout(() => {
+    if (socket.isPaused) socket.pong();
+    pongTimer.refresh();
+  }, CONSOLE_PING_MS);
+  const sendAll = async (source: Readable): Promise<void> => {
+    for await (const bytes of source.iterator({ destroyOnReturn: false }))
+      for (const message of splitIntoMessages(bytes)) await new Promise((sent) => socket.send(message, sent));
+    socket.send(Buffer.alloc(0));
+  };
   const disconnect = (): void => socket.terminate();
   signal.addEventListener('abort', disconnect, { once: true });
   try {
@@ -55,10 +68,11 @@ export const attachConsole = async (
         );
       });
       socket.once('open', () =>
-        onOpen((bytes) => {
+        onOpen?.((bytes) => {
           for (const message of splitIntoMessages(bytes)) socket.send(message);
         }),
       );
+      if (input !== undefined) socket.once('open', () => void sendAll(input).catch(reject));
       socket.on('ping', () => pingTimer.refresh());
       socket.on('message', (bytes: Buffer) => {
         socket.pause();
@@ -75,6 +89,7 @@ export const attachConsole = async (
     throw error;
   } finally {
     clearTimeout(pingTimer);
+    clearTimeout(pongTimer);
     signal.removeEventListener('abort', disconnect);
     disconnect();
   }

@@ -22,9 +22,9 @@ export type Impact = (typeof IMPACTS)[number];
  */
 const VERBS: Readonly<Record<Impact, string>> = {
   'read-only': `actions active browse bundle check completion database diff download events explain export export-password failover-safe find get hosts list logs metrics
-    plan reboot-safe report show simulate status verify version wait watch whoami`,
-  changes: `add approve attach clone console copy cordon create enable enqueue fetch import label login logout mute password promote
-    prune put recovery-codes rename resize resume retry run scan set set-rules start test transfer uncordon unlock unmute upload use`,
+    plan reboot-safe report show simulate ssh-config status verify version wait watch whoami`,
+  changes: `add approve attach clone console copy cordon create enable enqueue fetch import label login logout mute password port-forward promote
+    prune put recovery-codes rename resize resume retry run scan set set-rules ssh start test transfer uncordon unlock unmute upload use`,
   interrupts: `abort cancel defrag demote deny detach disable drain migrate pause rebalance reboot
     reset-password restart rotate shutdown stop take-over unlink`,
   forces: `poweroff reset`,
@@ -77,7 +77,7 @@ export const SYNONYMS: readonly Synonyms[] = [
   { typed: ['tag', 'annotate'], impact: 'changes', meant: ['label'] },
   { typed: ['copy', 'cp'], impact: 'changes', meant: ['clone'] },
   { typed: ['boot', 'poweron', 'up'], impact: 'changes', meant: ['start'] },
-  { typed: ['attach', 'terminal', 'exec', 'ssh', 'shell'], impact: 'changes', meant: ['console'] },
+  { typed: ['attach', 'terminal', 'exec', 'shell'], impact: 'changes', meant: ['console'] },
   { typed: ['undrain', 'resume'], impact: 'changes', meant: ['uncordon'] },
   { typed: ['unpause', 'unfreeze', 'continue'], impact: 'changes', meant: ['resume'] },
   { typed: ['give'], impact: 'changes', meant: ['upload'] },

@@ -16,10 +16,9 @@ export const formatCreatedVm = (
       : `Created VM ${name} on node ${node}. The VM is stopped.`,
     `The VM has ${pluralize(vm.cpus, 'vCPU')}, ${formatBytes(vm.memoryBytes)} of memory and ${formatBytes(diskBytes)} of disk space.`,
   ];
-  if (ssh !== null) lines.push('When the guest has booted, log in with:', '', `  ${sanitizeLine(ssh.command)}`);
-  else if (hasKeys && vm.nics.length > 0)
-    lines.push(
-      `No port is forwarded to SSH. On a NAT network, add one with "quorate vm set ${name} --forward PORT:22".`,
-    );
+  if (ssh !== null || (hasKeys && vm.nics.length > 0))
+    lines.push('When the guest has booted, log in with:', '', `  quorate ssh ${name}`);
+  if (ssh !== null)
+    lines.push('', 'To connect directly instead of through the API:', '', `  ${sanitizeLine(ssh.command)}`);
   return lines.join('\n');
 };

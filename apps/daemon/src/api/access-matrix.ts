@@ -4,7 +4,7 @@
  * checks the same rows against a real replica.
  */
 import type { AccessRule, Scope } from '@quorate/core/access/role';
-import { CONSOLE_SOCKET_PATH } from '../modules/compute/consoles/router';
+import { CONSOLE_SOCKET_PATH, TUNNEL_SOCKET_PATH } from '../modules/compute/consoles/router';
 import { HEALTH_ROUTES } from './health-routes';
 import type { Route } from './http/tcp-server';
 import { REPLICA_RULES, type ReplicaRule } from './replica-access';
@@ -25,6 +25,7 @@ const AUTHORIZING_PROCEDURES: Readonly<Record<string, string>> = {
   [`GET ${FILE_CONTENT_PATH}`]: 'files.get',
   [`PUT ${FILE_CONTENT_PATH}`]: 'files.upload',
   [`GET ${CONSOLE_SOCKET_PATH}`]: 'vms.console',
+  [`GET ${TUNNEL_SOCKET_PATH}`]: 'vms.tunnel',
 };
 /** The routes that need no authentication. Browsers and load balancers use them, and they return no cluster data. */
 const OPEN_ROUTES: readonly string[] = [

@@ -1,6 +1,6 @@
 /**
- * API schemas for a VM's serial and VNC consoles. An API call returns a ticket, with which the client opens a WebSocket
- * to the console on any replica.
+ * API schemas for a VM's serial and VNC consoles, and for TCP tunnels to a VM. An API call returns a ticket, with which
+ * the client opens a WebSocket on any replica.
  */
 import { z } from 'zod';
 import { NamedVmSchema } from './vms';
@@ -13,6 +13,12 @@ export const VmConsoleInputSchema = NamedVmSchema.extend({
 });
 export type VmConsoleInput = z.output<typeof VmConsoleInputSchema>;
 
+export const VmTunnelInputSchema = NamedVmSchema.extend({
+  port: z.number().int().min(1).max(65_535).describe('The TCP port in the guest.'),
+});
+export type VmTunnelInput = z.output<typeof VmTunnelInputSchema>;
+
+/** A ticket for a console or a tunnel. */
 export const VmConsoleSchema = z.object({
   /** The path of the WebSocket on any replica. */
   path: z.string(),

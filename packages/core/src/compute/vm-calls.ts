@@ -158,6 +158,8 @@ export const vmStreams = {
   serial: nodeStream('vm.serial', VmInputSchema),
   /** The VNC console: QEMU's RFB stream (RFC 6143). */
   vnc: nodeStream('vm.screen', VmInputSchema),
+  /** A TCP connection to a port of the guest. Each direction can end separately. */
+  tunnel: nodeStream('vm.tunnel', VmInputSchema.extend({ port: z.number().int().min(1).max(65_535) })),
 };
 
 /** The requests that an agent sends about its VMs. */

@@ -77,6 +77,18 @@ describe('VM console socket', () => {
     expect(guests).toEqual([]);
   });
 
+  it('limits a tunnel to operators, and its ticket to one port of one VM', async () => {
+    const { getRejectionCode, ticket, url } = await serve();
+    const headers = { ...bearer(OPERATOR_TOKEN), 'content-type': 'application/json' };
+    const response = await fetch(`${url}/v1/vms/web/tunnel`, { method: 'POST', headers, body: '{"port":22}' });
+    const { path, protocols } = VmConsoleSchema.parse(await response.json());
+    expect(await getRejectionCode(path, [], bearer(VIEWER_TOKEN))).toBe('FORBIDDEN');
+    expect(await getRejectionCode(path, [], bearer(SCOPED_TOKEN))).toBe('FORBIDDEN');
+    expect(await getRejectionCode(path, await ticket())).toBe('FORBIDDEN');
+    for (const other of [path.replace('22', '23'), path.replace('web', 'db'), PATH])
+      expect(await getRejectionCode(other, protocols)).toBe('FORBIDDEN');
+  });
+
   it('reports why a console is unavailable', async () => {
     const { requestTicket, getRejectionCode, url } = await serve();
     expect(await (await requestTicket('nobody')).json()).toMatchObject({ code: 'NOT_FOUND' });

@@ -1,7 +1,7 @@
 /**
- * The WebSocket route for VM consoles, which relays bytes between a viewer and the VM without interpreting them. A
- * client presents a ticket from the `vms.console` procedure, or credentials, in which case the route calls that
- * procedure itself. The console closes when the session or API token behind the ticket loses access.
+ * The WebSocket routes for VM consoles and TCP tunnels, which relay bytes between a client and the VM without
+ * interpreting them. A client presents a ticket from `vms.console` or `vms.tunnel`, or credentials, in which case the
+ * route calls that procedure itself. The WebSocket closes when the session or API token behind the ticket loses access.
  */
 import { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -12,12 +12,18 @@ import {
   CONSOLE_PING_MS,
   CONSOLE_PROTOCOL,
 } from '@quorate/client/console-socket';
-import { type VmConsole, VmConsoleInputSchema } from '@quorate/core/api/vm-console';
+import { type VmConsole, VmConsoleInputSchema, VmTunnelInputSchema } from '@quorate/core/api/vm-console';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { systemClock } from '@quorate/kit/clock';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { WebSocket } from 'ws';
-import { CONSOLE_SOCKET_PATH, consolePurpose } from '../../modules/compute/consoles/router';
+import {
+  CONSOLE_SOCKET_PATH,
+  consolePurpose,
+  TUNNEL_SOCKET_PATH,
+  tunnelPurpose,
+} from '../../modules/compute/consoles/router';
+import type { StreamType } from '../../modules/compute/consoles/service';
 import type { Actor } from '../../platform/rpc/actor';
 import { checkAccess } from '../../platform/rpc/procedures';
 import type { App } from '../http/app';
@@ -34,7 +40,7 @@ type ConsoleDeps = FileRouteDeps & {
   readonly isForeign: (request: FastifyRequest) => boolean;
 };
 
-/** Registers the console route and the server's handler for WebSocket upgrades. */
+/** Registers the console and tunnel routes and the server's handler for WebSocket upgrades. */
 export const registerConsoleSocket = (app: App, deps: ConsoleDeps): void => {
   const { fastify } = app;
   const heads = new WeakMap<object, Buffer>();
@@ -55,13 +61,13 @@ export const registerConsoleSocket = (app: App, deps: ConsoleDeps): void => {
     heads.set(request, head);
     fastify.routing(request, response);
   });
-  fastify.get(toFastifyPath(CONSOLE_SOCKET_PATH), async (request, reply) => {
-    const { services, vm, kind, recheck } = await authorize(deps, reply);
+  const createHandler = (type: StreamType) => async (request: FastifyRequest, reply: FastifyReply) => {
+    const { services, vm, target, recheck } = await authorize(deps, reply, type);
     const head = heads.get(request.raw);
     if (head === undefined)
       throw new AppError('INVALID_INPUT', {
         message: 'this endpoint requires a WebSocket connection',
-        hint: 'Open the console with "quorate vm console" or in the dashboard.',
+        hint: 'Use "quorate vm console", "quorate port-forward" or the dashboard.',
       });
     app.markAuthenticated(request);
     const { socket } = request.raw;
@@ -69,7 +75,9 @@ export const registerConsoleSocket = (app: App, deps: ConsoleDeps): void => {
     socket.once('close', () => closed.abort(new AppError('CANCELLED', { message: 'the console client disconnected' })));
     if (socket.destroyed) throw new AppError('CANCELLED', { message: 'the console client disconnected' });
     const { WebSocketServer } = await import('ws');
-    const guest = await services.consoles.open(vm, kind, closed.signal);
+    const guest = await ('port' in target
+      ? services.consoles.openTunnel(vm, target.port, closed.signal)
+      : services.consoles.open(vm, target.kind, closed.signal));
     reply.hijack();
     heads.delete(request.raw);
     const options = { noServer: true, clientTracking: false, autoPong: false, maxPayload: CONSOLE_MESSAGE_BYTES };
@@ -78,50 +86,54 @@ export const registerConsoleSocket = (app: App, deps: ConsoleDeps): void => {
       handleProtocols: (offered) => offered.has(CONSOLE_PROTOCOL) && CONSOLE_PROTOCOL,
     });
     server.handleUpgrade(request.raw, socket, head, (viewer) => {
-      const closeIfRevoked = relay(viewer, guest, recheck);
+      const closeIfRevoked = relay(viewer, guest, { recheck, isTunnel: type === 'tunnel' });
       // These two loops reject only when the console has closed.
       keepAlive(viewer, closeIfRevoked, closed.signal).catch(() => undefined);
       (async () => {
         for await (const _ of services.authenticate.changes(closed.signal)) closeIfRevoked();
       })().catch(() => undefined);
     });
-  });
+  };
+  fastify.get(toFastifyPath(CONSOLE_SOCKET_PATH), createHandler('console'));
+  fastify.get(toFastifyPath(TUNNEL_SOCKET_PATH), createHandler('tunnel'));
 };
 
 /**
- * Authorizes a console request and consumes its ticket, or throws. In the result, `recheck` returns an error once the
+ * Authorizes a request and consumes its ticket, or throws. In the result, `recheck` returns an error once the
  * ticket's holder has lost access.
  */
-const authorize = async (deps: ConsoleDeps, reply: FastifyReply) => {
+const authorize = async (deps: ConsoleDeps, reply: FastifyReply, type: StreamType) => {
   const { request } = reply;
   if (deps.isForeign(request))
-    throw new AppError('CROSS_SITE', { message: 'cross-site requests cannot open a console' });
+    throw new AppError('CROSS_SITE', { message: `cross-site requests cannot open a ${type}` });
   const ctx = await deps.context(request);
-  const input = { ...(request.query as object), ...(request.params as object) };
+  const query = request.query as { readonly port?: string };
+  const input = { ...query, ...(type === 'tunnel' && { port: Number(query.port) }), ...(request.params as object) };
   const offered = (request.headers['sec-websocket-protocol'] ?? '').split(/ *, */);
   const ticket =
     findTicket(offered) ??
-    findTicket(((await callTicketProcedure({ ctx, path: 'vms.console', input }, reply)) as VmConsole).protocols);
+    findTicket(((await callTicketProcedure({ ctx, path: `vms.${type}`, input }, reply)) as VmConsole).protocols);
   const { services } = ctx;
   if (services === null) throw new AppError('STARTING', { message: 'this replica is still starting' });
-  const target = VmConsoleInputSchema.parse(input);
+  const target = (type === 'tunnel' ? VmTunnelInputSchema : VmConsoleInputSchema).parse(input);
+  const purpose = 'port' in target ? tunnelPurpose(target) : consolePurpose(target);
   // Verify the ticket before reading from etcd, because unauthenticated clients can reach this point.
-  const getHolder = services.authenticate.byTicket(ticket ?? '', consolePurpose(target), getRequestOrigin(request));
+  const getHolder = services.authenticate.byTicket(ticket ?? '', purpose, getRequestOrigin(request));
   if (getHolder === null)
     throw new AppError('FORBIDDEN', {
-      message: 'the ticket is not valid for this console',
-      hint: `Request a ticket with POST /v1/vms/${target.name}/console.`,
+      message: `the ticket is not valid for this ${type}`,
+      hint: `Request a ticket with POST /v1/vms/${target.name}/${type}.`,
     });
   const recheck = (): AppError | null => checkConsoleAccess(getHolder());
   const accessError = recheck();
   if (accessError !== null) throw accessError;
-  const vm = await services.consoles.find(target.name, ctx.closing);
+  const vm = await services.consoles.find(target.name, type, ctx.closing);
   if (!(await services.authenticate.markTicketUsed(ticket ?? '', ctx.closing)))
     throw new AppError('FORBIDDEN', {
-      message: 'this console ticket was already used',
-      hint: `Request a new ticket with POST /v1/vms/${target.name}/console.`,
+      message: `this ${type} ticket was already used`,
+      hint: `Request a new ticket with POST /v1/vms/${target.name}/${type}.`,
     });
-  return { services, vm, kind: target.kind, recheck };
+  return { services, vm, target, recheck };
 };
 
 /** Finds the ticket among the offered WebSocket subprotocols. Only a ticket contains a dot. */
@@ -131,15 +143,19 @@ const findTicket = (protocols: readonly string[]): string | undefined =>
 const checkConsoleAccess = (actor: Actor | null): AppError | null =>
   actor === null
     ? new AppError('SESSION_EXPIRED', {
-        message: 'the session or API token that opened this console has expired or was revoked',
+        message: 'the session or API token that opened this connection has expired or was revoked',
       })
     : checkAccess(actor, { access: 'operator', scope: 'vms' });
 
 /**
  * Relays data in both directions with backpressure. Returns a function that rechecks access, closes the console if
- * access was lost, and returns whether it did.
+ * access was lost, and returns whether it did. In a tunnel, an empty message ends one direction, like TCP's FIN.
  */
-const relay = (viewer: WebSocket, guest: Duplex, recheck: () => AppError | null): (() => boolean) => {
+const relay = (
+  viewer: WebSocket,
+  guest: Duplex,
+  { recheck, isTunnel }: { readonly recheck: () => AppError | null; readonly isTunnel: boolean },
+): (() => boolean) => {
   const close = (error: AppError | null): void => {
     guest.destroy();
     // Resume the socket, so that the viewer's reply to the close frame is read.
@@ -162,10 +178,14 @@ const relay = (viewer: WebSocket, guest: Duplex, recheck: () => AppError | null)
   });
   guest.on('drain', () => viewer.resume());
   guest.on('error', (error) => close(toAppError(error)));
-  for (const event of ['end', 'close']) guest.once(event, () => close(null));
+  guest.once('end', () => (isTunnel ? viewer.send(Buffer.alloc(0)) : close(null)));
+  guest.once('close', () => close(null));
   if (guest.destroyed) close(null);
-  viewer.on('message', (bytes) => {
-    if (guest.writable && !closeIfRevoked() && !guest.write(bytes)) viewer.pause();
+  viewer.on('message', (bytes: Buffer) => {
+    if (!guest.writable || closeIfRevoked()) return;
+    // An ended stream emits no `drain`, so the socket is resumed here.
+    if (isTunnel && bytes.length === 0) guest.end(() => viewer.resume());
+    else if (!guest.write(bytes)) viewer.pause();
   });
   // Skip the pong if the viewer is not reading, because pongs would be buffered without limit.
   viewer.on('ping', (bytes) => viewer.bufferedAmount === 0 && viewer.pong(bytes));

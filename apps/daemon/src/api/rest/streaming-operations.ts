@@ -6,7 +6,7 @@ import { ImportedSnapshotSchema } from '@quorate/core/api/backups';
 import { StoredFileSchema } from '@quorate/core/api/files';
 import { ManifestSchema } from '@quorate/core/backup/manifest';
 import { z } from 'zod';
-import { CONSOLE_SOCKET_PATH } from '../../modules/compute/consoles/router';
+import { CONSOLE_SOCKET_PATH, TUNNEL_SOCKET_PATH } from '../../modules/compute/consoles/router';
 import { FILE_CONTENT_PATH } from './file-contents';
 import { describeAccess } from './operations';
 import { SNAPSHOT_FILE_PATH, SNAPSHOT_MANIFEST_PATH } from './snapshot-files';
@@ -133,5 +133,20 @@ export const streamingOperations = () =>
         },
       ],
       responses: { 101: { description: 'Console data is exchanged as binary WebSocket messages.' }, default: problem },
+    },
+    {
+      tags: ['vms'],
+      description: `Opens a WebSocket (RFC 6455). Authenticate with a bearer token, or send the \`protocols\` returned by POST /v1/vms/{name}/tunnel as subprotocols. ${describeAccess({ access: 'operator', scope: 'vms' })}`,
+      path: TUNNEL_SOCKET_PATH,
+      method: 'get',
+      operationId: 'vms.tunnelSocket',
+      summary: 'Connect to a TCP port of a VM through any replica',
+      parameters: [parameters[0], { name: 'port', in: 'query', required: true, schema: { type: 'integer' } }],
+      responses: {
+        101: {
+          description: 'Data is exchanged as binary messages of at most 64 KiB. An empty message ends one direction.',
+        },
+        default: problem,
+      },
     },
   ] as const;

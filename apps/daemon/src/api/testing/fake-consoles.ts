@@ -1,4 +1,6 @@
 /** Fake VM consoles. The serial console prints a login prompt and echoes its input, and VNC shows a solid color. */
+import { once } from 'node:events';
+import { connect } from 'node:net';
 import { Duplex } from 'node:stream';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type Consoles, createConsoles } from '../../modules/compute/consoles/service';
@@ -10,7 +12,7 @@ export type FakeConsoles = Consoles & {
 
 /**
  * Creates the real consoles service on fake VMs. Every name is a VM on node n1, with three exceptions: `nobody` does
- * not exist, `far` is on an unreachable node, and `firmware` has no VNC console.
+ * not exist, `far` is on an unreachable node, and `firmware` has no VNC console. A tunnel leads to a loopback port.
  */
 export const fakeConsoles = (): FakeConsoles => {
   const opened: Duplex[] = [];
@@ -19,7 +21,14 @@ export const fakeConsoles = (): FakeConsoles => {
     links: {
       connectedNodes: () => ['n1'],
       open: async ({ stream }, input, signal) => {
-        const { id } = input as { readonly id: string };
+        const { id, port } = input as { readonly id: string; readonly port?: number };
+        if (port !== undefined) {
+          const socket = connect({ host: '127.0.0.1', port, allowHalfOpen: true, signal });
+          await once(socket, 'connect').catch(() => {
+            throw new AppError('VM_STATE', { message: `the guest does not listen on port ${port}` });
+          });
+          return socket;
+        }
         if (stream.name === 'vm.screen' && id === 'firmware')
           throw new AppError('VM_STATE', { message: 'the VM is not running' });
         const guest = stream.name === 'vm.serial' ? createSerialStream(id) : createVncStream();

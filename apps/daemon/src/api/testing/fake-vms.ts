@@ -1,5 +1,6 @@
 import type { RestoreInPlacePlan } from '@quorate/core/api/vm-restore-in-place';
-import type { ListVmsInput, ListVmsOutput, Vm, VmChange, VmSummary, VmsMessage, VmTask } from '@quorate/core/api/vms';
+import type { VmSummary } from '@quorate/core/api/vm-summary';
+import type { ListVmsInput, ListVmsOutput, Vm, VmChange, VmsMessage, VmTask } from '@quorate/core/api/vms';
 import { mergePlacementRules } from '@quorate/core/compute/placement-rules';
 import { AppError } from '@quorate/core/errors/app-error';
 import { compileSelector } from '@quorate/core/resources/label-selector';

@@ -92,6 +92,7 @@ export const GUIDES: readonly PaletteLink[] = [
   ['Configure a VM with cloud-init', 'guides/virtual-machines', 'cloudinit ssh keys user password'],
   ['VM high availability (HA) and failover', 'guides/vm-high-availability', 'fencing watchdog split brain'],
   ['VM placement and anti-affinity', 'guides/vm-placement', 'scheduler selector overcommit rebalance'],
+  ['SSH and port forwarding by VM name', 'guides/ssh', 'scp tunnel ansible'],
   ['VNC and serial consoles', 'guides/vm-console', 'novnc terminal screen'],
   ['Virtual IP (VIP) and failover', 'guides/virtual-ip', 'floating keepalived vrrp'],
   ['Single sign-on (SSO, OIDC)', 'guides/authentication', 'openid oauth keycloak identity provider login'],

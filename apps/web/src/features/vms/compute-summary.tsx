@@ -1,6 +1,6 @@
 'use client';
 
-import type { VmSummary } from '@quorate/core/api/vms';
+import type { VmSummary } from '@quorate/core/api/vm-summary';
 import type { VmState } from '@quorate/core/compute/vm';
 import { useQuery } from '@tanstack/react-query';
 import { Cpu, HardDrive, type LucideIcon, MemoryStick, Monitor, Server } from 'lucide-react';

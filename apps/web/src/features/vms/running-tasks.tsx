@@ -1,6 +1,6 @@
 'use client';
 
-import type { VmSummary } from '@quorate/core/api/vms';
+import type { VmSummary } from '@quorate/core/api/vm-summary';
 import { ListChecks, LoaderCircle } from 'lucide-react';
 import { useId, useRef, useState } from 'react';
 import { LINK_CLASSES, vmPagePath } from '../../components/compute-components';

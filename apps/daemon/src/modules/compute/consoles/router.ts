@@ -1,8 +1,14 @@
-// The API route that issues tickets for VM consoles. A client then presents the ticket when it opens the console's
+// The API routes that issue tickets for VM consoles and TCP tunnels. A client presents the ticket when it opens the
 // WebSocket.
 
 import { CONSOLE_PROTOCOL } from '@quorate/client/console-socket';
-import { type VmConsoleInput, VmConsoleInputSchema, VmConsoleSchema } from '@quorate/core/api/vm-console';
+import {
+  type VmConsoleInput,
+  VmConsoleInputSchema,
+  VmConsoleSchema,
+  type VmTunnelInput,
+  VmTunnelInputSchema,
+} from '@quorate/core/api/vm-console';
 import { operatorProcedure } from '../../../platform/rpc/procedures';
 import type { Consoles } from './service';
 
@@ -35,10 +41,40 @@ export const openConsole = operatorProcedure
   .output(VmConsoleSchema)
   .mutation(async ({ ctx: { services, actor, closing }, input, signal }) => {
     // Browsers do not expose why a WebSocket was rejected, so predictable errors are reported here.
-    await services.consoles.find(input.name, signal ?? closing);
+    await services.consoles.find(input.name, 'console', signal ?? closing);
     const { ticket, expiresAt } = services.authenticate.issueTicket(actor, consolePurpose(input));
     return {
       path: `${CONSOLE_SOCKET_PATH.replace('{name}', input.name)}?kind=${input.kind}`,
+      protocols: [CONSOLE_PROTOCOL, ticket],
+      expiresAt,
+    };
+  });
+
+/** The path template of the tunnel WebSocket. */
+export const TUNNEL_SOCKET_PATH = '/v1/vms/{name}/tunnel/socket';
+
+/** Returns the purpose string that limits a ticket to one port of one VM. */
+export const tunnelPurpose = ({ name, port }: VmTunnelInput): string => `tunnel ${name} ${port}`;
+
+/** The route `vms.tunnel`. It requires the same permission as the console. */
+export const openTunnel = operatorProcedure
+  .meta({
+    rest: {
+      method: 'POST',
+      path: '/v1/vms/{name}/tunnel',
+      status: 200,
+      tag: 'vms',
+      summary: 'Create a single-use ticket for a TCP connection to a VM',
+    },
+    record: 'audit-only',
+  })
+  .input(VmTunnelInputSchema.strict())
+  .output(VmConsoleSchema)
+  .mutation(async ({ ctx: { services, actor, closing }, input, signal }) => {
+    await services.consoles.find(input.name, 'tunnel', signal ?? closing);
+    const { ticket, expiresAt } = services.authenticate.issueTicket(actor, tunnelPurpose(input));
+    return {
+      path: `${TUNNEL_SOCKET_PATH.replace('{name}', input.name)}?port=${input.port}`,
       protocols: [CONSOLE_PROTOCOL, ticket],
       expiresAt,
     };

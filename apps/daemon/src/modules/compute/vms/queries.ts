@@ -199,6 +199,7 @@ export const toVm = async (deps: VmsDeps, vm: VmResource, signal: AbortSignal): 
       vlan: getVlan(nic),
       guestAddresses: getGuestAddresses(deps, vm, nic.mac),
     })),
+    loginUser: spec.loginUser ?? undefined,
     ssh: describeSshAccess(deps, record),
     task,
     failure: failed?.error ? { jobId: failed.id, kind: failed.kind, ...failed.error } : null,

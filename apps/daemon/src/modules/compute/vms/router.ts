@@ -8,6 +8,7 @@ import {
   RebalancePlanSchema,
   SimulateNodeFailureInputSchema,
 } from '@quorate/core/api/placement';
+import { VmSummarySchema } from '@quorate/core/api/vm-summary';
 import {
   CloneVmInputSchema,
   CreateVmInputSchema,
@@ -27,7 +28,6 @@ import {
   VmMetricsSchema,
   VmSchema,
   VmSnapshotInputSchema,
-  VmSummarySchema,
   type VmsMessage,
   VmsMessageSchema,
   VmTaskSchema,
@@ -38,7 +38,7 @@ import { type TrackedEnvelope, tracked } from '@trpc/server';
 import { type RestMeta, t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
 import { streamUntil } from '../../../platform/rpc/stream';
-import { openConsole } from '../consoles/router';
+import { openConsole, openTunnel } from '../consoles/router';
 import { diskRoutes } from './disks-router';
 import { importProcedures } from './import-router';
 import type { VmsService } from './service';
@@ -117,6 +117,7 @@ export const vmsRouter = t.router({
     .output(VmConsoleLogSchema)
     .query(({ ctx, input, signal }) => ctx.services.vms.consoleLog(input.name, signal ?? ctx.closing)),
   console: openConsole,
+  tunnel: openTunnel,
   explain: viewerProcedure
     .meta(readMeta(`${VM_PATH}/placement`, 'Explain which nodes can run a VM and why the others cannot'))
     .input(VmNameInput)

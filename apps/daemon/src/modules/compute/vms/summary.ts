@@ -1,6 +1,6 @@
 /** Summarizes all VMs for the dashboard's overview: their states, their resources and their running tasks. */
 import type { Pool } from '@quorate/core/api/pools';
-import type { VmSummary } from '@quorate/core/api/vms';
+import type { VmSummary } from '@quorate/core/api/vm-summary';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { getOpenChange } from './change-state';

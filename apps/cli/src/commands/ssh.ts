@@ -1,0 +1,96 @@
+// Implements `quorate ssh` and `quorate ssh-config`, which connect the user's own OpenSSH client to VMs through the API.
+
+import { ListVmsOutputSchema, NamedVmSchema, type Vm, VmSchema } from '@quorate/core/api/vms';
+import { SearchDomainSchema } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
+import { execInteractive } from '@quorate/kit/exec-interactive';
+import { z } from 'zod';
+import type { QuorateClient } from '../client';
+import { buildProxyCommand, getInstalledProgram, getRunningProgram, getVmSshOptions, SSH_DOMAIN } from '../ssh-options';
+import { type CommandFactory, defineCommand, ExitStatus, printResult, validateInput } from './command';
+import { MAX_PAGE_SIZE } from './paging';
+
+/** The `quorate ssh` command. */
+export const sshCommand: CommandFactory = (run) =>
+  defineCommand(
+    'ssh',
+    'Log in to a VM with your own SSH client, through the API. The exit status is that of the SSH client.',
+    ['quorate ssh web1', 'quorate ssh root@web1 uptime', 'quorate ssh web1 -- -i ~/.ssh/work df -h'],
+  )
+    .argument('<vm>', "name of the VM, or USER@VM (default user: the VM's cloud-init user)")
+    .argument('[args...]', 'options for ssh and a command to run; put "--" before the first option')
+    .action(
+      run(async (session, _options, [destination = '', ...args]) => {
+        const separator = destination.lastIndexOf('@');
+        const { name } = validateInput(NamedVmSchema, { name: destination.slice(separator + 1) }, 'ssh');
+        const client = await session.connect();
+        const vm = await client.request(VmSchema, (api, callOptions) => api.vms.get.query({ name }, callOptions));
+        // OpenSSH uses the first value of an option, so the default user must not precede the user's own choice.
+        const options = getVmSshOptions(vm).filter(([key]) => key !== 'User' || !setsUser(args));
+        options.push(['ProxyCommand', await buildProxyCommand(session, getRunningProgram())]);
+        const sshArgs = [
+          ...(separator > 0 ? ['-l', destination.slice(0, separator)] : []),
+          ...options.flatMap(([key, value]) => ['-o', `${key}=${value}`]),
+          `${name}.${SSH_DOMAIN}`,
+          ...args,
+        ];
+        const env = { ...session.env, QUORATE_TOKEN: session.options.token ?? session.env.QUORATE_TOKEN };
+        const status = await execInteractive('ssh', sshArgs, { env, signal: session.signal }).catch(
+          (cause: unknown) => {
+            throw new AppError('UNSUPPORTED', {
+              message: 'cannot run the SSH client',
+              hint: 'Install OpenSSH. On Debian and Ubuntu, the package is openssh-client.',
+              cause,
+            });
+          },
+        );
+        if (status !== 0) throw new ExitStatus(status);
+      }),
+    );
+
+/** Matches the options that take the next argument as their value. Source: the synopsis of ssh(1). */
+const OPTION_WITH_VALUE = /^-[46AaCfGgKkMNnqsTtVvXxYy]*[BbcDEeFIiJLlmOoPpQRSWw]$/;
+
+/** Returns true if the options before the remote command select a user. */
+const setsUser = ([first = '', ...rest]: readonly string[]): boolean => {
+  if (!first.startsWith('-') || first === '--') return false;
+  const option = OPTION_WITH_VALUE.test(first) ? `-${first.at(-1)}${rest.shift() ?? ''}` : first;
+  return /^-(l|o[Uu]ser[= ])/.test(option) || setsUser(rest);
+};
+
+/** The `quorate ssh-config` command. */
+export const sshConfigCommand: CommandFactory = (run) =>
+  defineCommand(
+    'ssh-config',
+    'Print an OpenSSH configuration with which ssh, scp, rsync and Ansible reach each VM as NAME.quorate.',
+    ['quorate ssh-config', 'quorate ssh-config --context staging --domain staging'],
+  )
+    .option('--domain <domain>', 'suffix of the host names; use a different one for each cluster', SSH_DOMAIN)
+    .action(
+      run(async (session, options: { readonly domain: string }) => {
+        const { domain } = validateInput(z.object({ domain: SearchDomainSchema }), options);
+        const vms = await listAllVms(await session.connect());
+        const ProxyCommand = await buildProxyCommand(session, getInstalledProgram(session));
+        const hosts = [
+          ...vms.map((vm) => ({ host: `${vm.name}.${domain}`, options: Object.fromEntries(getVmSshOptions(vm)) })),
+          { host: `*.${domain}`, options: { ProxyCommand } },
+        ];
+        if (session.options.token !== undefined && !session.isJson)
+          session.terminal.err('The configuration does not contain your token. Set QUORATE_TOKEN when you run ssh.\n');
+        printResult(session, { hosts }, () => [CONFIG_HEADER, ...hosts.map(formatHost)].join('\n'));
+      }),
+    );
+
+const CONFIG_HEADER = `# Save this output as ~/.ssh/quorate.conf, and add "Include quorate.conf" at the top of ~/.ssh/config.
+# Run "quorate ssh-config" again after you create VMs, to update their default users and host key names.
+`;
+
+const formatHost = ({ host, options }: { readonly host: string; readonly options: Record<string, string> }): string =>
+  [`Host ${host}\n`, ...Object.entries(options).map(([key, value]) => `  ${key} ${value}\n`)].join('');
+
+const listAllVms = async (client: QuorateClient, cursor?: string): Promise<Vm[]> => {
+  const { vms, nextCursor } = await client.request(ListVmsOutputSchema, (api, callOptions) =>
+    api.vms.list.query({ limit: MAX_PAGE_SIZE, cursor }, callOptions),
+  );
+  return nextCursor === null ? vms : [...vms, ...(await listAllVms(client, nextCursor))];
+};
