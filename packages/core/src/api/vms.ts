@@ -234,7 +234,7 @@ export const NicRequestSchema = z.strictObject({
   mac: z
     .string()
     .regex(
-      /^(?!00:00:00:00:00:00|52:55)[0-9a-f][02468ace](:[0-9a-f]{2}){5}$/,
+      /^(?!00:00:00:00:00:00|52:55|02:51:00)[0-9a-f][02468ace](:[0-9a-f]{2}){5}$/,
       'must be a unicast MAC address in lowercase, such as 52:54:00:12:34:56',
     )
     .optional()

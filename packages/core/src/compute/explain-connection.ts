@@ -15,12 +15,12 @@ import { getNatAddresses } from './network';
 import { checkDestination, type GuestFilter } from './network-rules';
 import type { ResolvedBalancer, ResolvedRule } from './network-state';
 import { getIpv6Cidr } from './overlay';
+import { PROXY_CIDR } from './overlay-addresses';
 import {
   findVmGroups,
   type GroupDefinition,
   getAssignedAddresses,
   type LabeledVm,
-  PROXY_CIDR,
   resolveRule,
   usesSecurityGroups,
 } from './security-groups';

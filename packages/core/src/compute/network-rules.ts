@@ -6,6 +6,7 @@ import { z } from 'zod';
 import { CLOUD_METADATA_ADDRESSES } from './cloud-metadata';
 import { cidrContains, toHostCidr } from './ip-ranges';
 import { ipv4ToNumber, numberToIpv4, parseCidr } from './network';
+import { PROXY_CIDR } from './overlay-addresses';
 
 /** Names that an allow list may use for endpoints whose addresses follow the cluster. */
 const NAMED_SERVICES: readonly string[] = ['api', 'object-store'];
@@ -21,6 +22,7 @@ export const BLOCKED_RANGES: readonly string[] = [
   '127.0.0.0/8',
   '169.254.0.0/16',
   '224.0.0.0/3',
+  PROXY_CIDR,
   ...CLOUD_METADATA_ADDRESSES.map(toHostCidr),
 ];
 

@@ -3,10 +3,9 @@ import { compileSelector } from '../resources/label-selector';
 import type { Labels } from '../resources/metadata';
 import { getEui64Address, LINK_LOCAL_CIDR, toHostCidr } from './ip-ranges';
 import type { ResolvedGroup, ResolvedRule } from './network-state';
+import { PROXY_CIDR } from './overlay-addresses';
 import { type RulePeer, type SecurityGroupSpec, type SecurityRule, toPortRange } from './security-rules';
 import type { VmNic } from './vm';
-
-export const PROXY_CIDR = '198.18.0.0/15';
 
 export type GroupDefinition = { readonly name: string; readonly project: string; readonly spec: SecurityGroupSpec };
 export type LabeledVm = { readonly project: string; readonly labels: Labels; readonly nics: readonly VmNic[] };

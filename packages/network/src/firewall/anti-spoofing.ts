@@ -12,6 +12,19 @@ const SOURCE_INTERFACE_ID = '@nh,128,64';
 const TARGET_INTERFACE_ID = '@th,128,64';
 
 /**
+ * Matches a random link-local address (RFC 7217) at a bit offset. Its interface ID is neither derived from a MAC address
+ * nor a small number, so the address cannot be that of the gateway or one that Quorate has assigned.
+ */
+const matchRandomLinkLocal = (header: '@nh' | '@th', offset: number): string =>
+  `${header},${offset},16 0xfe80 ${header},${offset + 64},16 != 0 ${header},${offset + 88},16 != 0xfffe`;
+const RANDOM_SOURCE = `ether type ip6 ${matchRandomLinkLocal('@nh', 64)}`;
+/** Such an address is allowed only for finding neighbors, and for getting the assigned address by DHCPv6. */
+const RANDOM_SOURCE_RULES = [
+  `${RANDOM_SOURCE} icmpv6 type { nd-router-solicit, nd-neighbor-solicit, nd-neighbor-advert } accept`,
+  `${RANDOM_SOURCE} udp dport 547 accept`,
+];
+
+/**
  * Returns the chain `anti_spoofing` and the chains that it uses. They accept valid frames from `ports` and drop all
  * other frames. The IP addresses of a port are checked only if Quorate has assigned its IPv4 address.
  *
@@ -44,8 +57,12 @@ export const renderAntiSpoofing = (ports: readonly LocalPort[], ipv6Cidr: string
     'ip6 saddr :: icmpv6 type { nd-neighbor-solicit, nd-router-solicit } accept',
     'ip6 saddr :: icmpv6 type { mld-listener-report, mld2-listener-report } accept',
     ...matchAny('ip6 saddr !=', ipv6Cidr === null ? [] : [ipv6Cidr, LINK_LOCAL_CIDR], 'drop'),
+    ...(ipv6Cidr === null
+      ? []
+      : [`${RANDOM_SOURCE} icmpv6 type nd-neighbor-advert ${matchRandomLinkLocal('@th', 64)} accept`]),
     ...matchAny(`icmpv6 type nd-neighbor-advert iifname . ${TARGET_INTERFACE_ID} !=`, ids, 'drop'),
     ...matchAny(`ether type ip6 iifname . ${SOURCE_INTERFACE_ID}`, ids, 'accept'),
+    ...(ipv6Cidr === null ? [] : RANDOM_SOURCE_RULES),
   ];
   return [
     {

@@ -1,0 +1,157 @@
+/** Renders the filter tables of each kind of network namespace. All functions are pure. See DESIGN.md. */
+import { getNatAddresses } from '@quorate/core/compute/network';
+import type { GuestFilter } from '@quorate/core/compute/network-rules';
+import type { LocalPort, Overlay, ResolvedGroup } from '@quorate/core/compute/network-state';
+import { DEVICES, GATEWAY_MAC, VXLAN_PORT } from '../layout';
+import { BRIDGE_CONTROL_FRAMES, renderAntiSpoofing } from './anti-spoofing';
+import { renderEgress } from './egress';
+import { renderGroups } from './groups';
+import { type Chain, filterHook, matchAny, quoteTap, type Table } from './syntax';
+import { renderTrackingTables, type Tracking } from './tracking';
+
+/** The start of the names of all filter tables. */
+export const FILTER_TABLE = 'quorate_filter';
+/** Anti-spoofing runs before connection tracking, so that forged packets cannot change the state of a connection. */
+const ANTI_SPOOFING_HOOK = filterHook('prerouting', -300);
+const ACCEPT_REPLIES = 'ct state established,related accept';
+/** The MAC addresses of the gateway and the proxies. */
+const NODE_MACS = '02:51:00:00:00:00-02:51:00:ff:ff:ff';
+
+/** The local ports of one overlay network, or those on host bridges. */
+type PortsInput = { readonly ports: readonly LocalPort[]; readonly tracking: Tracking };
+
+/** Returns the tables for filtered NICs on host bridges. A host without such NICs gets no tables. */
+export const renderHostBridgeTables = (groups: readonly ResolvedGroup[], { ports, tracking }: PortsInput): Table[] => {
+  if (ports.length === 0) return [];
+  const checked = ports.filter(({ antiSpoofing }) => antiSpoofing);
+  const stateful = ports.filter(({ securityGroups }) => securityGroups);
+  const allGroups = [
+    ...groups,
+    denyUnknownPorts(
+      stateful,
+      groups.flatMap(({ members }) => members),
+    ),
+  ];
+  const chains: Chain[] = [
+    ...renderAntiSpoofing(checked, null),
+    {
+      name: 'from_port',
+      hook: ANTI_SPOOFING_HOOK,
+      rules: matchAny('iifname', checked.map(quoteTap), 'goto anti_spoofing'),
+    },
+    {
+      name: 'to_bridge',
+      hook: filterHook('input', 0),
+      rules: matchAny('iifname', ports.map(quoteTap), `${BRIDGE_CONTROL_FRAMES} drop`),
+    },
+    ...(stateful.length === 0 ? [] : renderGroups({ groups: allGroups, ports: stateful, tracking, overlay: null })),
+  ];
+  return [
+    { family: 'bridge', name: FILTER_TABLE, chains },
+    ...(stateful.length === 0 ? [] : renderTrackingTables(tracking, FILTER_TABLE)),
+  ];
+};
+
+/** Returns the tables for the namespace of an overlay network. */
+export const renderNetworkTables = (
+  overlay: Overlay,
+  filter: GuestFilter,
+  { ports, tracking }: PortsInput,
+): Table[] => {
+  const { bridge, vxlan, proxyPort, uplink } = DEVICES;
+  const { gateway, dns } = getNatAddresses(overlay.cidr);
+  const { ipv6Cidr } = overlay;
+  const groups = [
+    ...overlay.groups,
+    denyUnknownPorts(
+      ports,
+      overlay.members.map(({ mac }) => mac),
+    ),
+  ];
+  const bridgeChains: Chain[] = [
+    ...renderAntiSpoofing(ports, ipv6Cidr),
+    {
+      name: 'from_port',
+      hook: ANTI_SPOOFING_HOOK,
+      // The sending node has already checked the frames that arrive through the tunnel.
+      rules: [`iifname { "${vxlan}", "${proxyPort}" } accept`, `ether saddr ${NODE_MACS} drop`, 'goto anti_spoofing'],
+    },
+    {
+      name: 'to_bridge',
+      hook: filterHook('input', 0),
+      rules: [`${BRIDGE_CONTROL_FRAMES} drop`, `iifname "${vxlan}" drop`],
+    },
+    ...renderGroups({ groups, ports, tracking, overlay: { gateway, dns, ipv6Cidr } }),
+    {
+      // Every node has a gateway with the same addresses, which serves only the guests on that node.
+      name: 'to_tunnel',
+      hook: filterHook('postrouting', -20),
+      rules: [
+        `oifname != "${vxlan}" accept`,
+        `ether saddr ${GATEWAY_MAC} drop`,
+        `arp daddr ip { ${gateway}, ${dns} } drop`,
+        'udp dport { 67, 547 } drop',
+        'icmpv6 type nd-router-solicit drop',
+      ],
+    },
+  ];
+  const router = renderRouter({
+    input: [
+      `iifname != "${bridge}" drop`,
+      `ip daddr != { ${gateway}, ${dns}, 255.255.255.255 } drop`,
+      'meta l4proto { icmp, ipv6-icmp } accept',
+      'udp dport { 53, 67, 547 } accept',
+      'tcp dport 53 accept',
+    ],
+    forward: [
+      // If br_netfilter is loaded, bridged traffic passes this hook too. The bridge table filters that traffic.
+      `iifname "${bridge}" oifname "${bridge}" accept`,
+      `iifname "${bridge}" oifname "${uplink}" goto egress`,
+      `iifname "${uplink}" ${ACCEPT_REPLIES}`,
+    ],
+  });
+  return [
+    { family: 'bridge', name: FILTER_TABLE, chains: bridgeChains },
+    { ...router, chains: [...renderEgress(filter, overlay.name), ...router.chains] },
+    ...renderTrackingTables(tracking, FILTER_TABLE),
+  ];
+};
+
+/** Returns the tables for the transit namespace, which routes only between a network and the host. */
+export const renderTransitTables = (): Table[] => {
+  const { tunnel, networkPrefix, uplink } = DEVICES;
+  return [
+    renderRouter({
+      input: [`iifname "${tunnel}" udp dport ${VXLAN_PORT} accept`, `iifname "${tunnel}" meta l4proto icmp accept`],
+      forward: [`iifname "${networkPrefix}*" oifname "${uplink}" accept`, `iifname "${uplink}" ${ACCEPT_REPLIES}`],
+    }),
+  ];
+};
+
+/** Returns the tables for a proxy namespace, in which guests can reach only the load balancers. */
+export const renderProxyTables = ({ balancers }: Overlay): Table[] => {
+  const listeners = balancers.map(({ address, port }) => `${address} . ${port}`);
+  const addresses = balancers.map(({ address }) => address);
+  const input = [
+    ...matchAny('ip daddr . tcp dport', listeners, 'accept'),
+    ...matchAny('ip daddr', addresses, 'meta l4proto icmp accept'),
+  ];
+  return [renderRouter({ input, forward: [] })];
+};
+
+/** Returns a table that drops all incoming and routed packets, except for replies and those that the rules accept. */
+const renderRouter = ({ input, forward }: Record<'input' | 'forward', readonly string[]>): Table => ({
+  family: 'inet',
+  name: FILTER_TABLE,
+  chains: [
+    { name: 'input', hook: filterHook('input', 0), rules: [ACCEPT_REPLIES, 'iifname "lo" accept', ...input, 'drop'] },
+    { name: 'forward', hook: filterHook('forward', 0), rules: [...forward, 'drop'] },
+  ],
+});
+
+/** Returns a group that allows nothing, for the ports that no replica has listed yet. Their real groups are unknown. */
+const denyUnknownPorts = (ports: readonly LocalPort[], knownMacs: readonly string[]): ResolvedGroup => {
+  const known = new Set(knownMacs);
+  const members = ports.map(({ mac }) => mac).filter((mac) => !known.has(mac));
+  return { id: 'unknown-nics', inbound: [], outbound: [], members };
+};
