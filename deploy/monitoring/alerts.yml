@@ -82,6 +82,13 @@ groups:
         annotations:
           summary: "A node runs highly available VMs but cannot arm its watchdog device"
           description: 'Run "quorate status" to see the nodes and the reasons. Fix the device, or remove node.watchdog_device.'
+      - alert: QuorateNetworkDegraded
+        expr: max by (code) (quorate_health_check_status{code=~"NETWORK_PEER_UNREACHABLE|NETWORK_PATH_MTU_LOW|NETWORK_OUTBOUND_BLOCKED|NETWORK_SERVICE_FAILED|NETWORK_FALLBACK|NETWORK_RANGE_CONFLICT|VM_NETWORK_RESTART_NEEDED"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "An overlay network is degraded ({{ $labels.code }})"
+          description: 'Run "quorate status" to see the nodes, the cause and the remedy.'
       - alert: QuoratePoolNearlyFull
         expr: max(quorate_health_check_status{code="POOL_NEARLY_FULL"}) == 1
         for: 5m

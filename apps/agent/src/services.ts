@@ -34,7 +34,10 @@ export const startServices = async (
   config: Config['node'],
   proxySettings: ProxySettings,
 ): Promise<
-  () => Pick<NodeFacts, 'accel' | 'qemuVersion' | 'capabilities' | 'hasUnexpectedSharedUser' | 'watchdogFailure'>
+  () => Pick<
+    NodeFacts,
+    'accel' | 'qemuVersion' | 'capabilities' | 'hasUnexpectedSharedUser' | 'transferPorts' | 'watchdogFailure'
+  >
 > => {
   const qemu = await probeQemu(
     { searchPath: context.searchPath, accel: config.accel, dir: context.dir },
@@ -82,6 +85,7 @@ export const startServices = async (
     accel: qemu?.accel ?? null,
     qemuVersion: qemu?.version ?? null,
     hasUnexpectedSharedUser,
+    transferPorts: config.transfer_ports,
     watchdogFailure: hostWatchdog.getFailure(),
   });
 };

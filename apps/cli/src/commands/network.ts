@@ -1,4 +1,4 @@
-// Implements `quorate network`, which manages the NAT and bridge networks that VMs connect to.
+// Implements `quorate network`, which manages the overlay and bridge networks that VMs connect to.
 
 import {
   CreateNetworkInputSchema,
@@ -6,9 +6,11 @@ import {
   NamedNetworkSchema,
   type Network,
   NetworkSchema,
+  type NetworkTopology,
+  NetworkTopologySchema,
   SetNetworkRulesInputSchema,
 } from '@quorate/core/api/networks';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
 import { formatSelected, getLabelLines, LABELS_COLUMN } from '../view/labels';
 import { type Column, formatKeyValues, formatTable } from '../view/table';
@@ -28,7 +30,7 @@ import { YES_OPTION } from './vm-task';
 const NAME_ARGUMENT = ['<network>', 'name of the network'] as const;
 
 const formatNetworkType = ({ bridge, vlan }: Network): string => {
-  if (bridge === null) return 'nat';
+  if (bridge === null) return 'overlay';
   return vlan === undefined ? `bridge ${bridge}` : `bridge ${bridge}, VLAN ${vlan}`;
 };
 const listNodesWithoutBridge = ({ nodes }: Network): string[] =>
@@ -48,6 +50,8 @@ const NIC_COLUMNS: readonly Column<Network['vms'][number]>[] = [
   { title: 'VM', cell: ({ name }) => name },
   { title: 'NODE', cell: ({ node }) => node },
   { title: 'ADDRESS', cell: ({ address }) => address ?? '' },
+  { title: 'DNS NAME', cell: ({ dnsName }) => dnsName ?? '-', extra: 1 },
+  { title: 'IPV6 ADDRESS', cell: ({ ipv6Address }) => ipv6Address ?? '-', isWideOnly: true },
   { title: 'MAC', cell: ({ mac }) => mac },
   {
     title: 'FORWARDED PORTS',
@@ -55,10 +59,37 @@ const NIC_COLUMNS: readonly Column<Network['vms'][number]>[] = [
       forwards.map(({ hostPort, guestPort, protocol }) => `${hostPort}:${guestPort}/${protocol}`).join(' '),
   },
 ];
+const BALANCER_COLUMNS: readonly Column<NetworkTopology['loadBalancers'][number]>[] = [
+  { title: 'LOAD BALANCER', cell: ({ name }) => name },
+  { title: 'NODE', cell: ({ node }) => node ?? '-' },
+  { title: 'ADDRESS', cell: ({ address, port }) => `${address}:${port}` },
+  { title: 'PUBLISHED PORT', cell: ({ publishedPort }) => String(publishedPort ?? '-') },
+  { title: 'BACKENDS', cell: ({ backends }) => backends.join(', ') },
+];
+const NODE_COLUMNS: readonly Column<NetworkTopology['nodes'][number]>[] = [
+  { title: 'NODE', cell: ({ name }) => name },
+  { title: 'MODE', cell: ({ mode }) => mode ?? '-' },
+  { title: 'ENDPOINT', cell: ({ endpoint }) => endpoint ?? '-' },
+  { title: 'STATUS', cell: (node) => formatNodeStatus(node) },
+];
+
+const formatNodeStatus = (node: NetworkTopology['nodes'][number]): string => {
+  if (!node.isAlive) return 'not ready';
+  if (node.mode === null) return 'not reported';
+  const listProbed = (result: string) =>
+    node.probes.filter((probe) => probe.result === result).map((probe) => probe.node);
+  const lists = Object.entries({
+    'cannot reach': listProbed('unreachable'),
+    'path MTU too small to': listProbed('small-mtu'),
+    'missing:': node.missing,
+    'VMs to restart:': node.vmsNeedingRestart,
+  }).flatMap(([label, names]) => (names.length === 0 ? [] : [`${label} ${names.join(', ')}`]));
+  return [...node.problems, ...lists].join('; ') || 'ok';
+};
 
 const formatRules = ({ type, rules }: Network): string => {
   if (type === 'bridge')
-    return 'Traffic on a bridge network is not filtered, so guests can reach the management ports.\n';
+    return 'Guests in a bridge network can reach the management ports, unless security groups prevent that.\n';
   const lists = Object.entries(rules).flatMap(([list, destinations]) =>
     destinations.length === 0 ? [] : [`${list}: ${destinations.join(', ')}\n`],
   );
@@ -72,6 +103,8 @@ const formatNetwork = (network: Network, { terminal }: Session): string => {
     ...getLabelLines(network),
     ['Type', formatNetworkType(network)],
     ['Subnet', cidr ?? 'managed by an external DHCP server'],
+    ['IPv6 subnet', network.ipv6Cidr ?? null],
+    ['DNS domain', network.domain ?? null],
     ['VM address range', range && `${range.first} to ${range.last}`],
     ['Gateway', gateway],
     ['DNS servers', dns.join(', ') || null],
@@ -83,6 +116,13 @@ const formatNetwork = (network: Network, { terminal }: Session): string => {
     vms.length === 0 ? 'No VMs are connected to this network.\n' : formatTable(NIC_COLUMNS, vms, terminal);
   return `${facts}\n${formatRules(network)}\n${connected}`;
 };
+
+const formatTopology = ({ network, nodes, loadBalancers }: NetworkTopology, session: Session): string =>
+  [
+    formatNetwork(network, session),
+    ...(loadBalancers.length > 0 ? [formatTable(BALANCER_COLUMNS, loadBalancers, session.terminal)] : []),
+    ...(network.type === 'overlay' && nodes.length > 0 ? [formatTable(NODE_COLUMNS, nodes, session.terminal)] : []),
+  ].join('\n');
 
 const listCommand: CommandFactory = (run) =>
   defineCommand('list', 'List networks and the number of VMs on each network.', ['quorate network list'])
@@ -99,15 +139,23 @@ const listCommand: CommandFactory = (run) =>
     );
 
 const showCommand: CommandFactory = (run) =>
-  defineCommand('show', 'Show a network and the VMs that are connected to it.', ['quorate network show default'])
+  defineCommand('show', 'Show a network with its VMs, load balancers and nodes.', ['quorate network show default'])
     .argument(...NAME_ARGUMENT)
     .action(
       run(async (session, _options, [name = '']) => {
         validateInput(NamedNetworkSchema, { name }, 'network show');
-        const network = await (await session.connect()).request(NetworkSchema, (api, callOptions) =>
-          api.networks.get.query({ name }, callOptions),
-        );
-        printResult(session, network, () => formatNetwork(network, session));
+        const client = await session.connect();
+        const { network, ...topology } = await client
+          .request(NetworkTopologySchema, (api, callOptions) => api.networks.topology.query({ name }, callOptions))
+          .catch(async (error: unknown) => {
+            // A 0.3.2 replica does not have the route.
+            if (!isAppError(error, 'NOT_FOUND')) throw error;
+            const found = await client.request(NetworkSchema, (api, callOptions) =>
+              api.networks.get.query({ name }, callOptions),
+            );
+            return { network: found, nodes: [], loadBalancers: [] };
+          });
+        printResult(session, { ...network, topology }, () => formatTopology({ network, ...topology }, session));
       }),
     );
 
@@ -118,7 +166,7 @@ type CreateOptions = Partial<
 const createCommand: CommandFactory = (run) =>
   defineCommand(
     'create',
-    'Create a NAT network or a bridge network. A bridge network uses an existing Linux bridge on the nodes.',
+    'Create a private overlay network across all nodes, or a bridge network. A bridge network uses an existing Linux bridge on the nodes.',
     [
       'quorate network create backstage',
       'quorate network create office --bridge br0',
@@ -130,13 +178,16 @@ const createCommand: CommandFactory = (run) =>
     .option('--bridge <name>', 'create a bridge network on this Linux bridge, which must already exist on the nodes')
     .option(
       '--cidr <subnet>',
-      'subnet in CIDR notation (default: a free subnet for a NAT network, external DHCP for a bridge network)',
+      'subnet in CIDR notation (default: a free subnet for an overlay network, external DHCP for a bridge network)',
     )
     .option('--range <first-last>', 'range of IP addresses to assign to VMs; required for a bridge network with --cidr')
     .option('--gateway <address>', 'default gateway, for a bridge network with --cidr')
-    .option('--dns <addresses>', 'comma-separated DNS servers, for a NAT network or a bridge network with --cidr')
+    .option(
+      '--dns <addresses>',
+      'comma-separated DNS servers, for outside names in an overlay network or for a bridge network with --cidr',
+    )
     .option('--search-domains <domains>', 'comma-separated DNS search domains')
-    .option('--mtu <bytes>', 'MTU of the guests: at most 1500 for a NAT network, or the MTU of the bridge')
+    .option('--mtu <bytes>', 'MTU of the guests: 1280 to 1370 for an overlay network, or the MTU of the bridge')
     .option('--vlan <id>', 'VLAN of all NICs in a bridge network; requires a VLAN-aware bridge')
     .action(
       run(
@@ -159,6 +210,7 @@ const createCommand: CommandFactory = (run) =>
           };
           const input = validateInput(
             CreateNetworkInputSchema,
+            // A 0.3.2 replica accepts only the former name of the type `overlay`.
             { ...request, type: bridge === undefined ? 'nat' : 'bridge' },
             'network create',
           );
@@ -180,7 +232,7 @@ const addDestinations = (text: string, earlier: readonly string[] = []): string[
 const setRulesCommand: CommandFactory = (run) =>
   defineCommand(
     'set-rules',
-    'Replace all allow and deny rules of a NAT network. The new rules also apply to running VMs.',
+    'Replace all allow and deny rules of an overlay network. The new rules also apply to running VMs.',
     [
       'quorate network set-rules default --allow api',
       'quorate network set-rules backstage --deny 192.168.0.0/16 --allow 192.168.7.5:5432',

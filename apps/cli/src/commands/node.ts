@@ -57,6 +57,7 @@ const formatNodes = (nodes: readonly Node[], { terminal }: Session): string => {
       { title: 'ARCH', cell: ({ arch }) => arch, isWideOnly: true },
       { title: 'POOLS', cell: ({ pools }) => pools.join(',') || '-', isWideOnly: true },
       { title: 'NETWORKS', cell: ({ networks }) => networks.join(',') || '-', isWideOnly: true },
+      { title: 'NETWORK MODE', cell: ({ network }) => network?.mode ?? '-', isWideOnly: true },
       LABELS_COLUMN,
     ],
     nodes,
@@ -86,6 +87,9 @@ const formatNode = (node: Node, nowMs: number): string =>
     ['Quorate version', node.quorateVersion],
     ['Storage pools', node.pools.join(', ')],
     ['Networks', node.networks.join(', ')],
+    ['Network mode', node.network?.mode ?? null],
+    ['Network lacks', node.network?.missing.join(', ') || null],
+    ['Network errors', node.network?.problems.join('; ') || null],
     ['Joined', formatTimestamp(node.joinedAt, nowMs)],
   ]);
 

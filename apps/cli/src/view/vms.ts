@@ -133,6 +133,8 @@ const formatNicLine = ({
   mac,
   address,
   guestAddresses,
+  ipv6Address,
+  dnsName,
   forwards,
   model = 'virtio',
   vlan,
@@ -152,6 +154,8 @@ const formatNicLine = ({
     ...forwards.map(
       ({ protocol, hostPort, guestPort }) => `node port ${hostPort}/${protocol} → guest port ${guestPort}`,
     ),
+    ...(dnsName === undefined ? [] : [`DNS name ${dnsName}`]),
+    ...(ipv6Address === undefined || guestAddresses?.includes(ipv6Address) ? [] : [`IPv6 ${ipv6Address}`]),
   ].join(', ');
 
 const formatStateLine = (vm: Vm, nowMs: number): string => {

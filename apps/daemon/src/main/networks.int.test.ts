@@ -29,10 +29,25 @@ describe('networks', () => {
     await Promise.all(['a', 'b', 'c'].map(remove));
   });
 
+  it('may overlap with another overlay network, and accept the former type name', async () => {
+    await create({ name: 'copy', type: 'nat', cidr: '10.92.0.0/16' });
+    expect(await replica.call('query', 'networks.topology', { name: 'copy' })).toMatchObject({
+      network: { type: 'overlay', mtu: 1_370, domain: 'copy.internal' },
+      nodes: [],
+    });
+    expect(new Set((await list()).map(({ ipv6Cidr }) => ipv6Cidr)).size).toBe(2);
+    await remove('copy');
+  });
+
   it.each([
     [{ name: 'default' }, 'already'],
-    [{ cidr: '10.92.4.0/24' }, 'overlaps'],
-    [{ cidr: '127.0.0.0/24' }, 'is a public address range'],
+    [
+      { type: 'bridge', bridge: 'br0', cidr: '10.92.4.0/24', range: { first: '10.92.4.5', last: '10.92.4.9' } },
+      'overlaps',
+    ],
+    [{ mtu: 1_500 }, 'between 1280 and 1370'],
+    [{ cidr: '198.18.0.0/24' }, 'reserved'],
+    [{ cidr: '127.0.0.0/24' }, 'is a public or reserved'],
     [{ cidr: '10.1.1.7/24' }, 'use 10.1.1.0/24'],
     [{ cidr: '10.1.1.0/31' }, 'between'],
     [{ type: 'bridge' }, 'requires the name of a bridge'],
@@ -64,7 +79,7 @@ describe('networks', () => {
       '::1',
     ])
       await expect(setRules('ci', { deny: [destination] })).rejects.toThrow('a destination must be');
-    await expect(setRules('lan', rules)).rejects.toThrow('does not filter traffic on a bridge');
+    await expect(setRules('lan', rules)).rejects.toThrow('apply only to overlay networks');
     await expect(setRules('missing', rules)).rejects.toThrow('network missing does not exist');
     expect((await list()).map((network) => network.rules.deny)).toEqual([[], rules.deny, []]);
     expect(JSON.stringify(await replica.call('query', 'audit.list', {}))).toContain('192.0.2.5:8000-8099');

@@ -11,7 +11,8 @@ const RangeSchema = z.strictObject({ first: z.ipv4(), last: z.ipv4() });
 export const NetworkSchema = z.object({
   name: z.string(),
   ...LABEL_FIELDS,
-  type: TypeSchema,
+  /** A 0.3.2 replica responds with `nat`. */
+  type: z.preprocess((type) => (type === 'nat' ? 'overlay' : type), TypeSchema),
   /** The name of the Linux bridge on each host, or null for an overlay network. */
   bridge: z.string().nullable(),
   /** The subnet, or null if an external DHCP server assigns the addresses. */

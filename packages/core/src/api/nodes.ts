@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
+import { NetworkModeSchema } from '../compute/network-report';
 import { NodeInfoSchema } from '../compute/node';
 import { SelectorSchema } from './resources';
 import { SearchSchema } from './search';
@@ -20,6 +21,10 @@ export const NodeSchema = NodeInfoSchema.extend({
   used: z.object({ vms: z.number(), cpus: z.number(), memoryBytes: z.number() }),
   pools: z.array(z.string()),
   networks: z.array(z.string()),
+  /** How the node connects VMs to overlay networks, what it lacks and what fails. Absent if it has not reported. */
+  network: z
+    .object({ mode: NetworkModeSchema, missing: z.array(z.string()), problems: z.array(z.string()) })
+    .optional(),
 });
 export type Node = z.infer<typeof NodeSchema>;
 

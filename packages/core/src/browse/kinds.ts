@@ -136,6 +136,7 @@ const KINDS = {
   'compute/network-rules': {
     refusal: 'may contain addresses that other hosts use now; set the rules again with "quorate network set-rules"',
   },
+  'compute/vnis': { is: 'own' },
   'compute/pools': {
     refusal: 'is a storage pool, which must be checked on its nodes; create the pool again to access its volumes',
     secrets: ['encryptedSecret'],

@@ -11,7 +11,7 @@ import { type Forward, getSlot, type NetworkConfig, type VmNic } from './vm';
  */
 export type NetworkPlan = NetworkConfig & { readonly range: { readonly first: string; readonly last: string } | null };
 
-/** The built-in NAT network, which has no record in etcd. Home routers and container engines do not use its subnet. */
+/** The built-in overlay network, which has no record in etcd. Home routers and container engines do not use its subnet. */
 export const DEFAULT_NETWORK: NetworkPlan = {
   name: 'default',
   type: 'nat',
@@ -40,7 +40,11 @@ export const parseCidr = (cidr: string): { readonly base: number; readonly top: 
 export const isHostAddress = (cidr: string, address: string): boolean =>
   ipv4ToNumber(address) > parseCidr(cidr).base && ipv4ToNumber(address) < parseCidr(cidr).top;
 
-/** Returns the gateway and DNS addresses that the node serves in a NAT network. */
+/** Returns true if two IPv4 blocks have an address in common. Null stands for an unknown subnet. */
+export const subnetsOverlap = (a: string | null, b: string | null): boolean =>
+  a !== null && b !== null && parseCidr(a).base <= parseCidr(b).top && parseCidr(b).base <= parseCidr(a).top;
+
+/** Returns the gateway and DNS addresses that the node serves in an overlay network. */
 export const getNatAddresses = (cidr: string): { readonly gateway: string; readonly dns: string } => {
   const { base } = parseCidr(cidr);
   return { gateway: numberToIpv4(base + 1), dns: numberToIpv4(base + 2) };
@@ -111,6 +115,7 @@ export const planNics = (input: PlanNicsInput): VmNic[] => {
   const { name, requests, currentNics, node, neighbors, addresses, newMac } = input;
   const conflict = findForwardConflict({ node, nics: requests }, neighbors);
   if (conflict !== null) throw new AppError('IN_USE', { message: conflict, hint: 'Choose a different node port.' });
+  requireDistinctSubnets(requests.map(({ network }) => network));
   const matched = matchCurrentNics(input);
   const macs = new Set([...currentNics, ...matched].map(({ mac }) => mac));
   const assigned: { readonly network: string; readonly address: number }[] = [];
@@ -131,7 +136,7 @@ export const planNics = (input: PlanNicsInput): VmNic[] => {
     const { range: _, ...config } = network;
     if (forwards.length > 0 && network.type !== 'nat')
       throw new AppError('INVALID_INPUT', {
-        message: `port forwarding requires a NAT network, but ${network.name} is a bridge network whose VMs are directly reachable`,
+        message: `port forwarding requires an overlay network, but ${network.name} is a bridge network whose VMs are directly reachable`,
       });
     while (mac === undefined) {
       const candidate = newMac();
@@ -147,6 +152,18 @@ export const planNics = (input: PlanNicsInput): VmNic[] => {
       ...options,
     };
   });
+};
+
+/** A guest could not tell which NIC leads to an address that two of its networks have. */
+const requireDistinctSubnets = (networks: readonly NetworkPlan[]): void => {
+  for (const { name, cidr } of networks) {
+    const other = networks.find((network) => network.name !== name && subnetsOverlap(network.cidr, cidr));
+    if (other !== undefined)
+      throw new AppError('INVALID_INPUT', {
+        message: `a VM cannot be in both ${name} (${cidr}) and ${other.name} (${other.cidr}), because their subnets overlap`,
+        hint: 'Choose networks with different subnets.',
+      });
+  }
 };
 
 /** Pairs each request with a current NIC: by its MAC address if it has one, and otherwise by its network. */

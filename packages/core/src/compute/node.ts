@@ -32,6 +32,8 @@ export const NodeFactsSchema = z.object({
   forwardHost: z.ipv4().optional(),
   /** The setting `node.forward_ports`. Nodes older than 0.4.0 do not report it. */
   forwardPorts: z.string().max(MAX_FORWARD_PORTS_LENGTH).optional(),
+  /** The setting `node.transfer_ports`. Nodes older than 0.4.0 do not report it. */
+  transferPorts: ShortTextSchema.optional(),
   /** Why `node.watchdog_device` is not armed although HA VMs run, or null. Nodes older than 0.4.0 omit this. */
   watchdogFailure: z.string().max(MAX_WATCHDOG_FAILURE_LENGTH).nullable().optional(),
 });

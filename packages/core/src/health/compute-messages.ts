@@ -16,8 +16,26 @@ export const FAILED_VM_STATES = {
 /** One directory of a storage pool. `node` is null for a directory that several nodes share. */
 type PoolDirectory = { readonly pool: string; readonly node: string | null };
 
+/** The nodes whose probes of `node` fail. `endpoint` is the WireGuard socket of `node`. */
+type FailedPath = { readonly node: string; readonly endpoint: string; readonly from: readonly string[] };
+
+/** The facts of the checks in `network-messages.ts`. */
+export type NetworkFacts = {
+  NETWORK_PEER_UNREACHABLE: readonly FailedPath[];
+  NETWORK_PATH_MTU_LOW: readonly FailedPath[];
+  NETWORK_OUTBOUND_BLOCKED: readonly { readonly node: string; readonly reason: string }[];
+  NETWORK_SERVICE_FAILED: readonly { readonly node: string; readonly reason: string }[];
+  NETWORK_FALLBACK: readonly {
+    readonly node: string;
+    readonly mode: 'wireguard-go' | 'user';
+    readonly missing: readonly string[];
+  }[];
+  NETWORK_RANGE_CONFLICT: readonly Readonly<Record<'network' | 'cidr' | 'node' | 'route', string>>[];
+  VM_NETWORK_RESTART_NEEDED: readonly { readonly vm: string; readonly node: string }[];
+};
+
 /** The facts of each check are a non-empty list in a stable order. */
-export type ComputeFacts = {
+export type ComputeFacts = NetworkFacts & {
   VM_FAILED: readonly { readonly vm: string; readonly node: string; readonly state: keyof typeof FAILED_VM_STATES }[];
   VM_HA_RESTART_FAILED: readonly { readonly vm: string; readonly reason: string }[];
   /** `vms` are the HA VMs that no other node could run if `node` failed. */
@@ -46,7 +64,8 @@ const MAX_NAMED = 5;
 /** A reason can come from a node, and notifications have size limits. */
 const MAX_REASON_LENGTH = 300;
 
-const describeFirst = <T>(items: readonly T[], describe: (item: T) => string): string => {
+/** Describes the first few items, and counts the rest. */
+export const describeFirst = <T>(items: readonly T[], describe: (item: T) => string): string => {
   const named = items.slice(0, MAX_NAMED).map(describe).join('; ');
   return items.length > MAX_NAMED ? `${named}; and ${items.length - MAX_NAMED} more` : named;
 };
@@ -181,4 +200,6 @@ export const computeMessages = {
     remedy: `Run "quorate job list --kind vm.backup" to see whether the jobs fail or wait. To back up the VM now, run "quorate vm backup create ${toVmArgument(vms)}".`,
     subject: null,
   }),
-} satisfies { [Code in keyof ComputeFacts]: (facts: ComputeFacts[Code]) => Omit<HealthCheck, 'code'> };
+} satisfies {
+  [Code in Exclude<keyof ComputeFacts, keyof NetworkFacts>]: (facts: ComputeFacts[Code]) => Omit<HealthCheck, 'code'>;
+};

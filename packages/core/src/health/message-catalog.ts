@@ -15,6 +15,7 @@ import type { HealthCheckFacts } from './facts';
 import { formatList } from './format-list';
 import { formatCoarseDuration, formatTimeAgo } from './format-time';
 import type { HealthCheck } from './health-check';
+import { networkMessages } from './network-messages';
 import { pendingMessages } from './pending-messages';
 import { describeLocalEtcdDown, describeNoQuorum, describeSlowReplicas } from './quorum-messages';
 import { suspensionMessages } from './suspension-messages';
@@ -318,6 +319,7 @@ const catalog: { readonly [Code in HealthCheckCode]: Entry<Code> } = {
   ...restoreMessages,
   ...backupMessages,
   ...computeMessages,
+  ...networkMessages,
   ...timeMessages,
   ...diskMessages,
   ...pendingMessages,

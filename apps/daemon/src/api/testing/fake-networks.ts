@@ -1,11 +1,26 @@
 import type { Network } from '@quorate/core/api/networks';
 import { DEFAULT_NETWORK, getNatAddresses, type NetworkPlan } from '@quorate/core/compute/network';
+import { NetworkReportSchema } from '@quorate/core/compute/network-report';
 import { NO_RULES } from '@quorate/core/compute/network-rules';
 import { getOverlayNames } from '@quorate/core/compute/overlay';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getTypeFields } from '../../modules/compute/networks/describe';
 import { planNetwork } from '../../modules/compute/networks/plan-network';
+import { describeTopology, type ReportingNode } from '../../modules/compute/networks/topology';
 import type { ApiServices } from '../../platform/rpc/services';
+
+const NODE_NAMES = ['quorate-0', 'quorate-1', 'quorate-2'];
+
+const buildNode = (name: string, position: number): ReportingNode => {
+  const index = position + 1;
+  const identity = {
+    publicKey: Buffer.alloc(32, index).toString('base64'),
+    endpoint: { host: `192.0.2.${index}`, port: 51_820 },
+  };
+  const probes = NODE_NAMES.filter((node) => node !== name).map((node) => ({ node, result: 'ok' }));
+  const report = NetworkReportSchema.parse({ mode: 'kernel', identity, probes });
+  return { name, isAlive: true, overlay: { index, identity, generation: 1 }, report };
+};
 
 const buildNetwork = (plan: NetworkPlan, vms: Network['vms'] = []): Network => ({
   ...plan,
@@ -42,6 +57,8 @@ export const fakeNetworks = (hasSampleData = false): ApiServices['networks'] => 
   };
   return {
     get,
+    topology: async (name) =>
+      describeTopology(await get(name), { nodes: NODE_NAMES.map(buildNode), vms: [], balancers: [] }),
     list: async () => ({ networks: [...networks.values()] }),
     create: async (input) => {
       if (networks.has(input.name)) throw new AppError('IN_USE', { message: `network ${input.name} already exists` });

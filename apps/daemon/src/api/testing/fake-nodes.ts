@@ -26,6 +26,7 @@ const buildNode = (name: string, overrides: Partial<Node> = {}): Node => ({
   used: { vms: 0, cpus: 0, memoryBytes: 0 },
   pools: ['local'],
   networks: ['default'],
+  network: { mode: 'kernel', missing: [], problems: [] },
   ...overrides,
 });
 

@@ -58,9 +58,12 @@ export const startComputeModule = (
   const { links, store } = nodes;
   const pools = createPoolsService(context, { links, nodes: nodes.all, files: data.files.internalApi, queue });
   const catalogs = createCatalogsService(context, { nodes: nodes.all, pools, queue });
+  const listNodes = async (signal: AbortSignal) => nodes.last() ?? nodes.all(signal);
+  const health = startComputeHealth(context, { links, listNodes, listPools: pools.known });
   const networks = startNetworksService(context, {
+    publishProblems: health.publish,
     links,
-    nodes: async (signal) => nodes.last() ?? nodes.all(signal),
+    nodes: listNodes,
     objectStore: (signal) => context.backupPolicy.waitUntilLoaded(signal).then(() => context.backupPolicy.now().s3),
   });
   const backups = createVmBackupsService(context, {
@@ -97,14 +100,10 @@ export const startComputeModule = (
     imagesOnlyOn: pools.imagesOnlyOn,
     getPoolsByNode: pools.getPoolsByNode,
     getNetworksByNode: networks.getNetworksByNode,
+    describeNodeNetwork: networks.describeNodeNetwork,
   });
   watchDepartures(context, { store, backupsOn, imagesOnlyOn: pools.imagesOnlyOn });
   startReadinessChecks(context, { links, nodes: () => nodes.last() ?? [] });
-  const health = startComputeHealth(context, {
-    links,
-    listNodes: async (signal) => nodes.last() ?? nodes.all(signal),
-    listPools: pools.known,
-  });
   const loadBalancers = startLoadBalancersService(context, {
     links,
     nodes: () => nodes.last() ?? [],
@@ -131,7 +130,7 @@ export const startComputeModule = (
     metricsText: async () =>
       nodes.last()?.length === 0
         ? ''
-        : (await Promise.all([vms.metricsText(), backups.metricsText(), loadBalancers.metricsText()])).join(''),
+        : (await Promise.all([vms, backups, networks, loadBalancers].map((service) => service.metricsText()))).join(''),
     jobKinds: withDirectoryScans([createDirectoryScanKind(context), policies.kind, ...kinds]),
     services: {
       consoles: createConsolesService(context, links),

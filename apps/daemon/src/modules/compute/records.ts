@@ -3,6 +3,7 @@ import { vmBackupPolicyCodec } from './backup-policies/store';
 import { repositoryCodec, vmBackupCodec } from './backups/store';
 import { catalogCodec } from './catalogs/store';
 import { loadBalancerCodec } from './load-balancers/store';
+import { vnisCodec } from './networks/assignments';
 import { networkRulesCodec } from './networks/rules-store';
 import { networkCodec } from './networks/store';
 import { nodeCodec } from './nodes/store';
@@ -26,4 +27,5 @@ export const computeRecords = {
   'compute/security-groups': securityGroupCodec.decode,
   'compute/vm-backup-policies': vmBackupPolicyCodec.decode,
   'compute/vms': vmCodec.decode,
+  'compute/vnis': vnisCodec.decode,
 } satisfies RecordDecoders;

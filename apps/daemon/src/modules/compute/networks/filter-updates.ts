@@ -1,6 +1,6 @@
 /**
  * Sends the protected endpoints and the networks' rules to every node that is connected to this replica. The nodes use
- * them to filter the traffic of guests in NAT networks.
+ * them to filter the traffic of guests in overlay networks.
  */
 
 import type { NodeLinks } from '@quorate/agent/client/links';
@@ -13,8 +13,9 @@ import { localIpv4Networks } from '@quorate/host/local-addresses';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
-import { type ObjectStoreAddress, planProtection } from './protected-endpoints';
+import { type ObjectStoreAddress, planNodeEndpoints, planProtection } from './protected-endpoints';
 import type { NetworkRulesStore } from './rules-store';
+import type { ReportingNode } from './topology';
 
 /** The part of the service context that the update loop uses. */
 export type FilterUpdatesContext = Pick<
@@ -23,10 +24,14 @@ export type FilterUpdatesContext = Pick<
 >;
 /** The other services that the update loop uses. */
 export type FilterSources = {
-  readonly links: Pick<NodeLinks, 'call' | 'connectedNodes' | 'statusTimeoutMs' | 'onConnected'>;
+  readonly links: Omit<NodeLinks, 'open'>;
   readonly nodes: (signal: AbortSignal) => Promise<readonly NodeInfo[]>;
   /** Resolves once the cluster's backup policy is known. */
   readonly objectStore: (signal: AbortSignal) => Promise<ObjectStoreAddress | undefined>;
+};
+type FilterDeps = FilterSources & {
+  readonly store: NetworkRulesStore;
+  readonly listNodes: () => readonly ReportingNode[];
 };
 
 const CHECK_EVERY_MS = 2_000;
@@ -37,7 +42,7 @@ const RESEND_EVERY_MS = 600_000;
 /** Starts the update loop. `updateFilters` makes the loop check for changes immediately. */
 export const startFilterUpdates = (
   context: FilterUpdatesContext,
-  { links, nodes, objectStore, store }: FilterSources & { readonly store: NetworkRulesStore },
+  { links, nodes, objectStore, store, listNodes }: FilterDeps,
 ) => {
   const { clock, config, logger, observer, signal } = context;
   const resolveAddresses = createAddressHistory(clock);
@@ -74,6 +79,8 @@ export const startFilterUpdates = (
       nodeAddresses,
       objectStore: bucket,
     });
+    const tunnels = new Map(listNodes().map(({ name, overlay }) => [name, overlay?.identity?.endpoint]));
+    endpoints.push(...planNodeEndpoints(allNodes, tunnels));
     const networks = [...byNetwork].map(([network, rules]) => ({ network, ...rules }));
     return {
       replica: selfName,

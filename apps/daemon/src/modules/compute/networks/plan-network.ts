@@ -7,25 +7,46 @@ import {
   type NetworkPlan,
   numberToIpv4,
   parseCidr,
+  subnetsOverlap,
 } from '@quorate/core/compute/network';
+import { OVERLAY_MTU } from '@quorate/core/compute/network-state';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { ReportingNode } from './topology';
 
-type Subnet = Pick<NetworkPlan, 'name' | 'cidr'>;
+type Subnet = Pick<NetworkPlan, 'name' | 'cidr' | 'bridge'>;
+type HostRoute = { readonly node: string; readonly route: string };
 
 /** The address ranges that are not routed on the internet (RFC 1918 and RFC 6598). */
 const PRIVATE_BLOCKS = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10'];
-/** QEMU's user-mode network stack has a fixed MTU. */
-const MAX_NAT_MTU = 1_500;
+/** IPv6 requires this MTU (RFC 8200). */
+const MIN_OVERLAY_MTU = 1_280;
+/** A route this broad, such as 10.0.0.0/8 or a VPN's 0.0.0.0/1, does not show which addresses are in use. */
+const MAX_SUMMARY_ROUTE_PREFIX = 8;
+
+/** Lists the distinct routes that the nodes report, each with one node that has it. */
+export const listHostRoutes = (nodes: readonly ReportingNode[]): HostRoute[] =>
+  [...new Map(nodes.flatMap(({ name, report }) => (report?.hostRoutes ?? []).map((route) => [route, name] as const)))]
+    .filter(([route]) => parseCidr(route).prefix > MAX_SUMMARY_ROUTE_PREFIX)
+    .map(([route, node]) => ({ node, route }));
+
+/** Returns a route with addresses that the guests of a subnet could not reach. */
+export const findHiddenRoute = (cidr: string, routes: readonly HostRoute[]): HostRoute | undefined =>
+  routes.find(({ route }) => subnetsOverlap(route, cidr));
 
 /**
- * Returns the network that the request describes. A NAT network without a subnet gets a free /24 in 10.93.0.0/16.
+ * Returns the network that the request describes. An overlay network without a subnet gets a free /24 in 10.93.0.0/16.
+ * Overlay networks may overlap with each other, but not with a bridge network or a host's route.
  *
- * @throws AppError `INVALID_INPUT`, or `IN_USE` if the subnet overlaps with one of `others`.
+ * @throws AppError `INVALID_INPUT`, or `IN_USE` for an overlap.
  */
-export const planNetwork = (input: CreateNetworkInput, others: readonly Subnet[]): NetworkPlan => {
+export const planNetwork = (
+  input: CreateNetworkInput,
+  others: readonly Subnet[],
+  routes: readonly HostRoute[] = [],
+): NetworkPlan => {
   const { mtu, searchDomains, vlan } = input;
   const plan = {
-    ...(input.type === 'bridge' ? planBridge(input) : planNat(input, others)),
+    ...(input.type === 'bridge' ? planBridge(input) : planOverlay(input, others, routes)),
     ...(mtu && { mtu }),
     ...(searchDomains?.length && { searchDomains }),
     ...(vlan && { vlan }),
@@ -42,7 +63,15 @@ export const planNetwork = (input: CreateNetworkInput, others: readonly Subnet[]
     throw invalidInput(
       `the first address of the range (${range.first}) is higher than the last address (${range.last})`,
     );
-  const other = others.find((network) => overlaps(network.cidr, cidr));
+  const hidden = plan.type === 'nat' ? findHiddenRoute(cidr, routes) : undefined;
+  if (hidden)
+    throw new AppError('IN_USE', {
+      message: `${cidr} would hide the route to ${hidden.route} of node ${hidden.node} from the guests`,
+      hint: 'Choose a different subnet, or omit the subnet to have a free one chosen.',
+    });
+  const other = others.find(
+    (network) => (network.bridge ?? plan.bridge) !== null && subnetsOverlap(network.cidr, cidr),
+  );
   if (other)
     throw new AppError('IN_USE', {
       message: `${cidr} overlaps with ${other.cidr} of network ${other.name}`,
@@ -51,15 +80,17 @@ export const planNetwork = (input: CreateNetworkInput, others: readonly Subnet[]
   return plan;
 };
 
-const planNat = (
+const planOverlay = (
   { name, bridge, gateway, dns, range, ...input }: CreateNetworkInput,
   others: readonly Subnet[],
+  routes: readonly HostRoute[],
 ): NetworkPlan => {
   if (bridge !== undefined || gateway !== undefined || input.vlan !== undefined)
     throw invalidInput(
-      'the bridge, gateway and vlan options apply only to bridge networks; in a NAT network, the node is the gateway',
+      'the bridge, gateway and vlan options apply only to bridge networks; in an overlay network, the node is the gateway',
     );
-  if ((input.mtu ?? 0) > MAX_NAT_MTU) throw invalidInput(`the MTU of a NAT network can be at most ${MAX_NAT_MTU}`);
+  if (input.mtu !== undefined && (input.mtu < MIN_OVERLAY_MTU || input.mtu > OVERLAY_MTU))
+    throw invalidInput(`the MTU of an overlay network must be between ${MIN_OVERLAY_MTU} and ${OVERLAY_MTU}`);
   const loopback = dns.find((address) => address.startsWith('127.'));
   if (loopback !== undefined)
     throw invalidInput(
@@ -68,14 +99,12 @@ const planNat = (
   const cidr =
     input.cidr ??
     Array.from({ length: 256 }, (_, index) => `10.93.${index}.0/24`).find(
-      (free) => !others.some((other) => overlaps(other.cidr, free)),
+      (free) => !others.some((other) => subnetsOverlap(other.cidr, free)) && !findHiddenRoute(free, routes),
     );
   if (cidr === undefined)
     throw invalidInput('no free subnet is left in 10.93.0.0/16; specify a subnet with the cidr option');
-  if (!PRIVATE_BLOCKS.some((block) => overlaps(block, cidr)))
-    throw invalidInput(
-      `${cidr} is a public address range and would make internet hosts unreachable; use a subnet of ${PRIVATE_BLOCKS.join(', ')}`,
-    );
+  if (!PRIVATE_BLOCKS.some((block) => subnetsOverlap(block, cidr)))
+    throw invalidInput(`${cidr} is a public or reserved address range; use a subnet of ${PRIVATE_BLOCKS.join(', ')}`);
   return {
     name,
     type: 'nat',
@@ -98,8 +127,5 @@ const planBridge = ({ name, bridge, cidr, gateway, dns, range }: CreateNetworkIn
     );
   return { name, type: 'bridge', bridge, cidr: cidr ?? null, gateway: gateway ?? null, dns, range: range ?? null };
 };
-
-const overlaps = (a: string | null, b: string): boolean =>
-  a !== null && parseCidr(a).base <= parseCidr(b).top && parseCidr(b).base <= parseCidr(a).top;
 
 const invalidInput = (message: string): AppError => new AppError('INVALID_INPUT', { message });

@@ -1,6 +1,6 @@
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { expect, it } from 'vitest';
-import { planProtection } from './protected-endpoints';
+import { planNodeEndpoints, planProtection } from './protected-endpoints';
 
 it('protects the management ports on all hosts, the advertised URLs and the object store', () => {
   const { endpoints } = planProtection({
@@ -37,4 +37,14 @@ it('protects the management ports on all hosts, the advertised URLs and the obje
   expect(new Set(listed('cluster'))).toEqual(new Set([...management, 'joining.test:2380']));
   expect(listed('api')).toEqual(['172.17.0.1/32:9080', '192.0.2.100:9080', 'quorate.test:443']);
   expect(listed('object-store')).toEqual(['s3.test:80', 'acme.s3.test:80']);
+});
+
+it('protects the transfer ports and the WireGuard port of each node', () => {
+  const nodes = [
+    { name: 'a', addresses: ['192.0.2.1/32'], transferPorts: '61000-61002' },
+    { name: 'old', addresses: ['192.0.2.2/32'] },
+  ];
+  expect(planNodeEndpoints(nodes, new Map([['a', { host: '203.0.113.1', port: 61_820 }]]))).toEqual([
+    { service: 'cluster', hosts: ['192.0.2.1/32', '203.0.113.1'], ports: [61_000, 61_001, 61_002, 61_820] },
+  ]);
 });

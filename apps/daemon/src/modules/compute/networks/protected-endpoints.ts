@@ -1,8 +1,10 @@
 /**
- * Computes the cluster endpoints that guests in NAT networks must not reach by default. `filter-updates.ts` sends them
+ * Computes the cluster endpoints that guests in overlay networks must not reach by default. `filter-updates.ts` sends them
  * to the nodes.
  */
-import type { Endpoints, Protection } from '@quorate/core/compute/network-rules';
+import { type Endpoints, type Protection, parseDestination } from '@quorate/core/compute/network-rules';
+import type { Peer } from '@quorate/core/compute/network-state';
+import type { NodeInfo } from '@quorate/core/compute/node';
 import { parseAddress } from '@quorate/core/config/address';
 import type { S3Config } from '@quorate/core/config/off-site-schema';
 import type { Config } from '@quorate/core/config/schema';
@@ -24,7 +26,7 @@ type ProtectionInput = {
  * store.
  *
  * The URLs cover members that cannot report for themselves because they are down, joining or older than 0.4.0. They
- * also cover load balancers. IPv6 addresses are left out, because the switch drops all IPv6 traffic.
+ * also cover load balancers. IPv6 addresses are left out, because IPv6 traffic does not leave an overlay network.
  */
 export const planProtection = ({
   config,
@@ -64,6 +66,35 @@ export const planProtection = ({
       hosts: [...new Set(entry.hosts)].filter((host) => !host.includes(':')),
     })),
   };
+};
+
+/**
+ * Lists the ports on which nodes listen for each other: the transfer ports and the WireGuard ports. Nodes with the same
+ * ports share an entry. A node's ports are blocked only on its own addresses.
+ */
+export const planNodeEndpoints = (
+  nodes: readonly Pick<NodeInfo, 'name' | 'addresses' | 'transferPorts'>[],
+  tunnels: ReadonlyMap<string, Peer['endpoint'] | undefined>,
+): Endpoints[] => {
+  const byPorts = new Map<string, Endpoints>();
+  for (const { name, addresses = [], transferPorts = '' } of nodes) {
+    const tunnel = tunnels.get(name);
+    const key = `${transferPorts}/${tunnel?.port}`;
+    const entry = byPorts.get(key) ?? {
+      service: 'cluster',
+      hosts: [],
+      ports: [listPorts(transferPorts), tunnel?.port ?? []].flat(),
+    };
+    entry.hosts.push(...[addresses, tunnel?.host ?? []].flat().filter((host) => !host.includes(':')));
+    if (entry.ports.length > 0) byPorts.set(key, entry);
+  }
+  return [...byPorts.values()];
+};
+
+/** Expands FIRST-LAST. Any other text has no ports. */
+const listPorts = (range: string): number[] => {
+  const { firstPort = 1, lastPort = 0 } = parseDestination(`0.0.0.0:${range}`) ?? {};
+  return Array.from({ length: lastPort - firstPort + 1 }, (_, offset) => firstPort + offset);
 };
 
 const parseEndpoints = (service: string, urls: readonly (string | null)[]): Endpoints[] =>

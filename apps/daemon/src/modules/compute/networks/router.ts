@@ -5,6 +5,7 @@ import {
   ListNetworksOutputSchema,
   NamedNetworkSchema,
   NetworkSchema,
+  NetworkTopologySchema,
   SetNetworkRulesInputSchema,
 } from '@quorate/core/api/networks';
 import { filterBySelector, SelectorInputSchema } from '@quorate/core/api/resources';
@@ -14,7 +15,7 @@ import type { NetworksService } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly networks: Pick<NetworksService, 'create' | 'get' | 'list' | 'remove' | 'setRules'>;
+    readonly networks: Pick<NetworksService, 'create' | 'get' | 'list' | 'remove' | 'setRules' | 'topology'>;
   }
 }
 
@@ -37,8 +38,21 @@ export const networksRouter = t.router({
     .output(NetworkSchema)
     .query(({ ctx, input, signal }) => ctx.services.networks.get(input.name, signal ?? ctx.closing)),
 
+  topology: viewerProcedure
+    .meta({
+      rest: {
+        ...itemRest,
+        method: 'GET',
+        path: '/v1/networks/{name}/topology',
+        summary: 'Get a network with its VMs, nodes and load balancers',
+      },
+    })
+    .input(NamedNetworkSchema.strict())
+    .output(NetworkTopologySchema)
+    .query(({ ctx, input, signal }) => ctx.services.networks.topology(input.name, signal ?? ctx.closing)),
+
   create: adminProcedure
-    .meta({ rest: { ...collectionRest, method: 'POST', status: 201, summary: 'Create a NAT or bridge network' } })
+    .meta({ rest: { ...collectionRest, method: 'POST', status: 201, summary: 'Create an overlay or bridge network' } })
     .input(CreateNetworkInputSchema.strict())
     .output(NetworkSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.networks.create(input, toMutationContext(ctx, signal))),
@@ -49,7 +63,7 @@ export const networksRouter = t.router({
         ...itemRest,
         method: 'PUT',
         path: '/v1/networks/{name}/rules',
-        summary: 'Replace the allow and deny rules of a NAT network',
+        summary: 'Replace the allow and deny rules of an overlay network',
       },
     })
     .input(SetNetworkRulesInputSchema.strict())

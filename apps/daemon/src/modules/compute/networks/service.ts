@@ -4,7 +4,13 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import type { CreateNetworkInput, ListNetworksOutput, Network, SetNetworkRulesInput } from '@quorate/core/api/networks';
+import type {
+  CreateNetworkInput,
+  ListNetworksOutput,
+  Network,
+  NetworkTopology,
+  SetNetworkRulesInput,
+} from '@quorate/core/api/networks';
 import type { NicRequest } from '@quorate/core/api/vms';
 import { DEFAULT_NETWORK, type NetworkPlan, planNics } from '@quorate/core/compute/network';
 import { networkCalls } from '@quorate/core/compute/network-calls';
@@ -23,24 +29,30 @@ import { createNodeQueryCache } from '../nodes/query-cache';
 import { createVmsStore, type VmInventory } from '../vms/store';
 import { listAttachedVms, toApiNetwork, toNetworkPlan } from './describe';
 import { type FilterSources, type FilterUpdatesContext, startFilterUpdates } from './filter-updates';
-import { planNetwork } from './plan-network';
+import { type OverlayDeps, startOverlayControl } from './overlay-control';
+import { listHostRoutes, planNetwork } from './plan-network';
 import { createNetworkRulesStore } from './rules-store';
+import type { StateUpdatesContext } from './state-updates';
 import { createNetworksStore, type NetworkRecord } from './store';
+import type { ReportingNode } from './topology';
 
 const MAX_NETWORKS = 200;
 const BRIDGES_MAX_AGE_MS = 10_000;
 
-type NetworksContext = FilterUpdatesContext & Pick<ServiceContext, 'etcd' | 'resources' | 'events'>;
+type NetworksContext = FilterUpdatesContext &
+  StateUpdatesContext &
+  Pick<ServiceContext, 'etcd' | 'resources' | 'events'>;
 type NicsRequest = Omit<Parameters<typeof planNics>[0], 'newMac' | 'requests'> & {
   readonly requests: readonly (NicRequest & { readonly slot?: number })[];
 };
 
-/** Creates the network service, and starts sending filter updates to the nodes. */
-export const startNetworksService = (context: NetworksContext, sources: FilterSources) => {
+/** Creates the network service, and starts sending the filters and the network state to the nodes. */
+export const startNetworksService = (context: NetworksContext, sources: FilterSources & OverlayDeps) => {
   const { etcd } = context;
   const { getBridges, fetchAllBridges } = createBridgeQueries(context, sources);
   const rulesStore = createNetworkRulesStore(etcd);
-  const { updateFilters, readFilter } = startFilterUpdates(context, { ...sources, store: rulesStore });
+  const { listNodes, getTopology, describeNodeNetwork, metricsText } = startOverlayControl(context, sources);
+  const { updateFilters, readFilter } = startFilterUpdates(context, { ...sources, store: rulesStore, listNodes });
   const store = createNetworksStore(context.resources);
   const vms = createVmsStore(context.resources);
 
@@ -57,16 +69,22 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
       toApiNetwork(network, { inventory, nodeBridges, rules: byNetwork.get(network.name) ?? NO_RULES }),
     );
   };
+  const get = async (name: string, signal: AbortSignal): Promise<Network> =>
+    (await describeAll([requireNetwork(name, (await store.all(signal)).records)], signal))[0] as Network;
 
   return {
     list: async (signal: AbortSignal): Promise<ListNetworksOutput> => ({
       networks: await describeAll([DEFAULT_NETWORK, ...(await store.all(signal)).records], signal),
     }),
     /** Returns one network. Throws `NOT_FOUND`. */
-    get: async (name: string, signal: AbortSignal): Promise<Network> =>
-      (await describeAll([requireNetwork(name, (await store.all(signal)).records)], signal))[0] as Network,
+    get,
+    /** Returns a network with its nodes and load balancers. Throws `NOT_FOUND`. */
+    topology: async (name: string, signal: AbortSignal): Promise<NetworkTopology> =>
+      getTopology(await get(name, signal), signal),
+    describeNodeNetwork,
+    metricsText,
     readFilter,
-    ...createNetworkMutations(context, { sources, store, rulesStore, vms, describeAll, updateFilters }),
+    ...createNetworkMutations(context, { sources, store, rulesStore, vms, describeAll, updateFilters, listNodes }),
 
     /**
      * Returns a function that lists a node's networks. A bridge network counts only if the node has recently reported the
@@ -112,6 +130,7 @@ type MutationDeps = {
   readonly rulesStore: ReturnType<typeof createNetworkRulesStore>;
   readonly vms: ReturnType<typeof createVmsStore>;
   readonly describeAll: (networks: readonly NetworkPlan[], signal: AbortSignal) => Promise<Network[]>;
+  readonly listNodes: () => readonly ReportingNode[];
   readonly updateFilters: () => void;
 };
 
@@ -148,7 +167,7 @@ const createNetworkMutations = (context: NetworksContext, deps: MutationDeps) =>
         if ([DEFAULT_NETWORK.name, ...records.map((record) => record.name), ...unreadable].includes(name))
           throw new AppError('IN_USE', { message: `network ${name} already exists`, hint: 'Choose a different name.' });
         if (records.length >= MAX_NETWORKS) throw tooManyNetworksError();
-        const plan = planNetwork(input, [DEFAULT_NETWORK, ...records]);
+        const plan = planNetwork(input, [DEFAULT_NETWORK, ...records], listHostRoutes(deps.listNodes()));
         if (hasNewOptions(plan)) requireFeature('network-options', observer.feed.get().members);
         audit.change({ after: plan });
         const record: NetworkRecord = {
@@ -167,7 +186,7 @@ const createNetworkMutations = (context: NetworksContext, deps: MutationDeps) =>
       }
     },
     /**
-     * Replaces the rules of a NAT network. Throws `NOT_FOUND`, `INVALID_INPUT` for a bridge network, or `CONFLICT`
+     * Replaces the rules of an overlay network. Throws `NOT_FOUND`, `INVALID_INPUT` for a bridge network, or `CONFLICT`
      * during an upgrade.
      */
     setRules: async (
@@ -261,8 +280,8 @@ const hasNewOptions = ({ type, dns, mtu, searchDomains, vlan }: NetworkPlan): bo
 const requireNat = (network: NetworkPlan): NetworkPlan => {
   if (network.type === 'nat') return network;
   throw new AppError('INVALID_INPUT', {
-    message: `${network.name} is a bridge network, and Quorate does not filter traffic on a bridge`,
-    hint: "Use the hosts' firewall or a firewall in the physical network.",
+    message: `${network.name} is a bridge network, and outbound rules apply only to overlay networks`,
+    hint: 'Enable security groups on the NICs, or use a firewall in the physical network.',
   });
 };
 
@@ -294,7 +313,7 @@ const requireNetwork = (name: string, records: readonly NetworkRecord[]): Networ
 };
 
 const describeNetwork = ({ bridge, cidr }: NetworkPlan): string =>
-  bridge === null ? `NAT network with subnet ${cidr}` : `Bridge network on ${bridge}`;
+  bridge === null ? `Overlay network with subnet ${cidr}` : `Bridge network on ${bridge}`;
 
 const tooManyNetworksError = (): AppError =>
   new AppError('QUOTA_EXCEEDED', {

@@ -40,7 +40,7 @@ export const getNetworkSpec = ({
   searchDomains,
   vlan,
 }: NetworkPlan) => ({
-  type,
+  type: type === 'nat' ? 'overlay' : type,
   bridge,
   cidr,
   gateway,

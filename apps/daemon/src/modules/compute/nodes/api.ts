@@ -31,7 +31,7 @@ import type { NodeRecord, NodesStore, StoredNode } from './store';
 
 type OtherServices = Pick<VmsService, 'drain'> &
   Pick<PoolsService, 'getPoolsByNode' | 'imagesOnlyOn'> &
-  Pick<NetworksService, 'getNetworksByNode'> &
+  Pick<NetworksService, 'getNetworksByNode' | 'describeNodeNetwork'> &
   Pick<VmBackupsService, 'backupsOn'>;
 type Deps = Pick<ServiceContext, 'clock' | 'etcd' | 'resources' | 'events' | 'observer' | 'signal'> &
   OtherServices & { readonly store: NodesStore; readonly links: NodeLinks };
@@ -175,6 +175,7 @@ const createNodeDescriber = (deps: Deps) => {
         used,
         pools: [...pools(name)],
         networks: [...networks(name)],
+        network: deps.describeNodeNetwork(record),
       };
     };
   };

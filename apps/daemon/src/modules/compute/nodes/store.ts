@@ -3,6 +3,8 @@
  * write.
  */
 import { randomUUID } from 'node:crypto';
+import { NetworkReportSchema } from '@quorate/core/compute/network-report';
+import { NodeIndexSchema } from '@quorate/core/compute/network-state';
 import { NodeFactsSchema } from '@quorate/core/compute/node';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
@@ -35,6 +37,10 @@ const NodeRecordSchema = z.object({
   /** No new VMs are placed on the node. Absent in records of 0.3.2. */
   isCordoned: z.boolean().optional(),
   joinedAtMs: z.number().int(),
+  /** The node's index and WireGuard identity, and the cluster generation in which the node last reported them. */
+  overlay: NetworkReportSchema.pick({ identity: true })
+    .extend({ index: NodeIndexSchema, generation: z.number().int() })
+    .optional(),
 });
 export type NodeRecord = z.infer<typeof NodeRecordSchema>;
 /** A node record with the etcd revision of its last change. */

@@ -151,7 +151,7 @@ export const createResourceRegistry = (
         spec: getNetworkSpec(value),
         status:
           value.type === 'nat'
-            ? deriveStatus(metadata.generation, null, { ...BUILT_IN, reason: 'NatNetwork', since: value.createdAt })
+            ? deriveStatus(metadata.generation, null, { ...BUILT_IN, reason: 'OverlayNetwork', since: value.createdAt })
             : status,
       }),
       builtIn: {

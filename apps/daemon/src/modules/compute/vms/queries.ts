@@ -6,6 +6,7 @@
 import { filterBySearch } from '@quorate/core/api/search';
 import type { ListVmsInput, ListVmsOutput, Vm } from '@quorate/core/api/vms';
 import { getNicModel, getVlan } from '@quorate/core/compute/nic-options';
+import { getOverlayNames } from '@quorate/core/compute/overlay';
 import { findRuleViolations } from '@quorate/core/compute/placement';
 import { getSlot, hasProcess, type VmState, type VmStatus } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
@@ -193,6 +194,7 @@ export const toVm = async (deps: VmsDeps, vm: VmResource, signal: AbortSignal): 
     cloudInit: spec.cloudInit,
     nics: spec.nics.map((nic, index) => ({
       ...nic,
+      ...getOverlayNames(spec.name, nic),
       network: nic.network.name,
       slot: getSlot(nic, index),
       model: getNicModel(spec, nic),

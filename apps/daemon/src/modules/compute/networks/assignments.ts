@@ -1,0 +1,91 @@
+/**
+ * Assigns an index to each node and a VNI to each overlay network, and registers the nodes' WireGuard keys. One record
+ * holds all VNIs. Every assignment compares and rewrites that record, which keeps the values unique across replicas.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
+import type { NetworkReport } from '@quorate/core/compute/network-report';
+import { NodeIndexSchema, VniSchema } from '@quorate/core/compute/network-state';
+import { z } from 'zod';
+import { createIndexedCopy } from '../../../platform/resources/indexed-copy';
+import type { Resources } from '../../../platform/resources/resource-store';
+import { keysForKind } from '../../../platform/store/keys';
+import { createCodec, tryDecode } from '../../../platform/store/records';
+import type { Txn } from '../../../platform/store/txn';
+import type { NodeRecord } from '../nodes/store';
+
+export type Vnis = ReadonlyMap<string, number>;
+type Registration = NonNullable<NodeRecord['overlay']>;
+
+const VNIS = keysForKind('compute/vnis');
+const RECORD_NAME = 'all';
+
+export const vnisCodec = createCodec(
+  z.object({ v: z.literal(1), networks: z.array(z.tuple([z.string(), VniSchema])) }),
+);
+
+/** Creates the cached store of the VNIs. An unreadable record counts as empty, so all VNIs are assigned again. */
+export const createVniStore = (resources: Resources, onChange: () => void) => {
+  const copy = createIndexedCopy({
+    prefix: VNIS.prefix,
+    decode: (kv, name) => ({ name, modRevision: kv.modRevision, vnis: new Map(tryDecode(vnisCodec, kv)?.networks) }),
+    indexes: {},
+    onChange,
+  });
+  const key = VNIS.getKey(RECORD_NAME);
+  return {
+    read: (signal: AbortSignal) => resources.sync([copy.source], signal),
+    get: (): Vnis => copy.get(RECORD_NAME)?.vnis ?? new Map(),
+    /** Builds a transaction fragment that fails if the cache has missed an assignment. */
+    replace: (vnis: Vnis): Txn => ({
+      compares: [{ kind: 'mod-revision', key, equals: copy.get(RECORD_NAME)?.modRevision ?? 0n }],
+      then: [{ kind: 'put', key, value: vnisCodec.encode({ v: 1, networks: [...vnis] }) }],
+    }),
+  };
+};
+
+/**
+ * Returns a VNI for each network. Networks keep their VNIs, and a new network gets the lowest free one. A VNI is not
+ * released and reused in the same step.
+ */
+export const planVnis = (current: Vnis, networks: Iterable<string>): Vnis => {
+  const taken = new Set(current.values());
+  const names = new Set([DEFAULT_NETWORK.name, ...networks]);
+  return new Map([...names].map((name) => [name, current.get(name) ?? takeLowestFree(taken)]));
+};
+
+/**
+ * Returns the registrations that must change, by node name. A node keeps its registered identity if it reports none, or
+ * if it reports the key of another node. A node gets no registration if all indexes are taken.
+ */
+export const planRegistrations = (
+  nodes: readonly Pick<NodeRecord, 'name' | 'overlay'>[],
+  reported: ReadonlyMap<string, NetworkReport['identity']>,
+  generation: number,
+): Map<string, Registration> => {
+  const taken = new Set(nodes.flatMap(({ overlay }) => overlay?.index ?? []));
+  const keyOwners = new Map(nodes.map(({ name, overlay }) => [overlay?.identity?.publicKey, name]));
+  const changes = new Map<string, Registration>();
+  for (const { name, overlay } of nodes) {
+    const claimed = reported.get(name);
+    if (claimed === undefined) continue;
+    const isAccepted =
+      claimed !== null && isCanonical(claimed.publicKey) && (keyOwners.get(claimed.publicKey) ?? name) === name;
+    const identity = isAccepted ? claimed : (overlay?.identity ?? null);
+    const next = { ...overlay, index: overlay?.index ?? takeLowestFree(taken), identity, generation };
+    keyOwners.set(identity?.publicKey, name);
+    if (NodeIndexSchema.safeParse(next.index).success && !isDeepStrictEqual(next, overlay)) changes.set(name, next);
+  }
+  return changes;
+};
+
+/** Several Base64 strings decode to the same key, and `wg` rejects a whole configuration that has a malformed key. */
+const isCanonical = (key: string): boolean =>
+  Buffer.from(key, 'base64').toString('base64', 0, 32) === key && /[^=]=$/.test(key);
+
+const takeLowestFree = (taken: Set<number>): number => {
+  let number = 1;
+  while (taken.has(number)) number += 1;
+  taken.add(number);
+  return number;
+};

@@ -1,0 +1,62 @@
+/** Connects the parts that control the nodes' overlay networks: reports, state updates, health checks and metrics. */
+import type { NodeLinks } from '@quorate/agent/client/links';
+import type { Network, NetworkTopology } from '@quorate/core/api/networks';
+import type { Node } from '@quorate/core/api/nodes';
+import type { NetworkFacts } from '@quorate/core/health/compute-messages';
+import { coalesce } from '@quorate/kit/coalesce';
+import { memoizeLast } from '@quorate/kit/memoize';
+import { createLoadBalancersStore } from '../load-balancers/store';
+import { createNodesStore, type NodeRecord } from '../nodes/store';
+import { createVmsStore, type VmResource } from '../vms/store';
+import { createLastingProblemFilter, findNetworkProblems, renderNetworkMetrics } from './health';
+import { startNetworkReports } from './reports';
+import { type StateUpdatesContext, startStateUpdates } from './state-updates';
+import { describeTopology, listNodeProblems, type ReportingNode } from './topology';
+
+export type OverlayDeps = {
+  readonly links: Omit<NodeLinks, 'open'>;
+  readonly publishProblems: (problems: Partial<NetworkFacts>) => void;
+};
+
+const HEALTH_DEBOUNCE_MS = 2_000;
+
+/** Starts the background work, and returns the queries that use the nodes' reports. */
+export const startOverlayControl = (context: StateUpdatesContext, { links, publishProblems }: OverlayDeps) => {
+  const { clock, etcd, resources } = context;
+  const nodes = createNodesStore(etcd, resources);
+  const vms = createVmsStore(resources);
+  const reports = startNetworkReports(context, links);
+  startStateUpdates(context, links, reports);
+  const withReport = (node: NodeRecord): ReportingNode => ({
+    ...node,
+    report: node.isAlive ? reports.get(node.name) : undefined,
+  });
+  const listNodes = (): ReportingNode[] => nodes.cache.all().map(({ value }) => withReport(value));
+
+  const listUsedNetworks = memoizeLast((all: readonly VmResource[]) => [
+    ...new Map(
+      all.flatMap(({ value }) => value.spec.nics.map(({ network }) => [network.name, network] as const)),
+    ).values(),
+  ]);
+  const keepLasting = createLastingProblemFilter();
+  const evaluate = (): void =>
+    publishProblems(
+      keepLasting(findNetworkProblems(listNodes(), listUsedNetworks(vms.cache.all())), clock.monotonic()),
+    );
+  reports.subscribe(coalesce(evaluate, { everyMs: HEALTH_DEBOUNCE_MS, signal: context.signal }));
+
+  return {
+    listNodes,
+    metricsText: (): Promise<string> => renderNetworkMetrics(listNodes()),
+    /** Returns the networking status of a node, or undefined if the node has not reported. */
+    describeNodeNetwork: (record: NodeRecord): Node['network'] => {
+      const node = withReport(record);
+      return node.report && { mode: node.report.mode, missing: node.report.missing, problems: listNodeProblems(node) };
+    },
+    getTopology: async (network: Network, signal: AbortSignal): Promise<NetworkTopology> => {
+      const [cache] = await Promise.all([createLoadBalancersStore(resources).read(signal), nodes.read(signal)]);
+      const balancers = cache.all().filter(({ value }) => value.spec.network === network.name);
+      return describeTopology(network, { nodes: listNodes(), vms: vms.cache.all(), balancers });
+    },
+  };
+};

@@ -1,0 +1,78 @@
+/** Builds the topology of a network from the watch caches and the nodes' latest reports. */
+import type { Network, NetworkTopology } from '@quorate/core/api/networks';
+import { isIpv6 } from '@quorate/core/compute/ip-ranges';
+import { type BackendVm, type BalancerResource, listBackends } from '@quorate/core/compute/load-balancer';
+import type { NetworkReport } from '@quorate/core/compute/network-report';
+import type { Peer } from '@quorate/core/compute/network-state';
+import type { NodeRecord } from '../nodes/store';
+
+/** A node with its latest network report. A node that is not alive has no report. */
+export type ReportingNode = Pick<NodeRecord, 'name' | 'isAlive' | 'overlay'> & {
+  readonly report: NetworkReport | undefined;
+};
+type TopologyInput = {
+  readonly nodes: readonly ReportingNode[];
+  readonly vms: readonly BackendVm[];
+  /** The load balancers of the network. */
+  readonly balancers: readonly BalancerResource[];
+};
+
+const MAX_PROBES = 32;
+
+/** Formats a WireGuard endpoint as HOST:PORT. */
+export const formatEndpoint = ({ host, port }: Peer['endpoint']): string =>
+  `${isIpv6(host) ? `[${host}]` : host}:${port}`;
+
+/** Describes why a node's network service does not enforce the whole desired state. */
+export const listServiceFailures = ({ report, overlay }: ReportingNode): string[] => {
+  if (report === undefined) return [];
+  if (report.serviceError !== null) return [report.serviceError];
+  const isRegistered = report.identity === null || report.identity.publicKey === overlay?.identity?.publicKey;
+  return isRegistered
+    ? report.failures
+    : ['the WireGuard key is not registered, possibly because another node has the same key', ...report.failures];
+};
+
+/** Describes all networking failures of a node, for display. */
+export const listNodeProblems = (node: ReportingNode): string[] => {
+  const blocker = node.report?.outboundBlocker;
+  return [...listServiceFailures(node), ...(blocker ? [`outbound traffic is blocked: ${blocker}`] : [])];
+};
+
+/** Returns the network with the nodes that it spans and its load balancers. */
+export const describeTopology = (network: Network, { nodes, vms, balancers }: TopologyInput): NetworkTopology => {
+  const loadBalancers = balancers.map((balancer) => {
+    const { address, owner, spec } = balancer.value;
+    return {
+      name: balancer.name,
+      dnsName: `${balancer.name}.${network.domain}`,
+      address,
+      port: spec.port,
+      publishedPort: spec.published?.port ?? null,
+      node: owner,
+      backends: listBackends(balancer, vms).map(({ vm }) => vm),
+    };
+  });
+  const isOnAllNodes = loadBalancers.some(({ publishedPort }) => publishedPort !== null);
+  const spanned = new Set(
+    isOnAllNodes ? nodes.map(({ name }) => name) : [...network.vms, ...loadBalancers].map(({ node }) => node),
+  );
+  const attached = new Set(network.vms.map(({ name }) => name));
+  const describeNode = (node: ReportingNode): NetworkTopology['nodes'][number] => {
+    const report = network.type === 'overlay' ? node.report : undefined;
+    return {
+      name: node.name,
+      isAlive: node.isAlive,
+      mode: report?.mode ?? null,
+      endpoint: report?.identity ? formatEndpoint(report.identity.endpoint) : null,
+      missing: report?.missing ?? [],
+      problems: listNodeProblems({ ...node, report }),
+      probes: (report?.probes ?? [])
+        .filter((probe) => spanned.has(probe.node))
+        .sort((a, b) => Number(a.result === 'ok') - Number(b.result === 'ok'))
+        .slice(0, MAX_PROBES),
+      vmsNeedingRestart: report?.vmsNeedingRestart.filter((vm) => attached.has(vm)) ?? [],
+    };
+  };
+  return { network, nodes: nodes.filter(({ name }) => spanned.has(name)).map(describeNode), loadBalancers };
+};

@@ -1,0 +1,93 @@
+/** The messages of the health checks about overlay networks. Part of `message-catalog.ts`. */
+import { pluralize } from '../text/format';
+import { describeFirst, type NetworkFacts } from './compute-messages';
+import type { HealthCheck } from './health-check';
+
+const nameNodes = (items: readonly { readonly node: string }[]): string => {
+  const { size } = new Set(items.map(({ node }) => node));
+  return size === 1 ? `node ${items[0]?.node}` : `${size} nodes`;
+};
+const describeReasons = (items: NetworkFacts['NETWORK_SERVICE_FAILED']): string =>
+  describeFirst(items, ({ node, reason }) => `${node}: ${reason}`);
+const describePaths = (items: NetworkFacts['NETWORK_PEER_UNREACHABLE']): string =>
+  describeFirst(
+    items,
+    ({ node, endpoint, from }) =>
+      `from ${from[0]}${from.length > 1 ? ` and ${pluralize(from.length - 1, 'other node')}` : ''} to ${node} (UDP ${endpoint})`,
+  );
+
+export const networkMessages = {
+  NETWORK_PEER_UNREACHABLE: (paths) => ({
+    severity: 'warning',
+    title: `Overlay traffic does not reach ${nameNodes(paths)}.`,
+    why: 'The nodes are running, but probes through their WireGuard tunnel get no response. VMs on these nodes cannot reach each other. The usual cause is a blocked UDP port.',
+    evidence: describePaths(paths),
+    remedy:
+      'Allow the UDP port in both directions, in the firewalls of the hosts and in any firewall between them. If other nodes cannot reach the address, set node.network.address.',
+    subject: null,
+  }),
+  NETWORK_PATH_MTU_LOW: (paths) => ({
+    severity: 'warning',
+    title: `The path MTU to ${nameNodes(paths)} is too small for overlay networks.`,
+    why: 'Small probes arrive, but full-size probes do not. Connections between VMs on these nodes hang when they send large packets.',
+    evidence: describePaths(paths),
+    remedy:
+      'Raise the MTU between the hosts to 1500 bytes, or allow IP fragments between them. Alternatively, move the VMs to a network with a smaller MTU ("quorate network create NAME --mtu 1280").',
+    subject: null,
+  }),
+  NETWORK_OUTBOUND_BLOCKED: (nodes) => ({
+    severity: 'warning',
+    title: `The host blocks the outbound traffic of VMs on ${nameNodes(nodes)}.`,
+    why: 'Docker and many host firewalls drop forwarded packets. VMs can then reach each other, but nothing outside their network.',
+    evidence: describeReasons(nodes),
+    remedy:
+      "Allow forwarding from and to Quorate's uplink interface in the host's firewall. The VM networking guide has the rules for Docker, ufw and firewalld.",
+    subject: null,
+  }),
+  NETWORK_SERVICE_FAILED: (nodes) => ({
+    severity: 'warning',
+    title: `The network configuration is not applied on ${nameNodes(nodes)}.`,
+    why: 'The network service is down or failed to apply a change. The previous configuration stays in effect, so VMs may fail to start and changed rules may not be enforced.',
+    evidence: describeReasons(nodes),
+    remedy:
+      'On the node, run "systemctl status quorate-network" and "journalctl -u quorate-network", and fix the cause. If the unit is not installed, run "sudo quorated node enable". The node retries automatically.',
+    subject: null,
+  }),
+  NETWORK_FALLBACK: (nodes) => ({
+    severity: 'warning',
+    title: `VM networking is limited on ${nameNodes(nodes)}.`,
+    why: 'With wireguard-go, traffic between nodes is slow and uses much CPU time. With user networking, VMs have only their forwarded ports and cannot reach other VMs or outside hosts.',
+    evidence: describeFirst(
+      nodes,
+      ({ node, mode, missing }) =>
+        `${node} uses ${mode === 'user' ? 'user networking' : mode}${missing.length > 0 ? ` (missing: ${missing.slice(0, 8).join(', ')})` : ''}`,
+    ),
+    remedy:
+      'Run "sudo quorated node enable" on the node, and use a kernel that has the wireguard module. To accept the limitation, set node.network.allow_fallback.',
+    subject: null,
+  }),
+  NETWORK_RANGE_CONFLICT: (conflicts) => ({
+    severity: 'warning',
+    title: 'The subnet of an overlay network hides a route of a host.',
+    why: 'Guests treat every address in their subnet as local, so they cannot reach outside hosts that have these addresses.',
+    evidence: describeFirst(
+      conflicts,
+      ({ network, cidr, node, route }) => `network ${network} (${cidr}) overlaps with ${route} on ${node}`,
+    ),
+    remedy:
+      'Create a network with another subnet ("quorate network create NAME"), and move the VMs to that network with "quorate vm nic set".',
+    subject: null,
+  }),
+  VM_NETWORK_RESTART_NEEDED: (vms) => ({
+    severity: 'warning',
+    title:
+      vms.length === 1
+        ? `VM ${vms[0]?.vm} must restart to join its overlay network.`
+        : `${vms.length} VMs must restart to join their overlay networks.`,
+    why: 'A VM that was started before its node had overlay networks keeps its previous connection. The VM cannot reach the VMs in the overlay network, and security groups and load balancers do not apply to it.',
+    evidence: describeFirst(vms, ({ vm, node }) => `${vm} on ${node}`),
+    remedy:
+      'Run "quorate vm reboot NAME" for each VM. A reboot from inside the guest is not enough. The VM keeps its addresses.',
+    subject: null,
+  }),
+} satisfies { [Code in keyof NetworkFacts]: (facts: NetworkFacts[Code]) => Omit<HealthCheck, 'code'> };
