@@ -43,6 +43,8 @@ export type AgentContext = {
     input: z.input<I>,
     signal: AbortSignal,
   ) => Promise<z.output<O>>;
+  /** Returns the IP address at which other nodes reach this node, if it is known. */
+  readonly getHost: () => string | undefined;
   /** Connections to other nodes. */
   readonly channels: {
     /**

@@ -21,7 +21,7 @@ import { createDispatcher } from './dispatcher';
 import { getForwardingFacts } from './networks/forward-ports';
 import { startServices } from './services';
 
-type BaseContext = Omit<AgentContext, 'callReplica' | 'channels' | 'handle' | 'serve'>;
+type BaseContext = Omit<AgentContext, 'callReplica' | 'channels' | 'getHost' | 'handle' | 'serve'>;
 
 /** Returns the agent's directory within a data directory. */
 export const getAgentDir = (dataDir: string): string => join(dataDir, 'node');
@@ -69,14 +69,12 @@ export const startAgent = async (
   const { clock, dir, logger, signal } = context;
   const { handle, serve, dispatch } = createDispatcher(context);
   const { callReplica, dial, changes, getLocalAddress } = createDialer(context, { membership, dispatch });
-  const channels = createChannelService(
-    { handle, serve, dispatch },
-    { getHost: () => config.transfer_address || getLocalAddress(), ports: config.transfer_ports },
-  );
+  const getHost = () => config.transfer_address || getLocalAddress();
+  const channels = createChannelService({ handle, serve, dispatch }, { getHost, ports: config.transfer_ports });
   handle(nodeCalls.free, async () => ({ diskBytes: await freeBytes(dir), memoryBytes: freemem() }));
   const hostFacts = getHostFacts();
   const getServiceFacts = await startServices(
-    { ...context, handle, serve, callReplica, channels },
+    { ...context, handle, serve, callReplica, channels, getHost },
     config,
     proxySettings,
   );

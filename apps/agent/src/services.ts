@@ -23,7 +23,7 @@ import { createPoolService } from './pools/service';
 import { createRepositoryService } from './repositories/service';
 import { startSeedService } from './seeds';
 import { registerMigrationLimits } from './vms/migration-slots';
-import { startVmService } from './vms/service';
+import { startVmService, type VmService } from './vms/service';
 
 /**
  * Starts the services in dependency order, and returns a function that reads their current facts for a heartbeat. The
@@ -54,11 +54,16 @@ export const startServices = async (
     networkLocation.commandPrefix,
   );
   const pools = createPoolService(context, proxySettings);
-  const networks = await startNetworkService(context, { qemuVersion: qemu?.version, forwarding: config, launcher });
+  const networks = await startNetworkService(context, {
+    config,
+    launcher,
+    location: networkLocation,
+    listRunningVms: () => vms.listRunning(),
+  });
   const seeds = await startSeedService(context, { img: qemu?.img ?? null, pools });
   const hostWatchdog = await startHostWatchdog(context, { launcher, device: config.watchdog_device });
   const claims = createClaimService(context, launcher, hostWatchdog.ensure);
-  const vms = await startVmService(context, {
+  const vms: VmService = await startVmService(context, {
     qemu,
     launcher,
     claims,
@@ -79,6 +84,7 @@ export const startServices = async (
   return () => ({
     capabilities: [
       ...getQemuCapabilities(),
+      ...networks.getCapabilities(),
       ...listFirmwareCapabilities(listUefiFirmware(), context.searchPath),
       ...(findRestic(context.searchPath) === undefined ? [] : ['restic']),
     ],

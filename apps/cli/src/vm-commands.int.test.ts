@@ -8,7 +8,7 @@ import { findQemusUnder, killQemusUnder } from '@quorate/agent/testing/test-node
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import type { Vm, VmTask } from '@quorate/core/api/vms';
 import { ipv4ToNumber } from '@quorate/core/compute/network';
-import type { AddressRange, GuestFilter } from '@quorate/core/compute/network-rules';
+import { type AddressRange, compileFilter } from '@quorate/core/compute/network-rules';
 import type { QuorateEvent } from '@quorate/core/events/event';
 import {
   createHost,
@@ -269,8 +269,10 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
   });
 
   it("sends the replica's ports and the rules of a network to the node", async () => {
-    const filter = async (): Promise<GuestFilter> =>
-      JSON.parse(await readFile(join(host.dataDir, 'node/networks/filter.json'), 'utf8'));
+    const filter = async () => {
+      const { replicas, rules } = JSON.parse(await readFile(join(host.dataDir, 'node/networks/reports.json'), 'utf8'));
+      return compileFilter(replicas[0].endpoints, rules.networks);
+    };
     const isReplica = ({ first, last }: AddressRange) => first === ipv4ToNumber('127.0.52.10') && last === first;
     const blockedPorts = async () =>
       new Set((await filter()).blocked.filter(({ ranges }) => ranges.some(isReplica)).flatMap(({ ports }) => ports));

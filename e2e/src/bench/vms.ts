@@ -17,7 +17,7 @@ import type { Cluster } from '../harness/cluster';
 import { selfCpuMs } from '../harness/cpu-time';
 import { residentBytes } from '../harness/process-tree';
 import type { Replica } from '../harness/replica';
-import { findNodeProcesses, hasQemu, sendQmpCommand } from '../harness/vm-processes';
+import { hasQemu, sendQmpCommand } from '../harness/vm-processes';
 import { StopWaitingError, waitFor } from '../harness/wait-for';
 import { withBenchCluster } from './bench-cluster';
 import { type BenchContext, type Benchmark, notMeasured, type ResultRow, rowWithLimit } from './benchmark';
@@ -251,16 +251,12 @@ const measureIdleVms = async (replica: Replica, { log }: BenchContext): Promise<
   const withManyVms = await measureIdle();
   if ((await listVms(replica)).filter(({ state }) => state === 'running').length !== IDLE_VMS)
     throw new Error(`not all ${IDLE_VMS} VMs are running`);
-  const helpersMib = findNodeProcesses(replica.dataDir).reduce(
-    (sum, { pid: helper, isVm }) => sum + (isVm ? 0 : readRssMib(helper)),
-    0,
-  );
   log(`daemon with one VM: ${JSON.stringify(withOneVm)}, with ${IDLE_VMS}: ${JSON.stringify(withManyVms)}`);
   return [
     rowWithLimit('Additional daemon memory for each running VM', (withManyVms.mib - withOneVm.mib) / (IDLE_VMS - 1), {
       limit: 0.3,
       format: (mib) => `${mib.toFixed(2)} MiB`,
-      note: `${withOneVm.mib.toFixed(0)} MiB with one, ${withManyVms.mib.toFixed(0)} with ${IDLE_VMS}; the node's switch ${helpersMib.toFixed(0)}`,
+      note: `${withOneVm.mib.toFixed(0)} MiB with one, ${withManyVms.mib.toFixed(0)} with ${IDLE_VMS}`,
     }),
     rowWithLimit(`Daemon CPU usage with ${IDLE_VMS} idle VMs`, withManyVms.percent, {
       limit: 5,

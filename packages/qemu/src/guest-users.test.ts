@@ -5,13 +5,13 @@ const ALL = '         0          0 4294967295\n';
 const ROOTLESS_CONTAINER = '0 1000 1\n1 100000 65536\n';
 const ONLY_ROOT = '0 1000 1\n';
 
-it('assigns separate users to each VM and to the switch on a regular host', () => {
+it('assigns separate users to each VM and to image imports on a regular host', () => {
   const users = chooseGuestUsers([ALL, ALL]);
-  expect(new Set([0, users?.forSwitch, users?.forVm('000000aa'), users?.forVm('ffffffaa')]).size).toBe(4);
+  expect(new Set([0, users?.forImport, users?.forVm('000000aa'), users?.forVm('ffffffaa')]).size).toBe(4);
 });
 
 it('falls back to nobody in a container with 65,536 IDs', () => {
-  expect(chooseGuestUsers([ALL, ROOTLESS_CONTAINER])?.forSwitch).toBe(65_534);
+  expect(chooseGuestUsers([ALL, ROOTLESS_CONTAINER])?.forImport).toBe(65_534);
 });
 
 it('finds no user in a namespace that maps only root', () => {

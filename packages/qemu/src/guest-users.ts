@@ -4,26 +4,22 @@ import { readFileIfExists } from '@quorate/kit/atomic-file';
 /** Each ID is used as both the user ID and the group ID. */
 export type GuestUsers = {
   readonly forVm: (vmId: string) => number;
-  readonly forSwitch: number;
   readonly forImport: number;
 };
 
 /** systemd and the distributions assign no IDs from here on: https://systemd.io/UIDS-GIDS/ */
 const FIRST_VM_UID = 0x7000_0000;
-/** The first ID after those of VMs, which add 24 bits of the VM's ID. */
-const SWITCH_UID = 0x7100_0000;
-/** The user of the programs that decompress and convert images. */
-const IMPORT_UID = SWITCH_UID + 1;
+/** The user of the programs that decompress and convert images. It follows the 24-bit range of the VMs' users. */
+const IMPORT_UID = 0x7100_0001;
 const NOBODY = 65_534;
 /** CAP_DAC_OVERRIDE, CAP_KILL, CAP_SETGID and CAP_SETUID; see linux/capability.h. */
 const REQUIRED_CAPABILITIES = [1, 5, 6, 7];
 
 const SEPARATE_USERS: GuestUsers = {
   forVm: (vmId) => FIRST_VM_UID + Number.parseInt(vmId.slice(0, 6), 16),
-  forSwitch: SWITCH_UID,
   forImport: IMPORT_UID,
 };
-const NOBODY_FOR_ALL: GuestUsers = { forVm: () => NOBODY, forSwitch: NOBODY, forImport: NOBODY };
+const NOBODY_FOR_ALL: GuestUsers = { forVm: () => NOBODY, forImport: NOBODY };
 
 /**
  * Chooses the users that the current user namespace can represent.

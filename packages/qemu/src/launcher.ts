@@ -4,14 +4,21 @@
  */
 import { chmodSync } from 'node:fs';
 import { join } from 'node:path';
-import type { NetworkConfig, VmSpec } from '@quorate/core/compute/vm';
+import type { NetworkBackend } from '@quorate/core/compute/network-backend';
+import type { VmSpec } from '@quorate/core/compute/vm';
 import { execDetached } from '@quorate/kit/exec-detached';
 import { FILES } from './arguments';
 import { formatExitRecord, toExit } from './exit-report';
 import { confinementArguments, type GuestUsers } from './guest-users';
 
+/** What the sandbox of a QEMU process allows: no networking, only TAP devices, or also IP sockets on the host. */
+export const NETWORK_ACCESS_LEVELS = ['none', 'tap', 'ip'] as const;
+export type NetworkAccess = (typeof NETWORK_ACCESS_LEVELS)[number];
+
 export type LaunchOptions = {
   readonly spec: VmSpec;
+  /** Default: `overlay`. */
+  readonly networkBackend?: NetworkBackend;
   /** A name that is unique to this run of the VM. */
   readonly name: string;
   readonly dir: string;
@@ -26,7 +33,7 @@ export type LaunchOptions = {
 };
 
 /**
- * A helper process for VMs, such as the HA watchdog or a network switch. `name` is one or two hyphenated words for the
+ * A helper process for VMs, such as the HA watchdog or a TPM emulator. `name` is one or two hyphenated words for the
  * unit name. `mayKill` allows the helper to send signals to QEMU.
  */
 export type Helper = {
@@ -43,10 +50,10 @@ export type Helper = {
 };
 
 export type Launcher = {
-  /** Null if VMs and the switch must run as the daemon's user. */
+  /** Null if VMs must run as the daemon's user. */
   readonly users: GuestUsers | null;
-  /** Returns the types of network that a process started with these NICs can ever use. Default: all types. */
-  readonly getNetworkTypes?: (vm: Pick<VmSpec, 'nics'>) => NetworkConfig['type'][];
+  /** Returns what the sandbox allows for the lifetime of a process that starts with these options. Default: `ip`. */
+  readonly getNetworkAccess?: (launch: Pick<LaunchOptions, 'spec' | 'networkBackend'>) => NetworkAccess;
   /**
    * Starts a helper and returns its PID, or 0 if it has already exited. The helper runs unprivileged as the agent's
    * user, and writes only to `cwd`.

@@ -49,7 +49,17 @@ describe('a cloud-init seed', () => {
       network: { ...nic.network, ...options },
     }));
     const expected = { mtu: 1_400, nameservers: { addresses: options.dns, search: options.searchDomains } };
-    expect(parseSeed(newSeedState({ ...web, nics }, {})).ethernets).toMatchObject({ eth3: expected, eth2: expected });
+    const { ethernets } = parseSeed(newSeedState({ ...web, nics }, {}));
+    const addresses = [expect.stringMatching(/^fd.*:5054:ff:fe00:1\/64$/)];
+    const onOverlay = { mtu: 1_400, addresses, nameservers: { search: ['default.internal', 'example.com'] } };
+    expect(ethernets).toMatchObject({ eth3: onOverlay, eth2: expected });
+    expect(JSON.stringify(ethernets.eth3)).not.toContain(options.dns[0]);
+  });
+
+  it('is unchanged if it was written before its network became an overlay network', () => {
+    const eth0 = { match: { macaddress: NAT.mac }, 'set-name': 'eth0', dhcp4: true };
+    const seed = { ...webSeed, network: JSON.stringify({ version: 2, ethernets: { eth0 } }) };
+    expect(adaptSeedState(seed, web)).toBe(seed);
   });
 
   it("enables the image's default user only if there are credentials or user data", () => {

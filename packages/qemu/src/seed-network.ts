@@ -1,5 +1,6 @@
 /** The file `network-config` of a cloud-init seed. Pure. */
 import { parseCidr } from '@quorate/core/compute/network';
+import { getIpv6Address, getIpv6Cidr, getNetworkDomain, getOverlayMtu } from '@quorate/core/compute/overlay';
 import type { VmNic } from '@quorate/core/compute/vm';
 
 /** A NIC of hardware version 1 has no slot, and uses its index instead. */
@@ -9,12 +10,16 @@ const getSlot = ({ slot }: VmNic, index: number): number => slot ?? index;
 export const getMacsBySlot = (nics: readonly VmNic[]): Record<string, string> =>
   Object.fromEntries(nics.map((nic, index) => [getSlot(nic, index), nic.mac]));
 
-/** Returns a network configuration of version 2 that names each NIC `eth<slot>`, or null for a VM without NICs. */
-export const buildNetworkConfig = (nics: readonly VmNic[]): string | null => {
+/**
+ * Returns a network configuration of version 2 that names each NIC `eth<slot>`, or null for a VM without NICs.
+ *
+ * @param isLegacy - Leaves out the settings of overlay networks, as in the seeds of 0.3.2.
+ */
+export const buildNetworkConfig = (nics: readonly VmNic[], isLegacy = false): string | null => {
   if (nics.length === 0) return null;
   const ethernets = nics.map((nic, index) => {
     const name = `eth${getSlot(nic, index)}`;
-    return [name, buildNicConfig(nic, name)];
+    return [name, nic.network.type === 'nat' && !isLegacy ? buildOverlayConfig(nic, name) : buildNicConfig(nic, name)];
   });
   return toYaml({ version: 2, ethernets: Object.fromEntries(ethernets) });
 };
@@ -42,6 +47,20 @@ const buildNicConfig = ({ mac, address, network }: VmNic, name: string) => {
     ...nameservers,
   };
 };
+
+/**
+ * Repeats what DHCP and router advertisements provide, because guests differ in what they accept from those. Some ignore
+ * the MTU or the search domain, and some choose a random IPv6 address, which anti-spoofing blocks.
+ */
+const buildOverlayConfig = ({ mac, network }: VmNic, name: string) => ({
+  addresses: [`${getIpv6Address(getIpv6Cidr(network), mac)}/64`],
+  nameservers: { search: [getNetworkDomain(network.name), ...(network.searchDomains ?? [])] },
+  match: { macaddress: mac },
+  'set-name': name,
+  mtu: getOverlayMtu(network),
+  dhcp4: true,
+  'dhcp-identifier': 'mac',
+});
 
 /** Replaces the MACs that a user's configuration was written for with those of the NICs that are now in their slots. */
 export const replaceMacs = (

@@ -63,7 +63,9 @@ export const adaptSeedState = (state: SeedState, vm: Vm): SeedState => {
   const { networkConfig, macs, originId } = state;
   const network = networkConfig === null ? buildNetworkConfig(vm.nics) : replaceMacs(networkConfig, macs, vm.nics);
   const belongsToVm = state.vmId === vm.id;
-  if (belongsToVm && canonicalNetwork(state.network) === canonicalNetwork(network)) return state;
+  // An upgrade from 0.3.2 must not make cloud-init run again, so a seed without the overlay settings is still current.
+  const current = networkConfig === null ? [network, buildNetworkConfig(vm.nics, true)] : [network];
+  if (belongsToVm && current.map(canonicalNetwork).includes(canonicalNetwork(state.network))) return state;
   const networkHash = createHash('sha256').update(canonicalNetwork(network)).digest('hex').slice(0, 12);
   const hostname = belongsToVm ? state.hostname : vm.name;
   return { ...state, instanceId: `${originId}_${vm.id}_${networkHash}`, vmId: vm.id, hostname, network };

@@ -6,8 +6,9 @@
 import { randomBytes } from 'node:crypto';
 import { chmodSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { hasOverlayNic } from '@quorate/core/compute/network-backend';
 import { listRbdVolumes } from '@quorate/core/compute/rbd';
-import type { NetworkConfig, VmSpec } from '@quorate/core/compute/vm';
+import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
@@ -15,7 +16,7 @@ import { exec } from '@quorate/kit/exec';
 import { FILES } from './arguments';
 import { formatExitRecord, SYSTEMD_EXIT } from './exit-report';
 import { canChangeUser, confinementArguments, type GuestUsers, readGuestUsers } from './guest-users';
-import { detachedLauncher, type Helper, type Launcher, type LaunchOptions } from './launcher';
+import { detachedLauncher, type Helper, type Launcher, type LaunchOptions, type NetworkAccess } from './launcher';
 
 /** The timeout is long because a unit waits until the agent's own unit has started. */
 const START_TIMEOUT_MS = 120_000;
@@ -186,14 +187,13 @@ export const unitLauncher = (host: Host): Launcher => {
   const units = createUnits(host);
   return {
     users: host.users,
-    getNetworkTypes,
+    getNetworkAccess,
     helper: async (helper) => {
       const unit = buildHelperUnit(helper, host);
       try {
         return await units.start(unit);
       } catch (error) {
-        // Running VMs need their watchdog and their switch after the agent has stopped. Both exit when no VM needs
-        // them.
+        // Running VMs need their watchdog after the agent has stopped. It exits when no VM needs it.
         await (host.signal.aborted ? units.enqueue(unit) : units.remove(unit.name));
         throw error;
       }
@@ -243,22 +243,19 @@ const buildHelperUnit = (
 });
 
 /**
- * Only a VM in a NAT network or with an RBD volume opens IP sockets. A VM on a bridge needs the host's network namespace
- * to open its tap.
+ * Only a VM with user networking or an RBD volume opens IP sockets, with which a compromised QEMU could bypass the
+ * firewall. Any other VM with a NIC needs the host's network namespace to open its TAP device.
  */
-const getNetworkTypes = (spec: Pick<VmSpec, 'nics'> & Partial<VmSpec>): NetworkConfig['type'][] => {
-  const { nics } = spec;
-  if (listRbdVolumes(spec).length > 0) return ['bridge', 'nat'];
-  if (nics.length === 0) return [];
-  return nics.some(({ network }) => network.bridge === null) ? ['bridge', 'nat'] : ['bridge'];
+const getNetworkAccess = ({ spec, networkBackend }: Pick<LaunchOptions, 'spec' | 'networkBackend'>): NetworkAccess => {
+  if (listRbdVolumes(spec).length > 0 || (networkBackend === 'user' && hasOverlayNic(spec))) return 'ip';
+  return spec.nics.length === 0 ? 'none' : 'tap';
 };
 
-const networkProperties = (spec: VmSpec): readonly string[] => {
-  if (listRbdVolumes(spec).length > 0) return ['RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6'];
-  const types = getNetworkTypes(spec);
-  if (types.length === 0) return NO_NETWORK;
-  return [`RestrictAddressFamilies=${types.includes('nat') ? 'AF_UNIX AF_INET' : 'AF_UNIX'}`];
-};
+const NETWORK_PROPERTIES = {
+  none: NO_NETWORK,
+  tap: ['RestrictAddressFamilies=AF_UNIX'],
+  ip: ['RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6'],
+} satisfies Record<NetworkAccess, readonly string[]>;
 
 const resourceLimits = ({ cpus, memoryBytes, ...spec }: VmSpec): string[] => [
   `MemoryMax=${Math.ceil(memoryBytes * (1 + QEMU_OVERHEAD.memoryShare)) + QEMU_OVERHEAD.bytes + listRbdVolumes(spec).length * CEPH_CLIENT_BYTES}`,
@@ -268,10 +265,8 @@ const resourceLimits = ({ cpus, memoryBytes, ...spec }: VmSpec): string[] => [
   'IOWeight=100',
 ];
 
-const buildVmUnit = (
-  { spec, name, dir, command, disks, others }: LaunchOptions,
-  { version, unit, users }: Host,
-): Unit => {
+const buildVmUnit = (launch: LaunchOptions, { version, unit, users }: Host): Unit => {
+  const { spec, name, dir, command, disks, others } = launch;
   const ordered = others.filter(({ startOrder }) => startOrder !== spec.startOrder);
   return {
     name,
@@ -292,10 +287,11 @@ const buildVmUnit = (
         ...readWritePaths(disks),
         'DeviceAllow=/dev/kvm rw',
         'DeviceAllow=/dev/net/tun rw',
+        'DeviceAllow=/dev/vhost-net rw',
       ],
       // CAP_NET_BIND_SERVICE allows forwarding privileged ports. QEMU loses all capabilities when it changes its user.
       'CapabilityBoundingSet=CAP_SETUID CAP_SETGID CAP_NET_BIND_SERVICE',
-      ...networkProperties(spec),
+      ...NETWORK_PROPERTIES[getNetworkAccess(launch)],
       ...resourceLimits(spec),
       'ProtectProc=invisible',
       // The agent must be able to use the sockets that the VM's user creates. Other users cannot enter the directory.

@@ -1,9 +1,9 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ipv4ToNumber } from '@quorate/core/compute/network';
 import type { FilterUpdate } from '@quorate/core/compute/network-calls';
-import type { GuestFilter } from '@quorate/core/compute/network-rules';
+import { compileFilter } from '@quorate/core/compute/network-rules';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -14,10 +14,20 @@ const { signal } = new AbortController();
 const setUp = () => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-filter-'));
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
-  const read = (): GuestFilter => JSON.parse(readFileSync(join(dir, 'filter.json'), 'utf8'));
+  let compiled = compileFilter([], []);
+  const read = () => compiled;
+  const open = async () => {
+    const filter = await openFilter({ clock: systemClock, logger: silentLogger }, dir);
+    const compile = async (): Promise<void> => {
+      const current = await filter.read(signal);
+      compiled = compileFilter(current?.protectedEndpoints ?? [], current?.outboundRules ?? []);
+    };
+    await compile();
+    return { ...filter, update: (...args: Parameters<typeof filter.update>) => filter.update(...args).then(compile) };
+  };
   return {
     dir,
-    open: () => openFilter({ clock: systemClock, logger: silentLogger }, dir),
+    open,
     blocks: (address: string, port = 8_443) =>
       read().blocked.some(
         ({ ports, ranges }) =>
@@ -108,14 +118,12 @@ describe('openFilter', () => {
     expect(blocks('127.0.0.1')).toBe(true);
   });
 
-  it('keeps the current filter when the stored reports are corrupt', async () => {
+  it('has no filter while the stored reports are corrupt', async () => {
     const { dir, open, networksWithRules } = setUp();
-    await (await open()).update(createReport('a', { host: '198.51.100.201' }), signal);
     writeFileSync(join(dir, 'reports.json'), '{');
-    await (await open()).refresh(signal);
+    const filter = await open();
+    expect(await filter.read(signal)).toBeNull();
+    await filter.update(createReport('a', { host: '198.51.100.201' }), signal);
     expect(networksWithRules()).toEqual(['default']);
-    rmSync(join(dir, 'filter.json'));
-    await (await open()).refresh(signal);
-    expect(existsSync(join(dir, 'filter.json'))).toBe(false);
   });
 });

@@ -1,20 +1,17 @@
 /**
- * Maintains the file from which the switch learns which destinations guests may reach.
+ * Tracks which outside destinations guests may reach: the protected endpoints and the rules of each network.
  *
  * The replicas' reports are stored on disk, so the filter stays complete when the agent restarts without any replica.
  */
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { FilterUpdate } from '@quorate/core/compute/network-calls';
-import { compileFilter, type Endpoints, ProtectionSchema, RuleSetSchema } from '@quorate/core/compute/network-rules';
+import { type Endpoints, ProtectionSchema, RuleSetSchema } from '@quorate/core/compute/network-rules';
 import { createAddressHistory, isHostName } from '@quorate/host/address-history';
 import { localIpv4Networks } from '@quorate/host/local-addresses';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { createMutex } from '@quorate/kit/mutex';
 import { z } from 'zod';
 import type { AgentContext } from '../context';
-import { SWITCH_FILES } from './switch';
-import { writeForSwitch } from './switch-dir';
 
 const ReportsSchema = z.object({
   replicas: z.array(ProtectionSchema.extend({ replica: z.string() })),
@@ -30,27 +27,21 @@ const EVERYWHERE = '0.0.0.0/0';
  */
 const BEFORE_FIRST_REPORT: Endpoints = { service: 'cluster', hosts: [EVERYWHERE], ports: [2_379, 2_380, 8_080, 8_443] };
 
-/**
- * Loads the stored reports, and returns the functions that keep the filter file up to date.
- *
- * @param dir - The switch's directory. The switch rereads the filter whenever the agent contacts it.
- */
+/** Loads the reports that are stored in `dir`. */
 export const openFilter = async ({ clock, logger }: Pick<AgentContext, 'clock' | 'logger'>, dir: string) => {
   const reportsFile = join(dir, 'reports.json');
-  const filterFile = join(dir, SWITCH_FILES.filter);
   const lookUpAddresses = createAddressHistory(clock);
   const withLock = createMutex();
   let reports: Reports | null = null;
+  let isUnreadable = false;
   try {
     const text = await readFileIfExists(reportsFile);
     if (text !== null) reports = ReportsSchema.parse(JSON.parse(text));
-    else if (!existsSync(filterFile))
-      writeForSwitch(filterFile, JSON.stringify(compileFilter([BEFORE_FIRST_REPORT], [])));
   } catch (err) {
-    // The last filter stays in effect. Without a filter, the switch blocks all outbound traffic.
+    isUnreadable = true;
     logger.warn(
       { file: reportsFile, err },
-      'failed to update the network filter; waiting for a replica to send it again',
+      'failed to read the network filter; waiting for a replica to send it again',
     );
   }
 
@@ -66,8 +57,8 @@ export const openFilter = async ({ clock, logger }: Pick<AgentContext, 'clock' |
     return { ...endpoints, hosts };
   };
 
-  const refresh = async (signal: AbortSignal): Promise<void> => {
-    if (reports === null) return;
+  const read = async (signal: AbortSignal) => {
+    if (reports === null) return isUnreadable ? null : { protectedEndpoints: [BEFORE_FIRST_REPORT], outboundRules: [] };
     const { replicas, rules } = reports;
     const thisHost = {
       service: 'cluster',
@@ -77,18 +68,19 @@ export const openFilter = async ({ clock, logger }: Pick<AgentContext, 'clock' |
     const resolved = await Promise.all(
       replicas.flatMap(({ endpoints }) => endpoints).map((endpoints) => resolve(endpoints, signal)),
     );
-    const text = JSON.stringify(compileFilter([thisHost, ...resolved], rules.networks));
-    if (text !== (await readFileIfExists(filterFile))) writeForSwitch(filterFile, text);
+    return { protectedEndpoints: [thisHost, ...resolved], outboundRules: rules.networks };
   };
 
   return {
-    /** Picks up changes of this host's addresses and of DNS answers. */
-    refresh: (signal: AbortSignal): Promise<void> => withLock(() => refresh(signal), signal),
-    /** Stores a replica's report and rewrites the filter. */
+    /**
+     * Returns the filter with the current addresses of this host and of DNS names. Returns null if the stored reports
+     * were corrupt and no replica has sent a new report yet.
+     */
+    read,
+    /** Stores a replica's report. `read` returns the report even if it could not be written to disk. */
     update: (update: FilterUpdate, signal: AbortSignal): Promise<void> =>
       withLock(async () => {
         reports = mergeReport(reports, update);
-        await refresh(signal);
         await writeFileAtomic(reportsFile, JSON.stringify(reports));
       }, signal),
   };

@@ -1,12 +1,56 @@
-/** Helps replicas to choose a forwarded port on this node, and to tell users where to connect. */
+/** Checks forwarded ports, and helps replicas to choose a port on this node and to tell users where to connect. */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
+import { createServer } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { MAX_FORWARD_PORTS_LENGTH } from '@quorate/core/compute/node';
-import { type Forwarding, requireFreePort } from './nat';
+import type { Forward } from '@quorate/core/compute/vm';
+import type { Config } from '@quorate/core/config/schema';
+import { AppError } from '@quorate/core/errors/app-error';
 
 /** An address that is reserved for documentation (RFC 5737), so that only the default route leads to it. */
 const UNROUTED_ADDRESS = '192.0.2.1';
+
+/** The address on which forwarded ports listen, and the port ranges that may be forwarded. */
+export type Forwarding = Pick<Config['node'], 'forward_address' | 'forward_ports'>;
+
+/**
+ * Checks that a host port is allowed and free.
+ *
+ * @throws AppError `NODE_UNSCHEDULABLE` if the port cannot be forwarded.
+ */
+export const requireFreePort = async (
+  { protocol, hostPort }: Forward,
+  { forward_address: address, forward_ports: ports }: Forwarding,
+): Promise<void> => {
+  const ranges = ports.split(',').map((range) => range.split('-').map(Number));
+  // Without this limit, a VM could take the port of a host service that is temporarily down, and receive that service's
+  // requests.
+  if (!ranges.some(([first = 0, last = first]) => hostPort >= first && hostPort <= last))
+    throw new AppError('NODE_UNSCHEDULABLE', {
+      message: `this node does not allow forwarding port ${hostPort} (allowed ports: ${ports || 'none'})`,
+      hint: 'Choose an allowed port, or change node.forward_ports on the affected node.',
+    });
+  const probe =
+    protocol === 'tcp'
+      ? createServer((socket) => socket.destroy()).listen(hostPort, address)
+      : createSocket('udp4').bind(hostPort, address);
+  try {
+    await once(probe, 'listening');
+  } catch (cause) {
+    const reason =
+      (cause as NodeJS.ErrnoException).code === 'EADDRINUSE'
+        ? 'the port is in use by another process'
+        : `cannot listen on ${address}`;
+    throw new AppError('NODE_UNSCHEDULABLE', {
+      message: `cannot forward port ${hostPort}/${protocol} on this node: ${reason}`,
+      hint: 'Choose another port.',
+      cause,
+    });
+  } finally {
+    await new Promise((closed) => probe.close(() => closed(null)));
+  }
+};
 
 /** Returns the first of the TCP ports that this node can forward now, or null. */
 export const findFreePort = async (ports: readonly number[], forwarding: Forwarding): Promise<number | null> => {

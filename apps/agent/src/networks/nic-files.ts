@@ -1,22 +1,20 @@
 /** Stores one file for each VM that has a process, which lists what the VM's NICs are connected to. */
-import { readdir, rm } from 'node:fs/promises';
+import { renameSync, writeFileSync } from 'node:fs';
+import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { NetworkConfigSchema } from '@quorate/core/compute/vm';
+import { LocalPortSchema } from '@quorate/core/compute/network-state';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
-import { writeForSwitch } from './switch-dir';
 import { TapSchema } from './taps';
 
-const PlugSchema = z.looseObject({ vm: z.string(), sockets: z.object({ guest: z.string(), translator: z.string() }) });
 const VmNicsSchema = z.object({
-  /** The switch ports for NAT networks. */
-  plugs: z.array(PlugSchema),
-  /** The TAP devices on bridges. */
+  /** The ports on the switch of 0.3.2. That switch reads every file, and crashes if this field is missing. */
+  plugs: z.array(z.unknown()),
   taps: z.array(TapSchema),
-  /** The types of network that the sandbox of the VM's process allows. Absent if the process has no such sandbox. */
-  networkTypes: z.array(NetworkConfigSchema.shape.type).optional(),
+  /** The NICs that the network service connects or filters. */
+  ports: z.array(LocalPortSchema).default([]),
 });
-export type VmNics = z.infer<typeof VmNicsSchema>;
+type VmNics = z.infer<typeof VmNicsSchema>;
 export type NicFiles = Awaited<ReturnType<typeof openNicFiles>>;
 
 /** Opens the files. They are not flushed, because neither processes nor TAP devices survive a power failure. */
@@ -26,15 +24,20 @@ export const openNicFiles = async (dir: string) => {
   const read = async (id: string): Promise<void> => {
     nicsByVm.set(id, VmNicsSchema.parse(JSON.parse((await readFileIfExists(filePath(id))) ?? '')));
   };
+  await mkdir(dir, { recursive: true });
   const ids = (await readdir(dir)).flatMap((name) => /^(.+)\.json$/.exec(name)?.[1] ?? []);
   await Promise.all(ids.map((id) => read(id).catch(() => rm(filePath(id), { force: true }))));
+  const get = (id: string): VmNics => nicsByVm.get(id) ?? { plugs: [], taps: [], ports: [] };
   return {
-    get: (id: string) => nicsByVm.get(id),
+    get,
     hasPlugs: () => [...nicsByVm.values()].some(({ plugs }) => plugs.length > 0),
-    plugs: () => [...nicsByVm.values()].flatMap(({ plugs }) => plugs),
     taps: () => [...nicsByVm.values()].flatMap(({ taps }) => taps),
-    put: (id: string, nics: VmNics): void => {
-      writeForSwitch(filePath(id), JSON.stringify(nics));
+    ports: () => [...nicsByVm.values()].flatMap(({ ports }) => ports),
+    /** Atomically replaces some of the lists in a VM's file. */
+    update: (id: string, changes: Partial<VmNics>): void => {
+      const nics = { ...get(id), ...changes };
+      writeFileSync(`${filePath(id)}.new`, JSON.stringify(nics));
+      renameSync(`${filePath(id)}.new`, filePath(id));
       nicsByVm.set(id, nics);
     },
     forget: (id: string) => nicsByVm.delete(id),

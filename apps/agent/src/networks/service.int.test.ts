@@ -1,42 +1,34 @@
-/** Tests NAT and bridge networks with two real Linux guests. The tests share the guests and must run in order. */
+/**
+ * Tests user networking and bridges with two real Linux guests. The tests share the guests and must run in order. The
+ * drill `vm-nics` covers overlay networks.
+ */
 // @module-tag extended
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import {
-  chmodSync,
-  copyFileSync,
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { copyFileSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import { networkCalls } from '@quorate/core/compute/network-calls';
-import type { NetworkRules } from '@quorate/core/compute/network-rules';
 import { seedCalls } from '@quorate/core/compute/seed-calls';
 import type { Forward, VmNic, VmSpec, Volume } from '@quorate/core/compute/vm';
 import { vmCalls, vmStreams } from '@quorate/core/compute/vm-calls';
 import { testPath } from '@quorate/etcd/testing/etcd-binary';
-import { FILES } from '@quorate/qemu/arguments';
 import type { Launcher } from '@quorate/qemu/launcher';
-import { connectSocket } from '@quorate/qemu/sockets';
 import { createTestLauncher, installedQemu } from '@quorate/qemu/testing/installed';
 import { encrypt } from 'unixcrypt';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createCephConnections } from '../pools/rbd/connections';
 import { createRbdFencing } from '../pools/rbd/fencing';
 import { startSeedService } from '../seeds';
 import { linkInMemory } from '../testing/link-in-memory';
-import { attachConsole, findQemusUnder, killQemusUnder, signal } from '../testing/test-node';
-import { startVmService } from '../vms/service';
+import { attachConsole, killQemusUnder, signal, withoutNetworkService } from '../testing/test-node';
+import { startVmService, type VmService } from '../vms/service';
 import { startNetworkService } from './service';
 
 const IMAGE = join(import.meta.dirname, '../../../../.quorate/tools/tiny-linux.qcow2');
@@ -47,16 +39,7 @@ const hasNamespaces =
   spawnSync('unshare', [...UNSHARE, 'ip', 'tuntap', 'add', 'dev', 'trial', 'mode', 'tap'], { env: { PATH } }).status ===
   0;
 const FORWARD_ADDRESS = '127.0.172.1';
-/** Addresses in the network namespace. */
-const REPLICA = '192.0.2.10';
-const OTHER_HOST = '192.0.2.11';
-/** Runs in the network namespace. It answers HTTP requests and prints the port of each datagram. */
-const LISTENER = `for (const port of [8080, 8443, 9000, 9001]) {
-  require('http').createServer((_, response) => response.end()).listen(port);
-  require('dgram').createSocket('udp4').on('message', () => console.log('datagram', port)).bind(port);
-}
-process.stdin.resume().on('end', process.exit);
-setImmediate(() => console.log('listening'));`;
+const TCG = { accel: 'tcg' } as const;
 const PASSWORD = 'pässword';
 
 const { range: _, ...NAT } = DEFAULT_NETWORK;
@@ -97,7 +80,6 @@ describe.skipIf(installedQemu === null || !existsSync(IMAGE))('guest networking'
   let agent: Awaited<ReturnType<typeof openAgent>>;
   let web: ReturnType<typeof attachConsole> | undefined;
   let db: ReturnType<typeof attachConsole> | undefined;
-  const switchPids: number[] = [];
   const received: string[] = [];
   const hostServer = createServer((request, response) => response.end(`host ${received.push(request.url ?? '')}`));
   const udpServer = createSocket('udp4').on('message', (message) => received.push(String(message)));
@@ -113,11 +95,6 @@ describe.skipIf(installedQemu === null || !existsSync(IMAGE))('guest networking'
         detached.launch(
           launch.spec.id === DB.id ? { ...launch, command: [...enterNamespace, ...launch.command] } : launch,
         ),
-      helper: async (helper) => {
-        const pid = await detached.helper(helper);
-        switchPids.push(pid);
-        return pid;
-      },
     };
     const createVolume = (volume: Volume, fill: (path: string) => Promise<void>) => fill(getPath(volume));
     const seeds = await startSeedService(link.context, {
@@ -125,10 +102,11 @@ describe.skipIf(installedQemu === null || !existsSync(IMAGE))('guest networking'
       pools: { create: createVolume, replace: createVolume, getPath },
     });
     const networks = await startNetworkService(link.context, {
-      forwarding: { forward_address: FORWARD_ADDRESS, forward_ports: '80,18000-18099' },
+      ...withoutNetworkService({ forward_address: FORWARD_ADDRESS, forward_ports: '80,18000-18099' }),
+      listRunningVms: () => vms.listRunning(),
       launcher,
     });
-    await startVmService(link.context, {
+    const vms: VmService = await startVmService(link.context, {
       qemu: installedQemu,
       getPath,
       createVolume: async () => undefined,
@@ -209,7 +187,6 @@ describe.skipIf(installedQemu === null || !existsSync(IMAGE))('guest networking'
   afterAll(async () => {
     await agent?.close();
     killQemusUnder(dir);
-    for (const pid of switchPids.slice(-1)) if (existsSync(`/proc/${pid}`)) process.kill(pid, 'SIGKILL');
     namespaceHolder?.kill();
     hostServer.close();
     udpServer.close();
@@ -224,137 +201,67 @@ describe.skipIf(installedQemu === null || !existsSync(IMAGE))('guest networking'
     await signIn(web, 'root', '# ');
   });
 
-  it('lets guests reach each other, and forwards a host port to a guest', async () => {
+  it('forwards a host port to a guest, and opens tunnels to the guest', async () => {
     await web?.type('echo served-by-$(hostname) >/tmp/index.html; httpd -h /tmp; echo up-$?\n', 'up-0');
-    await db?.type('wget -qO- 10.92.3.7\n', 'served-by-web');
     expect(await fetchForwardedPage()).toBe('served-by-web\n');
-    await expect.poll(async () => (await agent.networks.counters(WEB)).sentBytes).toBeGreaterThan(1_000);
+    const fetchThroughTunnel = async () => {
+      const input = { id: WEB.id, port: 80 };
+      const tunnel = await agent.links.open({ node: agent.node, stream: vmStreams.tunnel }, input, signal);
+      return text(tunnel.end('GET / HTTP/1.0\r\n\r\n'));
+    };
+    for (const page of await Promise.all(Array.from({ length: 5 }, fetchThroughTunnel)))
+      expect(page).toContain('served-by-web');
   });
 
   const externalInterface = Object.values(networkInterfaces()).flatMap(
     (all) => all?.filter(({ family, internal }) => family === 'IPv4' && !internal) ?? [],
   )[0];
-  it.skipIf(externalInterface === undefined)('lets a guest reach an external address', async () => {
-    await web?.type(
-      `wget -qO- ${externalInterface?.address}:${(hostServer.address() as AddressInfo).port}/outside\n`,
-      'host 1',
-    );
-    expect(received.splice(0)).toEqual(['/outside']);
-  });
-
-  it("blocks access to the host's loopback interface, even for root in the guest", async () => {
+  it('blocks access to the host, even for root in the guest', async () => {
     const tcp = (hostServer.address() as AddressInfo).port;
     const udp = udpServer.address().port;
     await web?.type(
       'ip address flush dev lo; ip link set lo down; sysctl -w net.ipv4.conf.all.route_localnet=1\n',
       'route_localnet = 1',
     );
-    await web?.type('ip route add 10.92.9.9 via 10.92.0.1; ip route get 127.0.0.1\n', '127.0.0.1 via 10.92.0.1');
+    await web?.type('ip route add default via 10.92.0.1; ip route get 127.0.0.1\n', '127.0.0.1 via 10.92.0.1');
     const attempts = `timeout 2 wget -qO- $to:${tcp}/$to & timeout 2 tftp -g -r $to -l /dev/null $to ${udp} &`;
     await web?.type(
-      `(for to in 127.0.0.1 10.92.0.1 10.92.0.2 10.92.9.9; do ${attempts} done; wait); echo tried-$?\n`,
+      `(for to in 127.0.0.1 10.92.0.1 10.92.0.2 ${externalInterface?.address ?? ''}; do ${attempts} done; wait); echo tried-$?\n`,
       'tried-0',
     );
     expect(received).toEqual([]);
   });
 
-  it('keeps guests connected without an agent, and restarts a switch that was killed', async () => {
+  it('keeps guests connected without an agent', async () => {
     await agent.close();
     expect(await fetchForwardedPage()).toBe('served-by-web\n');
     agent = await openAgent();
-    await agent.networks.counters(WEB);
-    expect(switchPids).toHaveLength(1);
-    process.kill(switchPids[0] ?? Number.NaN, 'SIGKILL');
-    await expect.poll(() => agent.networks.counters(WEB).then(() => switchPids.length)).toBe(2);
-    expect(await fetchForwardedPage()).toBe('served-by-web\n');
   });
 
-  it.skipIf(process.getuid?.() !== 0)('runs the switch and QEMU as unprivileged users', () => {
-    const readUid = (pid: number) =>
-      /^Uid:\s+(\d+)\s+\1\s+\1\s+\1$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1];
-    const uids = [...switchPids.slice(-1), ...findQemusUnder(dir)].map(readUid);
-    expect(uids).toEqual(Array(3).fill(expect.stringMatching(/^[1-9]/)));
+  it('does not start a VM whose rules it cannot enforce', async () => {
+    const connect = (nic: VmNic) => agent.networks.connect({ ...DB, id: randomUUID(), nics: [nic] }, TCG, signal);
+    await expect(connect({ ...ON_BRIDGE, antiSpoofing: true })).rejects.toThrow('this node has no network service');
+    const nic = { network: NAT, mac: '52:54:00:00:00:14', address: '10.92.0.4', forwards: [] };
+    const overlay = {
+      ...{ ...NAT, vni: 1, ipv6Cidr: 'fd00::/64', mtu: 1_370, domain: 'default.internal' },
+      ...{ upstreamDns: [], searchDomains: [], nodeIndexes: [1], members: [], balancers: [] },
+      groups: [{ id: 'closed', inbound: [], outbound: null, members: [nic.mac] }],
+    };
+    const version = { clusterId: 'c1', generation: 1, revision: '1' };
+    const patch = [{ path: [], set: { ...version, nodeIndex: 1, peers: [], overlays: [overlay], bridgeGroups: [] } }];
+    await agent.links.call(agent.to(networkCalls.state), { replica: 'a', baseRevision: null, patch }, { signal });
+    await expect(connect(nic)).rejects.toThrow('cannot enforce the security groups of VM db');
   });
-
-  it.skipIf(!hasNamespaces)(
-    'lets a guest reach a protected port only when a rule allows it, also after an upgrade and without an agent',
-    async () => {
-      for (const line of ['link set lo up', `address add ${REPLICA} dev lo`, `address add ${OTHER_HOST} dev lo`])
-        ip(line);
-      const listener = spawn(enterNamespace[0] ?? '', [...enterNamespace.slice(1), process.execPath, '-e', LISTENER]);
-      onTestFinished(() => void listener.kill());
-      let printed = '';
-      listener.stdout.on('data', (chunk) => (printed += chunk));
-      await expect.poll(() => printed).toContain('listening');
-      const targets = [`${REPLICA}:8080`, `${REPLICA}:8443`, `${REPLICA}:9000`, `${OTHER_HOST}:8080`];
-      /**
-       * Makes the guest try all targets. The `allowed` targets get a much longer timeout, so that a slow host is not
-       * mistaken for the filter.
-       */
-      const expectReachable = async (allowed: readonly string[]) => {
-        const serial = await connectSocket(join(dir, 'machines', DB.id, FILES.serial));
-        const terminal = attachConsole(serial);
-        for (const target of targets) {
-          const isAllowed = allowed.includes(target);
-          await terminal.type(
-            `timeout ${isAllowed ? 40 : 2} wget -qO- ${target} && echo $?-open || echo 0-$((1))-closed\n`,
-            isAllowed ? '0-open' : '0-1-closed',
-          );
-        }
-        serial.destroy();
-      };
-      const send = async (rules: NetworkRules) => {
-        const endpoints = [
-          { service: 'cluster', hosts: [REPLICA], ports: [8_080, 8_443] },
-          { service: 'api', hosts: [REPLICA], ports: [8_080] },
-          { service: 'object-store', hosts: [REPLICA], ports: [9_000] },
-        ];
-        const ruleSet = { clusterId: 'c1', generation: 1, revision: '1', networks: [{ network: NAT.name, ...rules }] };
-        const update = {
-          replica: 'a',
-          members: ['a'],
-          protection: { ports: [8_080, 8_443], endpoints },
-          rules: ruleSet,
-        };
-        await agent.links.call(agent.to(networkCalls.filter), update, { signal });
-      };
-
-      // Simulate the state that version 0.3.2 leaves: another switch program, private files, no socket links and no
-      // filter.
-      await agent.close();
-      const networks = join(dir, 'networks');
-      for (const name of ['ports', 'filter.json']) rmSync(join(networks, name), { recursive: true });
-      writeFileSync(join(networks, 'switch.mjs'), 'an older program');
-      for (const path of ['', 'cards', `cards/${DB.id}.json`]) chmodSync(join(networks, path), 0o700);
-      agent = await openAgent();
-      await agent.networks.counters(DB);
-      await expectReachable([`${REPLICA}:9000`]);
-
-      await send({ allow: [], deny: [] });
-      await agent.close();
-      await expectReachable([`${OTHER_HOST}:8080`]);
-      agent = await openAgent();
-      await send({ allow: ['api', 'object-store'], deny: [OTHER_HOST] });
-      await expectReachable([`${REPLICA}:8080`, `${REPLICA}:9000`]);
-
-      await (await agent.openConsole(DB)).type(
-        `for port in 8443 9001; do timeout 2 tftp -g -r x -l /dev/null ${REPLICA} $port; done; echo sent-$((1))\n`,
-        'sent-1',
-      );
-      await expect.poll(() => printed).toContain('datagram 9001');
-      expect(printed).not.toContain('datagram 8443');
-    },
-  );
 
   it('reports which port cannot be forwarded', async () => {
-    await expect(agent.networks.connect({ ...WEB, id: randomUUID() }, { dir }, signal)).rejects.toThrow(
+    await expect(agent.networks.connect({ ...WEB, id: randomUUID() }, TCG, signal)).rejects.toThrow(
       'cannot forward port 18081/tcp on this node',
     );
     const nics = WEB.nics.map((nic) => ({
       ...nic,
       forwards: [{ protocol: 'tcp', hostPort: 2_380, guestPort: 80 } as const],
     }));
-    await expect(agent.networks.connect({ ...WEB, id: randomUUID(), nics }, { dir }, signal)).rejects.toThrow(
+    await expect(agent.networks.connect({ ...WEB, id: randomUUID(), nics }, TCG, signal)).rejects.toThrow(
       'does not allow forwarding port 2380',
     );
   });
@@ -377,18 +284,18 @@ describe.skipIf(installedQemu === null || !existsSync(IMAGE))('guest networking'
       expect(ip('link show')).not.toContain(stray);
       expect(ip('link show')).toContain('foreign');
       await (await agent.openConsole(DB)).type('ping -c 1 -w 30 192.168.7.1\n', '1 packets received');
+      await expect.poll(async () => (await agent.networks.counters(DB)).sentBytes).toBeGreaterThan(0);
       const onMissingBridge = {
         ...DB,
         id: randomUUID(),
         nics: [{ ...ON_BRIDGE, network: { ...OFFICE, bridge: 'br1' } }],
       };
-      await expect(agent.networks.connect(onMissingBridge, { dir }, signal)).rejects.toThrow(
-        'bridge br1 does not exist',
-      );
+      await expect(agent.networks.connect(onMissingBridge, TCG, signal)).rejects.toThrow('bridge br1 does not exist');
+      await agent.networks.release(onMissingBridge);
     },
   );
 
-  it('leaves no TAP device, NIC file or switch behind after the guests shut down', async () => {
+  it('leaves no TAP device or NIC file behind after the guests shut down', async () => {
     await Promise.all(
       [WEB, DB].map(({ id }) =>
         agent.links.call(agent.to(vmCalls.stop), { id, fence: '1', waitMs: 60_000, isForced: false }, { signal }),
@@ -396,8 +303,5 @@ describe.skipIf(installedQemu === null || !existsSync(IMAGE))('guest networking'
     );
     await expect.poll(() => readdirSync(join(dir, 'networks/cards'))).toEqual([]);
     if (hasNamespaces) expect(ip('link show')).not.toContain(': qt');
-    await agent.close();
-    await expect.poll(() => existsSync(`/proc/${switchPids.at(-1)}/cwd`)).toBe(false);
-    expect(readFileSync(join(dir, 'networks/switch.log'), 'utf8')).toBe('');
   });
 });

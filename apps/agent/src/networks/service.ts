@@ -1,169 +1,213 @@
 /**
- * Connects this node's VMs to their networks. This service manages the virtual switch of the NAT networks, the TAP
- * devices on bridges, and one file per VM that lists the VM's NICs. The agent never forwards frames itself, so guests
- * stay connected when the agent dies.
+ * Connects this node's VMs to overlay networks and host bridges. The kernel forwards the guests' traffic, so guests stay
+ * connected when the agent dies. See DESIGN.md.
  */
-import { existsSync, rmSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { Capability } from '@quorate/core/compute/capabilities';
+import { hasOverlayNic, type NetworkBackend, type TrackedConnections } from '@quorate/core/compute/network-backend';
 import { networkCalls } from '@quorate/core/compute/network-calls';
 import type { VmSpec } from '@quorate/core/compute/vm';
+import { vmStreams } from '@quorate/core/compute/vm-calls';
+import type { Config } from '@quorate/core/config/schema';
 import { withTimeout } from '@quorate/kit/abort';
-import { createMutex } from '@quorate/kit/mutex';
+import type { Counters } from '@quorate/network/protocol';
 import { nicDeviceOption } from '@quorate/qemu/hardware/command-line';
 import type { Launcher } from '@quorate/qemu/launcher';
 import type { AgentContext } from '../context';
-import { openFilter } from './filter';
-import { findFreePort } from './forward-ports';
-import { createNicHotPlug } from './hot-plug';
-import { createSwitchSupervisor, type Forwarding, requireFreePort, requireNatSupport } from './nat';
-import { openNicFiles, type VmNics } from './nic-files';
-import { listSlottedNics, planNic, toNetdevOption } from './nic-plan';
-import { SWITCH_FILES } from './switch';
-import { linkSockets, prepareSwitchDir } from './switch-dir';
+import { createGuestDialer } from './dial';
+import { type Forwarding, findFreePort } from './forward-ports';
+import { createNicHotPlug, type RunningVm } from './hot-plug';
+import { createLegacySwitch } from './legacy-switch';
+import { createNicAttachments, type NicAttachments } from './nic-attachments';
+import { type NicFiles, openNicFiles } from './nic-files';
+import { listSlottedNics, toNetdevOption } from './nic-plan';
+import type { ServiceLocation } from './service-location';
+import { SERVICE_HINT, type ServiceSync, type SyncContext, startServiceSync } from './service-sync';
 import { createNetworkToolRunner, createTapManager } from './taps';
 
-type NetworkContext = Pick<AgentContext, 'clock' | 'closer' | 'dir' | 'handle' | 'logger' | 'searchPath' | 'signal'>;
+type NetworkContext = SyncContext & Pick<AgentContext, 'dir' | 'getHost' | 'searchPath' | 'serve'>;
 type NetworkOptions = {
-  readonly qemuVersion?: string | undefined;
-  readonly forwarding: Forwarding;
-  readonly launcher: Pick<Launcher, 'helper' | 'users' | 'getNetworkTypes'>;
+  readonly config: Forwarding & Pick<Config['node'], 'network'>;
+  readonly location: ServiceLocation;
+  readonly launcher: Pick<Launcher, 'helper' | 'users'>;
+  /** Called only for a replica's request, and therefore after the VM service has started. */
+  readonly listRunningVms: () => readonly RunningVm[];
 };
-
-type Counters = { readonly receivedBytes: number; readonly sentBytes: number };
+type Parts = {
+  readonly nicFiles: NicFiles;
+  readonly sync: ServiceSync;
+  readonly attachments: NicAttachments;
+  readonly legacySwitch: ReturnType<typeof createLegacySwitch>;
+};
+export type NetworkService = Awaited<ReturnType<typeof startNetworkService>>;
 
 /** All VMs are sampled at about the same time, so one reading of the counters is reused for this long. */
 const COUNTERS_CACHE_MS = 1_000;
+/** The limit for calls that a paused guest or a metric sample waits for. */
+const CALL_TIMEOUT_MS = 5_000;
+/** The entries of all NICs must fit into one message to a replica. */
+const MAX_CONNECTION_BYTES_PER_VM = 4 * 2 ** 20;
 
-/** How often the agent checks whether a starting QEMU has created its sockets. */
-const SOCKET_POLL_MS = 25;
-
-/** Returns what a VM's NICs need on the host, and their QEMU arguments. */
-const planNics = (spec: VmSpec, options: Parameters<typeof planNic>[2], launcher: NetworkOptions['launcher']) => {
-  const planned = listSlottedNics(spec).map((nic) => ({ ...planNic(spec, nic, options), nic }));
-  const nics: VmNics = {
-    plugs: planned.flatMap(({ plug }) => plug ?? []),
-    taps: planned.flatMap(({ tap }) => tap ?? []),
-    networkTypes: launcher.getNetworkTypes?.(spec),
-  };
-  const args = planned.flatMap(({ listeners, netdevs, nic }) => [
-    ...[...listeners, ...netdevs].flatMap(toNetdevOption),
-    ...nicDeviceOption(spec, nic, nic.slot),
-  ]);
-  return { nics, args };
-};
-
-/** Starts the network service, and reconnects the NICs of the VMs that are already running. */
-export const startNetworkService = async (
-  context: NetworkContext,
-  { qemuVersion, forwarding, launcher }: NetworkOptions,
-) => {
-  const { clock, logger, signal } = context;
+/** Starts the agent's side of VM networking. */
+export const startNetworkService = async (context: NetworkContext, options: NetworkOptions) => {
+  const { config, location, launcher, listRunningVms } = options;
+  const { socketPath, commandPrefix } = location;
+  const backend = (socketPath === null ? 'user' : 'overlay') as NetworkBackend;
   const dir = join(context.dir, 'networks');
-  prepareSwitchDir(dir);
-  const nicFiles = await openNicFiles(join(dir, SWITCH_FILES.cards));
-  const supervisor = createSwitchSupervisor({ clock, logger, dir }, launcher);
-  const taps = createTapManager(context.dir, createNetworkToolRunner(context.searchPath));
-  const filter = await openFilter(context, dir);
-  const withLock = createMutex();
-  const reconcileTaps = () => withLock(() => taps.reconcile(nicFiles.taps(), signal), signal);
-  const warn = (err: unknown): null => {
-    if (!signal.aborted) logger.warn({ err }, 'failed to reconcile the VM networks');
-    return null;
-  };
+  const nicFiles = await openNicFiles(join(dir, 'cards'));
+  const runTool = createNetworkToolRunner(context.searchPath, commandPrefix);
+  const taps = createTapManager(context.dir, runTool, commandPrefix.length > 0 ? 0 : undefined);
+  const sync = await startServiceSync(context, { dir, config, socketPath, listPorts: nicFiles.ports });
+  const attachments = createNicAttachments({ clock: context.clock, forwarding: config, nicFiles, taps, sync });
+  const parts = { nicFiles, sync, attachments, legacySwitch: createLegacySwitch(dir, launcher) };
+  const dial = createGuestDialer({ clock: context.clock, runTool, listRunningVms, nicFiles, sync });
 
-  const syncSwitch = async () => {
-    // A full disk must not keep the switch from starting for the VMs that are already linked.
-    await filter.refresh(signal).catch(warn);
-    await (async () => linkSockets(dir, nicFiles.plugs()))().catch(warn);
-    return supervisor.ensureRunning(signal);
-  };
-  /**
-   * Connects a VM to the switch once QEMU has created its sockets. Stops waiting when the VM's NICs are released or
-   * replaced.
-   */
-  const syncSwitchWhenListening = async (id: string, nics: VmNics): Promise<void> => {
-    await supervisor.ensureRunning(signal);
-    const isListening = () =>
-      nics.plugs.every(({ sockets }) => Object.values(sockets).every((socket) => existsSync(socket)));
-    while (nicFiles.get(id) === nics && !isListening()) await clock.sleep(SOCKET_POLL_MS, signal);
-    if (nicFiles.get(id) === nics) await syncSwitch();
-  };
-
-  /**
-   * Reads the traffic counters. This also restarts a switch that was killed, and reattaches a TAP device that lost its
-   * bridge.
-   */
-  const reconcile = () =>
-    Promise.all([
-      nicFiles.hasPlugs() ? syncSwitch().catch(warn) : null,
-      nicFiles.taps().length > 0 ? reconcileTaps().catch(warn) : null,
-    ]);
-  let lastReading = { atMs: clock.monotonic(), result: reconcile() };
-
-  context.handle(networkCalls.findFreePort, async ({ ports }) => ({ port: await findFreePort(ports, forwarding) }));
+  context.handle(networkCalls.findFreePort, async ({ ports }) => ({ port: await findFreePort(ports, config) }));
   context.handle(networkCalls.bridges, (_, call) => taps.bridges(call.signal));
-  context.handle(networkCalls.filter, async (update, call) => {
-    await filter.update(update, call.signal);
-    if (nicFiles.hasPlugs()) await supervisor.reload(call.signal);
-    return {};
-  });
-  context.closer.push('unused virtual switch', async () => {
-    if (!nicFiles.hasPlugs()) await supervisor.stop(withTimeout(undefined, 2_000));
-  });
-
-  /** Removes a VM's NICs after its process has exited. */
-  const release = async ({ id }: Pick<VmSpec, 'id'>): Promise<void> => {
-    const previous = nicFiles.get(id);
-    // Remove the TAP devices before the file. If the agent dies in between, the file still records that they exist.
-    nicFiles.forget(id);
-    if (previous?.taps.length) await reconcileTaps().catch(warn);
-    await nicFiles.remove(id);
-    if (!previous?.plugs.length) return;
-    linkSockets(dir, nicFiles.plugs());
-    await supervisor.reload(signal).catch(warn);
-  };
+  context.handle(networkCalls.report, () => buildReport(context, sync, { ...options, backend }));
+  context.serve(vmStreams.tunnel, ({ id, port }, signal) => dial({ vmId: id, port }, signal));
 
   return {
-    /**
-     * Prepares a VM's NICs, and returns the arguments for a QEMU that runs in `dir`. On failure, throws
-     * `NODE_UNSCHEDULABLE` and leaves nothing behind.
-     */
-    connect: async (spec: VmSpec, { dir: runDir }: { readonly dir: string }, startSignal: AbortSignal) => {
-      requireNatSupport(spec, qemuVersion);
-      for (const forward of spec.nics.flatMap(({ forwards }) => forwards)) await requireFreePort(forward, forwarding);
-      const options = { dir: runDir, forwardAddress: forwarding.forward_address, tapName: taps.tapName };
-      const { nics, args } = planNics(spec, options, launcher);
-      // A QEMU that was killed leaves its sockets behind.
-      for (const socket of nics.plugs.flatMap(({ sockets }) => Object.values(sockets))) rmSync(socket, { force: true });
-      if (spec.nics.length > 0) nicFiles.put(spec.id, nics);
-      try {
-        if (nics.taps.length > 0) await withLock(() => taps.create(nics.taps, startSignal), startSignal);
-      } catch (error) {
-        await release(spec);
-        throw error;
-      }
-      // The start does not wait for this, because a guest takes longer to send its first frame, and retransmits lost
-      // frames.
-      if (nics.plugs.length > 0) setImmediate(() => void syncSwitchWhenListening(spec.id, nics).catch(warn));
+    /** The backend of the processes that this agent starts. */
+    backend,
+    getCapabilities: (): Capability[] => {
+      const status = sync.getLastStatus();
+      if (status === null || status.mode === 'user') return [];
+      return status.canFilter ? ['overlay', 'firewall'] : ['overlay'];
+    },
+    /** Throws `NODE_UNSCHEDULABLE` if the node cannot start a VM in an overlay network now. */
+    requireOverlays: async (signal: AbortSignal): Promise<void> => {
+      if (backend === 'overlay') await sync.requireService(signal);
+    },
+    /** Prepares a VM's NICs, and returns their QEMU arguments. Throws `NODE_UNSCHEDULABLE`. Always call `release` later. */
+    connect: async (spec: VmSpec, { accel }: { readonly accel: 'kvm' | 'tcg' }, signal: AbortSignal) => {
+      const vm = { spec, networkBackend: backend, signal };
+      const nics = listSlottedNics(spec);
+      await attachments.prepare(vm, nics);
+      const hasVhost = accel === 'kvm' && (await canOpenVhost());
+      const args = nics.flatMap((nic) => [
+        ...attachments.plan(vm, nic, hasVhost).netdevs.flatMap(toNetdevOption),
+        ...nicDeviceOption(spec, nic, nic.slot),
+      ]);
       return { args };
     },
-    release,
-    hotPlug: createNicHotPlug({
-      ...{ switchDir: dir, qemuVersion, forwarding, launcher, nicFiles, taps },
-      ...{ withTapLock: withLock, reconcileTaps, syncSwitch },
-    }),
-    /** Returns the traffic totals of all NICs of a VM. */
+    /** Connects a started QEMU to its overlay networks. The guest must not run unless this succeeds. */
+    activate: (run: Pick<RunningVm, 'spec' | 'networkBackend'>, signal: AbortSignal): Promise<void> =>
+      attachments.activate({ ...run, signal }, listSlottedNics(run.spec)),
+    hotPlug: createNicHotPlug({ forwarding: config, launcher, attachments }),
+    ...createMaintenance(context, parts),
+    ...createConnectionTransfer(context, parts),
+  };
+};
+
+/** Opening the device loads its kernel module. */
+const canOpenVhost = async (): Promise<boolean> => {
+  const device = await open('/dev/vhost-net', 'r+').catch(() => null);
+  await device?.close();
+  return device !== null;
+};
+
+const buildReport = async (
+  context: NetworkContext,
+  sync: ServiceSync,
+  { backend, ...options }: NetworkOptions & { readonly backend: NetworkBackend },
+) => {
+  const { address, port, allow_fallback: isFallbackAllowed } = options.config.network;
+  const vmsNeedingRestart = options
+    .listRunningVms()
+    .filter(({ spec, networkBackend }) => hasOverlayNic(spec) && networkBackend !== backend)
+    .map(({ spec }) => spec.name);
+  const common = { identity: null, isFallbackAllowed, vmsNeedingRestart };
+  if (backend === 'user') return { ...common, mode: backend, missing: ['the network service'] };
+  const status = await sync.readStatus();
+  if (status === null)
+    return { ...common, mode: 'kernel' as const, serviceError: `The service is not running. ${SERVICE_HINT}` };
+  const { publicKey, failures, mode, missing } = status;
+  // Such a node does not fall back to user networking, so this is an error even if a fallback is allowed.
+  if (mode === 'user')
+    return { ...common, mode, missing, serviceError: `The service lacks ${missing.join(', ')}. ${SERVICE_HINT}` };
+  const host = address || context.getHost();
+  const identity = host ? { publicKey, endpoint: { host, port } } : null;
+  return { ...common, ...status, identity, failures: failures.map(({ message }) => message) };
+};
+
+const createMaintenance = ({ clock, logger, signal }: NetworkContext, parts: Parts) => {
+  const { nicFiles, sync, attachments, legacySwitch } = parts;
+  const warn = (err: unknown): [] => {
+    if (!signal.aborted) logger.warn({ err }, 'failed to reconcile the VM networks');
+    return [];
+  };
+  /** Reads the counters by TAP device or, on the old switch, by VM ID. This also reattaches devices to their bridges. */
+  const readCounters = async (): Promise<(readonly [string, Counters])[]> => {
+    const [onSwitch, onBridges, onOverlays] = await Promise.all([
+      nicFiles.hasPlugs() ? legacySwitch.reconcile().catch(warn) : [],
+      nicFiles.taps().some(({ bridge }) => bridge !== null) ? attachments.reconcileTaps(signal).catch(warn) : [],
+      sync.call('counters', null, withTimeout(signal, CALL_TIMEOUT_MS)).catch(() => lastOnOverlays),
+    ]);
+    // Totals must not drop to zero while the service restarts.
+    lastOnOverlays = onOverlays;
+    return [
+      ...onSwitch.map((port) => [port.vm, port] as const),
+      ...onBridges.map((tap) => [tap.name, tap] as const),
+      ...Object.entries(onOverlays),
+    ];
+  };
+  let lastOnOverlays: Record<string, Counters> = {};
+  let reading: { readonly atMs: number; readonly result: ReturnType<typeof readCounters> } | undefined;
+
+  return {
+    /** Removes a VM's NICs after its process has exited or has failed to start. */
+    release: async ({ id }: VmSpec): Promise<void> => {
+      const { plugs, ports, taps } = nicFiles.get(id);
+      // Remove the TAP devices before the file. If the agent dies in between, the file still records that they exist.
+      nicFiles.forget(id);
+      if (taps.length > 0) await attachments.reconcileTaps(signal).catch(warn);
+      await nicFiles.remove(id);
+      if (ports.length > 0) await sync.tryApply();
+      if (plugs.length > 0 && !nicFiles.hasPlugs()) await legacySwitch.remove();
+    },
+    /** Returns the traffic totals of all NICs of a VM. User networking has no counters. */
     counters: async ({ id }: Pick<VmSpec, 'id'>): Promise<Counters> => {
-      if (clock.monotonic() - lastReading.atMs > COUNTERS_CACHE_MS)
-        lastReading = { atMs: clock.monotonic(), result: reconcile() };
-      const [switchStatus, tapCounters] = await lastReading.result;
-      const names = nicFiles.get(id)?.taps.map(({ name }) => name) ?? [];
-      const nics = [
-        ...(switchStatus?.ports ?? []).filter(({ vm }) => vm === id),
-        ...(tapCounters ?? []).filter(({ name }) => names.includes(name)),
-      ];
-      const total = (key: keyof Counters) => nics.reduce((sum, counters) => sum + counters[key], 0);
+      if (reading === undefined || clock.monotonic() - reading.atMs > COUNTERS_CACHE_MS)
+        reading = { atMs: clock.monotonic(), result: readCounters() };
+      const keys = [id, ...nicFiles.get(id).taps.map(({ name }) => name)];
+      const nics = (await reading.result).filter(([key]) => keys.includes(key));
+      const total = (field: keyof Counters) => nics.reduce((sum, [, counters]) => sum + counters[field], 0);
       return { receivedBytes: total('receivedBytes'), sentBytes: total('sentBytes') };
+    },
+  };
+};
+
+/** Copies a guest's tracked connections between nodes. A failure is only logged, because the guest must resume. */
+const createConnectionTransfer = ({ logger }: NetworkContext, { nicFiles, sync }: Parts) => {
+  const listNics = (id: string) =>
+    nicFiles.get(id).ports.flatMap(({ vni, mac }) => (vni === null ? [] : [{ vni, mac }]));
+  const warn = (vm: string, err: unknown): [] => {
+    logger.warn({ vm, err }, 'failed to copy the tracked connections of a migrating VM');
+    return [];
+  };
+  return {
+    exportConnections: ({ id, name }: VmSpec, signal: AbortSignal): Promise<TrackedConnections> => {
+      const exports = listNics(id).map(async (nic, _, { length }) => {
+        const text = await sync.call('exportConnections', nic, withTimeout(signal, CALL_TIMEOUT_MS));
+        const maxBytes = MAX_CONNECTION_BYTES_PER_VM / length;
+        if (text.length <= maxBytes) return { mac: nic.mac, entries: text };
+        logger.warn({ vm: name }, 'a migrating VM has too many connections to copy all of them');
+        return { mac: nic.mac, entries: text.slice(0, text.lastIndexOf('\n', maxBytes) + 1) };
+      });
+      return Promise.all(exports).catch((err: unknown) => warn(name, err));
+    },
+    importConnections: async (
+      { id, name }: VmSpec,
+      tracked: TrackedConnections,
+      signal: AbortSignal,
+    ): Promise<void> => {
+      const imports = listNics(id).map((nic) => {
+        const connections = tracked.find(({ mac }) => mac === nic.mac)?.entries ?? '';
+        return sync.call('importConnections', { ...nic, connections }, withTimeout(signal, CALL_TIMEOUT_MS));
+      });
+      await Promise.all(imports).catch((err: unknown) => warn(name, err));
     },
   };
 };

@@ -1,8 +1,9 @@
 /**
- * Manages the TAP devices of NICs in bridge networks with the iproute2 commands `ip`, `bridge` and `tc`. A TAP device
+ * Manages the TAP devices in the host's network namespace with the iproute2 commands `ip`, `bridge` and `tc`. A TAP device
  * outlives its QEMU, so unused devices have to be found and removed.
  */
 import { createHash } from 'node:crypto';
+import { statSync } from 'node:fs';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
 import { z } from 'zod';
@@ -26,10 +27,13 @@ const LinksSchema = z.array(
 );
 type Link = z.infer<typeof LinksSchema>[number];
 
-/** A TAP device. `mtu` is the MTU of the guest, which the bridge must allow. */
+/**
+ * A TAP device. `bridge` is null in an overlay network, into which the network service moves the device. `mtu` is the
+ * MTU of the guest, which the bridge must allow.
+ */
 export const TapSchema = z.object({
   name: z.string(),
-  bridge: z.string(),
+  bridge: z.string().nullable(),
   vlan: z.number().optional(),
   mtu: z.number().optional(),
   rateLimitMbps: z.number().optional(),
@@ -48,10 +52,7 @@ export type RunNetworkTool = (
 ) => Promise<string>;
 
 const FAILURES = {
-  ip: [
-    'attach the VM to a bridge',
-    'Bridge networks require /dev/net/tun and the CAP_NET_ADMIN capability. NAT networks require neither.',
-  ],
+  ip: ['set up the TAP device of a NIC', 'TAP devices require /dev/net/tun and the CAP_NET_ADMIN capability.'],
   bridge: ['set the VLAN of a NIC', 'VLAN tags require a kernel with CONFIG_BRIDGE_VLAN_FILTERING.'],
   tc: [
     'limit the rate of a NIC',
@@ -61,6 +62,10 @@ const FAILURES = {
 
 /** A burst holds 100 ms of traffic, and at least two of the 64 KiB segments that a TAP device passes in one piece. */
 const BURST = { bytesPerMbps: 12_500, minBytes: 2 ** 17 };
+
+/** Returns true if a QEMU that has changed its user can open TAP devices. udev allows that, but a container may not. */
+export const isTunOpenToAllUsers = (): boolean =>
+  ((statSync('/dev/net/tun', { throwIfNoEntry: false })?.mode ?? 0) & 0o006) === 0o006;
 
 /** Returns the function that runs iproute2 commands on this host. See `ServiceLocation` for `commandPrefix`. */
 export const createNetworkToolRunner =
@@ -72,7 +77,7 @@ export const createNetworkToolRunner =
       (cause: unknown) => {
         if (!isAppError(cause, 'UNSUPPORTED')) throw cause;
         throw new AppError('NODE_UNSCHEDULABLE', {
-          message: `bridge networks require the "${tool}" command, which is not installed on this node`,
+          message: `VM networks require the "${tool}" command, which is not installed on this node`,
           hint: 'Run "apt install iproute2" on the affected node.',
           cause,
         });
@@ -87,7 +92,7 @@ export const createNetworkToolRunner =
   };
 
 /** Creates the functions that create, change, list and reconcile the TAP devices of the node whose directory is `dir`. */
-export const createTapManager = (dir: string, runTool: RunNetworkTool) => {
+export const createTapManager = (dir: string, runTool: RunNetworkTool, defaultUid = process.getuid?.()) => {
   const shortHash = (text: string, length: number) => createHash('sha256').update(text).digest('hex').slice(0, length);
   // A host can run several nodes. The prefix ensures that each node removes only its own devices.
   const prefix = `qt${shortHash(dir, 4)}`;
@@ -115,15 +120,15 @@ export const createTapManager = (dir: string, runTool: RunNetworkTool) => {
     },
     /**
      * Creates the TAP devices, replacing any with the same names. Only the user `uid` may open them, by default the
-     * agent's user. Throws `NODE_UNSCHEDULABLE`.
+     * user that starts QEMU. Throws `NODE_UNSCHEDULABLE`.
      */
-    create: async (taps: readonly Tap[], signal: AbortSignal, uid = process.getuid?.()): Promise<void> => {
+    create: async (taps: readonly Tap[], signal: AbortSignal, uid = defaultUid): Promise<void> => {
       const links = await listLinks(signal);
       const commands = taps.flatMap((tap): Command[] => [
         ...links.filter(({ ifname }) => ifname === tap.name).map(deleteCommand),
         ['ip', `tuntap add dev ${tap.name} mode tap user ${uid}`],
         ...rateLimitCommands(tap),
-        ...attachCommands(tap, requireBridge(tap, links)),
+        ...(tap.bridge === null ? [] : attachCommands(tap, requireBridge(tap, links))),
       ]);
       await run(commands, signal);
     },

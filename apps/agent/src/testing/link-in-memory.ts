@@ -71,6 +71,7 @@ export const linkInMemory = ({
     handle,
     serve,
     callReplica,
+    getHost: () => '127.0.0.1',
     channels: createChannelService({ handle, serve, dispatch }, { getHost: () => '127.0.0.1', ports: transferPorts }),
   };
   return {

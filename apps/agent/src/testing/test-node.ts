@@ -16,12 +16,14 @@ import { join } from 'node:path';
 import type { NodeCall } from '@quorate/core/compute/link';
 import type { VmSpec, VmStatus, Volume } from '@quorate/core/compute/vm';
 import { vmCalls, vmRequests, vmStreams } from '@quorate/core/compute/vm-calls';
+import { NodeNetworkConfigSchema } from '@quorate/core/config/node-network-schema';
 import { detachedLauncher } from '@quorate/qemu/launcher';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING, tinyGuestImage } from '@quorate/qemu/tiny-guest';
 import { expect, onTestFinished } from 'vitest';
 import type { z } from 'zod';
 import type { AgentContext } from '../context';
+import type { Forwarding } from '../networks/forward-ports';
 import { createCephConnections } from '../pools/rbd/connections';
 import { createRbdFencing } from '../pools/rbd/fencing';
 import type { VmDeps } from '../vms/deps';
@@ -75,8 +77,13 @@ export const openTestNode = async (
       connected.add(name);
       return { args: [] };
     },
-    release: ({ name }) => void connected.delete(name),
-    counters: () => ({ receivedBytes: 1, sentBytes: 2 }),
+    backend: 'overlay',
+    requireOverlays: async () => undefined,
+    activate: async () => undefined,
+    exportConnections: async () => [],
+    importConnections: async () => undefined,
+    release: async ({ name }) => void connected.delete(name),
+    counters: async () => ({ receivedBytes: 1, sentBytes: 2 }),
   };
   const open = async () => {
     const link = linkInMemory({ dir });
@@ -151,6 +158,13 @@ export const openTestNode = async (
     },
   };
 };
+
+/** Returns the network options of a node without a network service, whose VMs get user networking. */
+export const withoutNetworkService = (forwarding: Forwarding) => ({
+  config: { ...forwarding, network: NodeNetworkConfigSchema.parse({}) },
+  location: { socketPath: null, commandPrefix: [] },
+  listRunningVms: () => [],
+});
 
 /** Returns the spec of a tiny VM with one disk in a directory pool. */
 export const createSpec = (specOverrides: Partial<VmSpec>, pool: string): VmSpec => {

@@ -5,6 +5,7 @@
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { hasOverlayNic } from '@quorate/core/compute/network-backend';
 import type { ProcessState, VmSpec } from '@quorate/core/compute/vm';
 import { findDifferingSlots, findDisk } from '@quorate/core/compute/vm-disks';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
@@ -73,6 +74,7 @@ export const compareWithRun = (activeRun: ActiveRun | null, spec: VmSpec) => {
   return {
     isRestartNeeded: !isSameVmConfig(run.spec, spec),
     ...(pendingDiskSlots && { pendingDiskSlots }),
+    ...(hasOverlayNic(run.spec) && { networkBackend: run.networkBackend }),
     ...(run.bootIso && { bootIso: run.bootIso.image }),
   };
 };

@@ -7,7 +7,7 @@ import type { Qemu } from '@quorate/qemu/probe';
 import type { QemuProcess } from '@quorate/qemu/process';
 import type { AgentContext } from '../context';
 import type { FirmwareService } from '../firmware/service';
-import type { NicHotPlug } from '../networks/hot-plug';
+import type { NetworkService } from '../networks/service';
 import type { RbdFencing } from '../pools/rbd/fencing';
 import type { RecordStore } from './record';
 
@@ -43,27 +43,12 @@ export type VmDeps = {
   readonly fencing: RbdFencing;
   /** Updates the VM's cloud-init seed to match its NICs, and applies a change of its settings. */
   readonly updateSeed: (spec: VmSpec, signal: AbortSignal, change?: SeedChange) => Promise<void>;
-  readonly networks: {
-    /**
-     * Called before each QEMU process starts in `dir`. QEMU opens everything that the returned arguments name as the
-     * agent's user.
-     */
-    readonly connect: (
-      spec: VmSpec,
-      options: { readonly dir: string; readonly uid: null },
-      signal: AbortSignal,
-    ) => Promise<{ readonly args: readonly string[] }>;
-    /** Called after each process has exited or has failed to start. */
-    readonly release: (spec: VmSpec) => Promise<void> | void;
-    readonly counters: (spec: VmSpec) => Promise<Traffic> | Traffic;
-    /** If this is missing, every change of a NIC requires a restart. */
-    readonly hotPlug?: NicHotPlug;
-  };
+  /** If `hotPlug` is missing, every change of a NIC requires a restart. */
+  readonly networks: Omit<NetworkService, 'hotPlug' | 'getCapabilities'> & Partial<Pick<NetworkService, 'hotPlug'>>;
   /** If this is missing, HA VMs cannot be started. */
   readonly claims?: Claims;
   readonly launcher: Launcher;
 };
-type Traffic = { readonly receivedBytes: number; readonly sentBytes: number };
 
 /**
  * The dependencies that all VMs of a node share. `boot` identifies the host's current boot, so it changes when all

@@ -4,6 +4,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { possibleMemorySizes } from '@quorate/core/compute/guest-memory';
+import { findBackendMismatch, hasOverlayNic } from '@quorate/core/compute/network-backend';
 import { isRbdVolume } from '@quorate/core/compute/rbd';
 import { getNicAddresses, type VmDisk, type VmSnapshot, type VmSpec } from '@quorate/core/compute/vm';
 import {
@@ -132,6 +133,7 @@ export const createSnapshot = async (vm: ManagedVm, name: string, signal: AbortS
           board: await queryMachineType(activeRun.qmp),
         },
         nics: getNicAddresses(activeRun.run.spec.nics),
+        networkBackend: activeRun.run.networkBackend,
         settings: getVmSettings(activeRun.run.spec),
       }
     : {};
@@ -206,9 +208,12 @@ export const revertToSnapshot = async (
   if (images.length === 0 || images.some((image) => image === undefined || findSnapshot(image, name) === undefined))
     throw new AppError('NOT_FOUND', { message: `the disks of VM ${spec.name} do not contain snapshot ${name}` });
   // Memory that was saved with other NICs is discarded. The guest in it is configured for the old network, and QEMU
-  // cannot load the state of a NIC that was on a bridge into a NIC in a NAT network.
+  // cannot load the state of a NIC into a NIC with another backend.
   const hasOtherNics = saved?.nics !== undefined && !isDeepStrictEqual(saved.nics, getNicAddresses(spec.nics));
-  const loadsMemory = hasMemory && !hasOtherNics;
+  const { networks } = vm.context;
+  const hasOtherBackend = findBackendMismatch(spec, saved?.networkBackend, networks.backend) !== null;
+  const loadsMemory = hasMemory && !hasOtherNics && !hasOtherBackend;
+  if (hasMemory && hasOverlayNic(spec)) await networks.requireOverlays(signal);
   const memory = loadsMemory ? saved?.fits : undefined;
   // The memory needs the hardware version and the settings that it was saved with. The VM then shows a pending change.
   const savedSpec = { ...spec, ...getVmSettings(saved?.settings ?? {}), startOrder: spec.startOrder };

@@ -14,18 +14,20 @@ import { connectSocket } from '@quorate/qemu/sockets';
 import { createTestLauncher, installedQemu, TEST_SEARCH_PATH } from '@quorate/qemu/testing/installed';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { startNetworkService } from '../networks/service';
+import { isTunOpenToAllUsers } from '../networks/taps';
 import { linkInMemory } from '../testing/link-in-memory';
-import { openTestNode } from '../testing/test-node';
+import { openTestNode, withoutNetworkService } from '../testing/test-node';
 
 const LINUX_IMAGE = join(import.meta.dirname, '../../../../.quorate/tools/tiny-linux.qcow2');
 const PATH = `${TEST_SEARCH_PATH}:/usr/sbin:/sbin`;
 const FORWARD_ADDRESS = '127.0.172.2';
 const VERSION_2 = { hardwareVersion: 2 } as const;
 const POLL = { timeout: 45_000, interval: 20 };
-const hasNamespaces =
+const canHotPlugTaps =
+  isTunOpenToAllUsers() &&
   spawnSync('unshare', ['--net', 'ip', 'tuntap', 'add', 'dev', 'trial', 'mode', 'tap'], { env: { PATH } }).status === 0;
 
-/** Returns a NIC in the NAT network 10.93.`id`.0/24. */
+/** Returns a NIC in the overlay network 10.93.`id`.0/24. */
 const natNic = (id: number, fields: Partial<VmNic> = {}, options: Partial<NetworkConfig> = {}): VmNic => ({
   network: { name: `nat${id}`, type: 'nat', bridge: null, cidr: `10.93.${id}.0/24`, gateway: null, ...options },
   ...{ mac: `52:54:00:00:01:0${id}`, address: `10.93.${id}.3`, forwards: [], ...fields },
@@ -50,22 +52,19 @@ const setUp = async ({ hasBridge = false, ...overrides }: Partial<Launcher> & { 
   const link = linkInMemory({ dir, searchPath: `${dir}:${PATH}` });
   const enter = hasBridge ? await createBridgedHost(dir) : [];
   const detached = await createTestLauncher(PATH);
-  const helperPids: number[] = [];
   const launcher: Launcher = {
     ...detached,
     ...overrides,
     launch: (launch) => detached.launch({ ...launch, command: [...enter, ...launch.command] }),
-    helper: async (helper) => helperPids[helperPids.push(await detached.helper(helper)) - 1] ?? 0,
   };
   onTestFinished(async () => {
     await link.close();
-    for (const pid of helperPids) if (existsSync(`/proc/${pid}/cwd`)) process.kill(pid, 'SIGKILL');
     rmSync(dir, { recursive: true, force: true, maxRetries: 5 });
   });
   const forwarding = { forward_address: FORWARD_ADDRESS, forward_ports: '80,18100-18199' };
   const node = await openTestNode({
     launcher,
-    networks: await startNetworkService(link.context, { forwarding, launcher }),
+    networks: await startNetworkService(link.context, { ...withoutNetworkService(forwarding), launcher }),
   });
   let serial = 1;
   /** Sends new NICs, and returns the VM's status once the node has tried the change. */
@@ -119,9 +118,11 @@ describe.skipIf(installedQemu === null)('the NICs of a running VM', () => {
     const vm = await node.boot({ ...VERSION_2, nics: [natNic(2, { slot: 2 })] });
     const nics = [
       natNic(2, { slot: 2 }),
-      natNic(0, { slot: 0 }, { mtu: 1_400 }),
+      natNic(0, { slot: 3 }, { mtu: 1_400 }),
       natNic(5, { slot: 5, model: 'e1000e' }),
     ];
+    expect(await setNics(vm, nics)).toEqual(APPLIED);
+    expect(await setNics(vm, [...nics, natNic(1, { slot: 1 })])).toEqual(RESTART_NEEDED);
     expect(await setNics(vm, nics)).toEqual(APPLIED);
     await node.restart();
     expect(await node.status(vm)).toMatchObject({ state: 'running', isRestartNeeded: false });
@@ -135,7 +136,7 @@ describe.skipIf(installedQemu === null)('the NICs of a running VM', () => {
   });
 
   it('wait for a restart if the sandbox of the process does not allow their network', async () => {
-    const { node, setNics } = await setUp({ getNetworkTypes: ({ nics }) => (nics.length === 0 ? [] : ['nat']) });
+    const { node, setNics } = await setUp({ getNetworkAccess: () => 'tap' });
     expect(await setNics(await node.boot(VERSION_2), [natNic(0)])).toEqual(RESTART_NEEDED);
   });
 
@@ -156,15 +157,12 @@ describe.skipIf(installedQemu === null || !existsSync(LINUX_IMAGE))(
     const waitForNic = (name: string) =>
       `until [ -e /sys/class/net/${name} ]; do sleep 1; done; ip link set ${name} up`;
 
-    it("get the network's options by DHCP, and keep working after a removal and a revert", async () => {
+    it("get their address and the network's MTU, and keep working after a revert", async () => {
       const { node, setNics, bootLinux } = await setUp();
       const vm = await bootLinux([natNic(0)]);
-      const options = { dns: ['192.0.2.53', '192.0.2.54'], mtu: 1_400, searchDomains: ['corp.example'] };
-      const added = natNic(1, { slot: 1, forwards: toForwards(18_106) }, options);
-      expect(await setNics(vm, [natNic(0), added])).toEqual(APPLIED);
-      const script = "echo '#!/bin/sh' >/tmp/s; echo 'echo \"$ip;$dns;$mtu;$search\"' >>/tmp/s; chmod +x /tmp/s";
-      await vm.terminal.type(`${script}; ${waitForNic('eth1')}\n`, '# ');
-      await vm.terminal.type('udhcpc -qi eth1 -s /tmp/s\n', '10.93.1.3;192.0.2.53 192.0.2.54;1400;corp.example');
+      const nics = [natNic(0), natNic(1, { forwards: toForwards(18_106) }, { mtu: 1_400 })];
+      expect(await setNics(vm, nics)).toEqual(APPLIED);
+      await vm.terminal.type(`${waitForNic('eth1')}; udhcpc -qi eth1 -s /bin/true\n`, 'lease of 10.93.1.3');
       await vm.terminal.type('cat /sys/class/net/eth1/mtu\n', '1400');
       await vm.terminal.type('ip address add 10.93.1.3/24 dev eth1; echo page >/tmp/index.html\n', '# ');
       await vm.terminal.type('httpd -h /tmp; echo up-$?\n', 'up-0');
@@ -172,17 +170,13 @@ describe.skipIf(installedQemu === null || !existsSync(LINUX_IMAGE))(
         (await fetch(`http://${FORWARD_ADDRESS}:18106/`, { headers: { connection: 'close' } })).text();
       expect(await fetchPage()).toBe('page\n');
 
-      await setNics(vm, [added]);
-      await expect.poll(() => node.status(vm), POLL).toMatchObject({ isRestartNeeded: false });
-      await vm.terminal.type('echo $(ls /sys/class/net)\n', '\neth1 lo');
-      expect(await fetchPage()).toBe('page\n');
-      const snapshot = await node.call(vmCalls.snapshot, { ...vm, name: 'removed' });
-      await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, nics: [added], snapshots: [snapshot] } });
-      await node.call(vmCalls.revert, { ...vm, name: 'removed', hasMemory: true });
+      const snapshot = await node.call(vmCalls.snapshot, { ...vm, name: 'added' });
+      await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, nics, snapshots: [snapshot] } });
+      await node.call(vmCalls.revert, { ...vm, name: 'added', hasMemory: true });
       await expect.poll(fetchPage, POLL).toBe('page\n');
     });
 
-    it.skipIf(!hasNamespaces)('are attached to a bridge, but never with a tag that the bridge ignores', async () => {
+    it.skipIf(!canHotPlugTaps)('are attached to a bridge, but never with a tag that the bridge ignores', async () => {
       const { node, setNics, bootLinux, listLinks } = await setUp({ hasBridge: true });
       const vm = await bootLinux([]);
       const network = { name: 'office', type: 'bridge', bridge: 'br0', cidr: null, gateway: null } as const;

@@ -81,7 +81,7 @@ const openSession = (
 ): Session => ({
   hotPlug,
   desired: listSlottedNics(vm.record.spec),
-  running: () => ({ spec: activeRun.run.spec, dir: vm.dir, qmp, signal }),
+  running: () => ({ ...activeRun.run, qmp, signal }),
   record: (slot, nic) => {
     const others = listSlottedNics(activeRun.run.spec).filter((entry) => entry.slot !== slot);
     return saveRunNics(vm, activeRun, listSlottedNics({ nics: nic === null ? others : [...others, nic] }));
@@ -109,28 +109,27 @@ const removeForwards = async (session: Session): Promise<void> => {
     const wanted = findDesired(session, nic)?.forwards ?? nic.forwards;
     const removed = nic.forwards.filter((forward) => !includesForward(wanted, forward));
     if (removed.length === 0) continue;
-    for (const forward of removed) await session.hotPlug.removeForward(session.running(), nic, forward);
+    await session.hotPlug.removeForwards(session.running(), nic, removed);
     await session.record(nic.slot, { ...nic, forwards: nic.forwards.filter((entry) => !removed.includes(entry)) });
   }
 };
 
 const canAttach = ({ hotPlug, running }: Session, nic: SlottedNic): boolean =>
-  hotPlug.allowsNetworkType(running().spec, nic.network.type) &&
-  hotPlug.canChangeSlot(running().spec, nic) &&
-  nic.forwards.every(hotPlug.canForward);
+  hotPlug.isAllowedBySandbox(running(), nic) &&
+  hotPlug.canChangeSlot(running(), nic) &&
+  nic.forwards.every((forward) => hotPlug.canForward(running(), forward));
 
 const detachNics = async (session: Session, waitMs: number): Promise<void> => {
   const { desired, hotPlug, record, running } = session;
   // A NIC stays connected until the restart if the NIC that replaces it requires one.
   const isReplaceable = (nic: SlottedNic): boolean =>
-    hotPlug.canChangeSlot(running().spec, nic) &&
+    hotPlug.canChangeSlot(running(), nic) &&
     desired.every((next) => next.slot !== nic.slot || canAttach(session, next));
   const removed = listActual(session).filter(
     (nic) => nic.isDetaching || (findDesired(session, nic) === undefined && isReplaceable(nic)),
   );
   for (const nic of removed) await record(nic.slot, { ...nic, isDetaching: true });
-  // The highest slot comes first, so that the remaining NAT backends end up numbered without gaps.
-  for (const nic of removed.toReversed()) await hotPlug.disconnect(running(), nic);
+  for (const nic of removed) await hotPlug.disconnect(running(), nic);
   const { qmp, signal } = running();
   const areGone = await Promise.all(
     // A guest that has already ignored the request is not waited for again.
@@ -154,7 +153,7 @@ const updateNics = async (session: Session): Promise<void> => {
       forwards: actual.forwards,
     };
     for (const forward of wanted.forwards) {
-      if (includesForward(nic.forwards, forward) || !hotPlug.canForward(forward)) continue;
+      if (includesForward(nic.forwards, forward) || !hotPlug.canForward(running(), forward)) continue;
       await hotPlug.addForward(running(), nic, forward);
       nic = { ...nic, forwards: [...nic.forwards, forward] };
       await record(nic.slot, nic);

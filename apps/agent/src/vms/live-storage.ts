@@ -32,7 +32,7 @@ const ALL_SLOTS = Array.from({ length: MAX_DISKS }, (_, slot) => slot);
 type Target = LiveProcess & { readonly vm: ManagedVm; readonly activeRun: ActiveRun };
 
 const canOpen = ({ activeRun }: Target, volume: Volume): boolean =>
-  !isRbdVolume(volume) || activeRun.run.canReachCeph !== false;
+  !isRbdVolume(volume) || activeRun.run.networkAccess === 'ip';
 
 const canChangeLive = (spec: VmSpec): boolean => getVmSettings(spec).hardwareVersion >= 2;
 

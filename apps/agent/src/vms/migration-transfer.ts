@@ -92,7 +92,14 @@ export const registerTransferCalls = (
       return {};
     }),
   );
-  handle(migrationCalls.send, (input, call) => runStep(input, call, (step) => sendMemory(input, step)));
+  handle(migrationCalls.send, (input, call) =>
+    runStep(input, call, async (step) => {
+      const { context, record } = step.vm;
+      const pausedAtMs = await sendMemory(input, step);
+      const connections = await context.networks.exportConnections(record.spec, step.signal);
+      return { connections, pausedAgoMs: pausedAtMs === undefined ? null : context.clock.monotonic() - pausedAtMs };
+    }),
+  );
   handle(migrationCalls.saveMemory, (input, call) =>
     runStep(input, call, async (step) => {
       const toTarget = await channels.connect(input.channelId, step.signal);
@@ -105,7 +112,8 @@ export const registerTransferCalls = (
     }),
   );
   handle(migrationCalls.receive, (input, call) =>
-    runStep(input, call, async ({ getMonitor, signal }) => {
+    runStep(input, call, async ({ vm, getMonitor, signal }) => {
+      await vm.context.networks.importConnections(vm.record.spec, input.connections, signal);
       await receiveGuest(await getMonitor(), { ...input, signal });
       return {};
     }),
@@ -151,7 +159,7 @@ const prepareTarget = async (
   });
 };
 
-/** Sends the memory, and reports for how long the migration has paused the guest so far. */
+/** Sends the memory, and returns when the migration paused the guest, on the monotonic clock. */
 const sendMemory = async (input: StepInput, { vm, getMonitor, progress, signal }: Step) => {
   const { clock } = vm.context;
   const qmp = await getMonitor();
@@ -166,7 +174,7 @@ const sendMemory = async (input: StepInput, { vm, getMonitor, progress, signal }
     await withPoolFullError(vm, () =>
       sendGuest(qmp, { ...input, signal, onProgress: (state) => progress(toTransferProgress(activity, state)) }),
     );
-    return { pausedAgoMs: pausedAtMs === undefined ? null : clock.monotonic() - pausedAtMs };
+    return pausedAtMs;
   } finally {
     stopListening();
   }

@@ -16,9 +16,8 @@ import {
   migrationCalls,
   migrationRequests,
 } from '@quorate/core/compute/migration-calls';
-import { listRbdVolumes } from '@quorate/core/compute/rbd';
 import { getOwnedVolumes, includesVolume, isPausedByDisk, type Volume } from '@quorate/core/compute/vm';
-import { AppError, errorChain } from '@quorate/core/errors/app-error';
+import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
 import { announceGuest, cancelOutgoingMigration, EXPORT_DIR, mustPauseGuest } from '@quorate/qemu/migration';
 import { deleteMigrationKeyFile } from '@quorate/qemu/migration-tls';
@@ -51,9 +50,17 @@ export const registerMigrationCalls = (
   table: VmTable,
 ): void => {
   const { find, change } = table;
-  handle(migrationCalls.host, async () => {
+  handle(migrationCalls.host, async (_, { signal }) => {
     const { accel, version } = requireQemu(context);
-    return { accel, version, processor: cpus()[0]?.model ?? '', protocol: MIGRATION_PROTOCOL };
+    const problem = await context.networks.requireOverlays(signal).then(() => undefined, toAppError);
+    return {
+      accel,
+      version,
+      processor: cpus()[0]?.model ?? '',
+      protocol: MIGRATION_PROTOCOL,
+      networkBackend: context.networks.backend,
+      networkProblem: problem && { message: problem.message, hint: problem.hint },
+    };
   });
   handle(migrationCalls.expect, (input, call) =>
     change(input, call.signal, async (vm) => {
@@ -229,9 +236,9 @@ const keepOnThisNode = async (
   if (isStale === true) await vm.terminate({ state: 'stopped' });
   else {
     await switchToNewPool(vm, recordCrash, signal);
-    // An agent that died during the start below may not have recorded the Ceph clients, so the start is repeated.
-    const usesCeph = vm.activeRun?.qmp && listRbdVolumes(vm.record.spec).length > 0;
-    if (usesCeph && (await vm.refreshState(signal)) === 'prelaunch') await vm.terminate({ state: 'stopped' });
+    // An agent that died during the start below may not have recorded the Ceph clients or connected the NICs, so the
+    // start is repeated.
+    if (vm.activeRun?.qmp && (await vm.refreshState(signal)) === 'prelaunch') await vm.terminate({ state: 'stopped' });
     if (vm.activeRun !== null) await resumeAfterMigration(vm, move, signal);
     else if (failure === null && move.isRunning && state !== 'powered-off')
       await launch(vm, vm.record.spec, { signal }).then(() => announceGuest(requireMigrationMonitor(vm)), recordCrash);

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { bootMemoryBytes } from '@quorate/core/compute/guest-memory';
+import { hasOverlayNic } from '@quorate/core/compute/network-backend';
 import { listRbdVolumes } from '@quorate/core/compute/rbd';
 import type { ProcessState, VmIso, VmSpec } from '@quorate/core/compute/vm';
 import { findDisk } from '@quorate/core/compute/vm-disks';
@@ -77,13 +78,14 @@ export const launch = async (
       message: `this node cannot hold the HA lease that VM ${spec.name} requires`,
     });
   const bootIso = isIncoming ? vm.record.move?.bootIso : options.bootIso;
-  const canReachCeph = context.launcher.getNetworkTypes?.(spec).includes('nat') ?? true;
+  const networkBackend = context.networks.backend;
   const run = {
     name: `quorate-vm-${spec.name}-${randomBytes(3).toString('hex')}`,
     boot: context.boot,
     spec,
     bootIso,
-    canReachCeph,
+    networkBackend,
+    networkAccess: context.launcher.getNetworkAccess?.({ spec, networkBackend }) ?? 'ip',
   };
   const others = context.runs();
   vm.setTransientState('starting');
@@ -97,9 +99,10 @@ export const launch = async (
     const bases = await resolveBackingVolumes(withBootIso(spec, bootIso), context.getPath);
     // A guest that is migrated here keeps the seed that it booted with.
     if (!isIncoming) await context.updateSeed(spec, signal);
-    const { args } = await context.networks.connect(spec, { dir, uid: null }, signal);
+    const { args } = await context.networks.connect(spec, { accel }, signal);
     signal.throwIfAborted();
-    const startsImmediately = onStarted === undefined && !spec.ha && listRbdVolumes(spec).length === 0;
+    const startsImmediately =
+      onStarted === undefined && !spec.ha && listRbdVolumes(spec).length === 0 && !hasOverlayNic(spec);
     const sized = { ...spec, memoryBytes: memoryBytes ?? bootMemoryBytes({ accel, version }, spec) };
     const command = [
       system,
@@ -122,6 +125,7 @@ export const launch = async (
     const qmp = await context.fencing.record(run, [...writable, spec.seed ?? []].flat(), async () => {
       const qemuProcess = await launchQemu(context.launcher, {
         spec,
+        networkBackend,
         name: run.name,
         dir,
         command,
@@ -134,6 +138,7 @@ export const launch = async (
       if (monitor === null) throw new AppError('QEMU_FAILED', { message: 'QEMU has exited' });
       return monitor;
     });
+    await context.networks.activate(run, signal);
     await applyInitialDiskLimits(qmp, spec);
     watchStorage(vm, qmp, { isReattached: false });
     if (!startsImmediately) await (onStarted === undefined ? claimAndResume(vm, signal) : onStarted(qmp));

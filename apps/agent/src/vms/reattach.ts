@@ -2,6 +2,7 @@ import { listRbdVolumes } from '@quorate/core/compute/rbd';
 import { errorChain } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { removePointInTime } from '@quorate/qemu/backup/point-in-time';
+import { resumeGuest } from '@quorate/qemu/migration';
 import { findQemu } from '@quorate/qemu/process';
 import { releaseRunResources } from './active-run';
 import type { VmContext } from './deps';
@@ -53,9 +54,15 @@ export const reattach = async (vm: ManagedVm): Promise<boolean> => {
     if (status !== 'prelaunch' || vm.record.move !== null) return;
     // The previous agent died during a start. It is unknown whether that agent had acquired the claim, and
     // whether it had recorded the Ceph clients.
-    await (run.spec.ha || listRbdVolumes(run.spec).length > 0
-      ? vm.terminate({ state: 'stopped', detail: 'the VM was interrupted while starting', isNews: true })
-      : qmp.run('cont'));
+    const interrupted = { state: 'stopped', detail: 'the VM was interrupted while starting', isNews: true } as const;
+    if (run.spec.ha || listRbdVolumes(run.spec).length > 0) return vm.terminate(interrupted);
+    try {
+      await context.networks.activate(run, context.signal);
+    } catch (error) {
+      if (context.signal.aborted || vm.activeRun?.qmp !== qmp) return;
+      return vm.terminate({ ...interrupted, detail: `${interrupted.detail}: ${errorChain(error)[0]}` });
+    }
+    await resumeGuest(qmp);
   };
   await raceAbort(inspect(), withTimeout(undefined, REATTACH_TIMEOUT_MS)).catch(() => undefined);
   return false;

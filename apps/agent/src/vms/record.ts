@@ -5,11 +5,13 @@
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MigrationMarkSchema } from '@quorate/core/compute/migration-calls';
+import { NetworkBackendSchema } from '@quorate/core/compute/network-backend';
 import { ChangeResultSchema, PROCESS_STATES, VmIdSchema, VmIsoSchema, VmSpecSchema } from '@quorate/core/compute/vm';
 import { FencedSchema } from '@quorate/core/compute/vm-calls';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Logger } from '@quorate/kit/logger';
 import { createMutex } from '@quorate/kit/mutex';
+import { NETWORK_ACCESS_LEVELS } from '@quorate/qemu/launcher';
 import { z } from 'zod';
 
 const RECORD_FILE = 'machine.json';
@@ -26,8 +28,7 @@ const RecordSchema = z.object({
   /**
    * The current run. It is written before a process starts, and cleared when the process is known to have exited.
    * `boot` is the host's boot ID at the start. `spec` describes the process. `bootIso` is in the first CD drive instead
-   * of the spec's image, and comes first in the boot order. `canReachCeph` is false if the sandbox of the process
-   * allows no IP connections.
+   * of the spec's image, and comes first in the boot order. The defaults describe a process that 0.3.2 started.
    */
   run: z
     .object({
@@ -35,7 +36,8 @@ const RecordSchema = z.object({
       boot: z.string(),
       spec: VmSpecSchema,
       bootIso: VmIsoSchema.optional(),
-      canReachCeph: z.boolean().optional(),
+      networkBackend: NetworkBackendSchema.default('switch'),
+      networkAccess: z.enum(NETWORK_ACCESS_LEVELS).default('ip'),
     })
     .nullable(),
   /**

@@ -17,6 +17,7 @@ import type { Qmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
 import type { AgentContext, CallContext } from '../context';
 import { type FirmwareService, startFirmwareService } from '../firmware/service';
+import type { RunningVm } from '../networks/hot-plug';
 import { applyDesiredState, createConverger } from './converge';
 import type { VmContext, VmDeps } from './deps';
 import { createSnapshot, deleteSnapshot, resizeDisk, revertToSnapshot } from './disk-operations';
@@ -61,6 +62,8 @@ export type VmService = {
     signal: AbortSignal,
     work: (vm: LockedVm, signal: AbortSignal) => Promise<T>,
   ) => Promise<T>;
+  /** Returns the VMs whose processes have a monitor, without waiting for their locks. */
+  readonly listRunning: () => RunningVm[];
   readonly firmware: FirmwareService;
 };
 
@@ -125,6 +128,12 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
           },
           lockSignal,
         ),
+      ),
+    listRunning: () =>
+      [...vms.values()].flatMap(({ activeRun }) =>
+        activeRun?.qmp
+          ? [{ ...activeRun.run, qmp: activeRun.qmp, signal, guestAgent: activeRun.guestAgent?.getReport() }]
+          : [],
       ),
     firmware: context.firmware,
   };

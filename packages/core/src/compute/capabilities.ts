@@ -13,6 +13,7 @@ export type Capability =
   | `${'native' | 'emulate' | 'uefi'}-${GuestArchitecture}`
   | CpuLevel
   | 'firewall'
+  | 'overlay'
   | 'restic'
   | 'secure-boot'
   | 'tpm';
@@ -34,6 +35,7 @@ const DESCRIPTIONS: Readonly<Record<Capability, string>> = {
   'uefi-aarch64': describePackage('the UEFI firmware for aarch64', 'qemu-efi-aarch64'),
   firewall:
     'cannot enforce security groups or anti-spoofing (this requires Quorate 0.4.0, its network service, and the kernel module nf_conntrack_bridge or br_netfilter)',
+  overlay: 'has no working network service (run "sudo quorated node enable" on it)',
   restic: describePackage('the backup program restic', 'restic'),
   'secure-boot': describePackage('UEFI firmware with Secure Boot', 'ovmf'),
   tpm: describePackage('the TPM emulator swtpm', 'swtpm'),

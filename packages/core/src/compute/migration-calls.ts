@@ -7,6 +7,7 @@
 import { z } from 'zod';
 import { ChannelIdSchema, TransferAddressSchema, TransferKeySchema } from './channel-calls';
 import { agentRequest, nodeCall, nodeStream } from './link';
+import { NetworkBackendSchema, TrackedConnectionsSchema } from './network-backend';
 import { MachineTypeSchema, VmIdSchema, VmIsoSchema, VmSpecSchema, VolumeSchema } from './vm';
 import { FencedSchema } from './vm-calls';
 
@@ -51,6 +52,10 @@ const HostSchema = z.object({
   version: z.string(),
   processor: z.string(),
   protocol: z.number().int().default(1),
+  /** The network backend of new processes. Absent on 0.3.2 nodes. */
+  networkBackend: NetworkBackendSchema.optional(),
+  /** Why the node cannot start a VM in an overlay network now. Absent if it can. */
+  networkProblem: z.object({ message: z.string(), hint: z.string() }).optional(),
 });
 /** The properties of a node that determine whether live migration is possible. */
 export type MigrationHost = z.infer<typeof HostSchema>;
@@ -78,6 +83,9 @@ export type MigrationAddresses = z.infer<typeof AddressesSchema>;
 
 /** The age of an event in milliseconds, or null if it is unknown. An age needs no synchronized clocks. */
 const AgeSchema = z.number().min(0).nullable().default(null);
+
+/** The target's firewall needs the guest's open connections before the guest resumes. */
+const ConnectionsSchema = z.object({ connections: TrackedConnectionsSchema.default([]) });
 
 /** The calls of a migration, in the order in which the job makes them. */
 export const migrationCalls = {
@@ -119,9 +127,9 @@ export const migrationCalls = {
   /** Makes the source mirror the disks. Returns when the copies are in sync, and keeps them in sync. */
   mirror: nodeCall('move.mirror', TransferInputSchema, EmptySchema),
   /** Makes the source send the memory. Returns when the guest is paused and all of its state is sent. */
-  send: nodeCall('move.send', TransferInputSchema, z.object({ pausedAgoMs: AgeSchema })),
+  send: nodeCall('move.send', TransferInputSchema, ConnectionsSchema.extend({ pausedAgoMs: AgeSchema })),
   /** Returns when the target has received all state. The guest is still paused. */
-  receive: nodeCall('move.receive', TransferInputSchema, EmptySchema),
+  receive: nodeCall('move.receive', TransferInputSchema.extend(ConnectionsSchema.shape), EmptySchema),
   /** Makes either node request the outcome of the migration now and act on it. Nodes also do this periodically. */
   settle: nodeCall(
     'move.settle',

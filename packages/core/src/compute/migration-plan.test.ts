@@ -3,9 +3,26 @@ import { findLiveMigrationBlocker } from './migration-plan';
 import type { VmSpec } from './vm';
 
 const KVM = { accel: 'kvm', version: '9.2.1', processor: 'one' } as const;
-const plan = { spec: { snapshots: [] } as unknown as VmSpec, copies: [], isSameNode: false, isRestartNeeded: false };
+const plan = {
+  spec: { snapshots: [], nics: [{ network: { type: 'nat' } }] } as unknown as VmSpec,
+  copies: [],
+  isSameNode: false,
+  isRestartNeeded: false,
+};
 
 describe('findLiveMigrationBlocker', () => {
+  it.each([
+    [undefined, 'overlay', true],
+    ['switch', undefined, true],
+    ['overlay', 'overlay', true],
+    ['overlay', 'user', false],
+    ['overlay', undefined, false],
+    ['user', 'overlay', false],
+  ] as const)('for the network backends %s and %s allows a live migration: %s', (from, to, isAllowed) => {
+    const hosts = [KVM, { ...KVM, networkBackend: to }] as const;
+    expect(findLiveMigrationBlocker({ ...plan, hosts, networkBackend: from }) === null).toBe(isAllowed);
+  });
+
   it.each([
     [{}, {}, null],
     [{}, { version: '10.0.0' }, null],

@@ -5,6 +5,7 @@
 import { compareNatural } from '../cluster/natural-order';
 import { FIRMWARE_VARS_SLOT, FIRMWARE_VOLUME_SUFFIXES, listFirmwareKinds, mapFirmwareKinds } from './firmware';
 import type { MigrationHost } from './migration-calls';
+import { findBackendMismatch, type NetworkBackend } from './network-backend';
 import { isRbdVolume } from './rbd';
 import { getSlot, type PoolLocation, type VmDisk, type VmSpec, type Volume } from './vm';
 import { getVmSettings } from './vm-settings';
@@ -66,19 +67,16 @@ type LiveMigrationInput = MigrationPlan & {
   readonly hosts: readonly [Host, Host];
   readonly isSameNode: boolean;
   readonly isRestartNeeded: boolean;
+  /** The backend of the source's process. */
+  readonly networkBackend?: NetworkBackend | undefined;
 };
 
 /** Returns why the VM cannot be migrated while it runs, as a message for users, or null if it can. */
-export const findLiveMigrationBlocker = ({
-  spec,
-  copies,
-  hosts,
-  isSameNode,
-  isRestartNeeded,
-}: LiveMigrationInput): string | null => {
+export const findLiveMigrationBlocker = (input: LiveMigrationInput): string | null => {
+  const { spec, copies, isSameNode } = input;
   if (isSameNode) return 'live migration between storage pools on the same node is not supported';
   if (spec.snapshots.length > 0 && copies.length > 0) return 'live migration cannot copy disks that have snapshots';
-  return findMemoryMigrationBlocker({ spec, hosts, isRestartNeeded });
+  return findMemoryMigrationBlocker(input);
 };
 
 /** Returns why a new process on the target cannot load the memory of the source's process, or null if it can. */
@@ -86,10 +84,13 @@ export const findMemoryMigrationBlocker = ({
   spec,
   hosts,
   isRestartNeeded,
-}: Pick<LiveMigrationInput, 'spec' | 'hosts' | 'isRestartNeeded'>): string | null => {
+  networkBackend,
+}: Omit<LiveMigrationInput, 'copies' | 'isSameNode'>): string | null => {
   if (isRestartNeeded) return 'the VM has configuration changes that require a restart';
   const { cpuModel, emulate } = getVmSettings(spec);
   const [from, to] = hosts;
+  const mismatch = findBackendMismatch(spec, networkBackend, to.networkBackend);
+  if (mismatch !== null) return mismatch;
   const usesKvm = !emulate && from.accel === 'kvm';
   if (!emulate && from.accel !== to.accel) return 'only one of the two nodes has KVM';
   if (usesKvm && cpuModel === 'host' && from.processor !== to.processor)

@@ -15,6 +15,13 @@ export const getNetworkDomain = (network: string): string => `${network}.interna
 export const getOverlayMtu = ({ mtu }: Pick<NetworkConfig, 'mtu'>): number => mtu ?? OVERLAY_MTU;
 
 /**
+ * Returns the MTU that guests must configure in any network, or undefined for Ethernet's default. The value is part of
+ * a virtio NIC's hardware, so the result for an existing network must never change.
+ */
+export const getGuestMtu = (network: Pick<NetworkConfig, 'mtu' | 'type'>): number | undefined =>
+  network.type === 'nat' ? getOverlayMtu(network) : network.mtu;
+
+/**
  * Returns the network's unique local /64 (RFC 4193), as four groups followed by `::/64`. The global ID is the FNV-1a
  * hash of the name and the IPv4 subnet. Networks are isolated from each other, so a collision is harmless.
  */

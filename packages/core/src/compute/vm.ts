@@ -5,6 +5,7 @@
 
 import { z } from 'zod';
 import { GuestAgentReportSchema } from './guest-addresses';
+import { NetworkBackendSchema } from './network-backend';
 import { PlacementRulesSchema } from './placement-rules';
 import { VM_SETTING_FIELDS } from './vm-settings';
 
@@ -173,6 +174,8 @@ export const VmSnapshotSchema = z.object({
     .array(VmNicSchema.pick({ mac: true, address: true, slot: true, model: true }))
     .max(8)
     .optional(),
+  /** The network backend of the process whose memory was saved. 0.3.2 did not record it. */
+  networkBackend: NetworkBackendSchema.optional(),
 });
 export type VmSnapshot = z.infer<typeof VmSnapshotSchema>;
 
@@ -324,6 +327,8 @@ export const VmStatusSchema = z.object({
   pendingDiskSlots: z.array(z.number().int()).max(MAX_DISKS).optional(),
   /** The ISO image from which this process has booted once, while that image is still in the drive. */
   bootIso: BoundedTextSchema.optional(),
+  /** Absent if the VM has no process or no NIC in an overlay network, and on 0.3.2 nodes. */
+  networkBackend: NetworkBackendSchema.optional(),
   /** Absent if the node has not tried to apply a change to this VM. */
   change: ChangeResultSchema.optional(),
   /** Absent unless the QEMU guest agent in the VM responds. */

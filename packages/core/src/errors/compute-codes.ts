@@ -37,6 +37,11 @@ export const computeErrors = {
     ...conflict,
     remedy: 'The VM does not allow this operation in its current state. Check the state with "quorate vm show".',
   },
+  VM_UNREACHABLE: {
+    ...conflict,
+    remedy:
+      'Check that the guest has booted, that it listens on the port, and that its security groups allow the port.',
+  },
   VM_SHUTDOWN_TIMEOUT: {
     ...conflict,
     remedy: 'Shut down the VM from inside the guest, use a longer timeout, or power it off with "quorate vm poweroff".',

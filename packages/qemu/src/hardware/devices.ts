@@ -3,6 +3,7 @@
  * device has the same address after a restart or a migration. The results suit both `-device` and QMP's `device_add`.
  */
 import { getNicModel } from '@quorate/core/compute/nic-options';
+import { getGuestMtu } from '@quorate/core/compute/overlay';
 import { MAX_DISKS, MAX_NICS, type VmDisk, type VmNic } from '@quorate/core/compute/vm';
 import { getDiskBus, getDiskSerial } from '@quorate/core/compute/vm-disks';
 import { getVmSettings, type SomeVmSettings, type VmSettings } from '@quorate/core/compute/vm-settings';
@@ -103,7 +104,7 @@ export const buildNicDevice = (vm: SomeVmSettings, nic: VmNic, slot: number): Pr
     addr: '0',
     netdev: `net${slot}`,
     mac: nic.mac,
-    host_mtu: model === 'virtio' ? nic.network.mtu : undefined,
+    host_mtu: model === 'virtio' ? getGuestMtu(nic.network) : undefined,
     // A boot ROM is part of the migrated state, and its size can differ between hosts. Only network boot needs it.
     ...(bootindex === undefined ? { romfile: '' } : { bootindex }),
   };

@@ -90,8 +90,8 @@ const runSteps = async (
   if (step.disks.length > 0) await links.call({ node: from, call: migrationCalls.mirror }, input, options);
   failpoint('move.mirrored');
   await relay?.(null);
-  const { pausedAgoMs } = await links.call({ node: from, call: migrationCalls.send }, input, options);
+  const { pausedAgoMs, connections } = await links.call({ node: from, call: migrationCalls.send }, input, options);
   const pausedAtMs = pausedAgoMs === null ? null : clock.monotonic() - pausedAgoMs;
-  await links.call({ node: to, call: migrationCalls.receive }, input, options);
+  await links.call({ node: to, call: migrationCalls.receive }, { ...input, connections }, options);
   return pausedAtMs;
 };

@@ -20,6 +20,7 @@ import {
   type MigrationPlan,
   planMigration,
 } from '@quorate/core/compute/migration-plan';
+import { hasOverlayNic } from '@quorate/core/compute/network-backend';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import {
   hasProcess,
@@ -256,6 +257,13 @@ const observeProcess = async (
   const found = (await source(vmCalls.specs, { id })).vms.find(({ spec }) => spec.id === id);
   if (found === undefined || !hasProcess(found.status.state)) return null;
   const hosts = await Promise.all([source(migrationCalls.host, {}), target(migrationCalls.host, {})]);
+  // Without this check, an offline migration would shut down a guest that the target cannot start.
+  const problem = hosts[1].networkProblem;
+  if (problem !== undefined && hasOverlayNic(found.spec))
+    throw new AppError('NODE_UNSCHEDULABLE', {
+      message: `the target node cannot run VM ${found.spec.name}: ${problem.message}`,
+      hint: problem.hint,
+    });
   // On a 0.3.2 node the process has the size in that node's spec, unless `isRestartNeeded` rules out a live migration
   // anyway.
   return { status: found.status, memoryBytes: found.processMemoryBytes ?? found.spec.memoryBytes, hosts };
@@ -284,7 +292,7 @@ const planSavedMemory = (
     return reject('its disks would stay in the same shared pool', `Choose another pool with --pool, or ${resume}.`);
   if (hosts.some(({ protocol }) => protocol < MIGRATION_PROTOCOL))
     return reject('both nodes must run Quorate 0.4.0 or later', `Upgrade the nodes, or ${resume}.`);
-  const blocker = findMemoryMigrationBlocker({ spec, hosts, isRestartNeeded: status.isRestartNeeded });
+  const blocker = findMemoryMigrationBlocker({ ...status, spec, hosts });
   const remedy = status.isRestartNeeded
     ? 'Revert the pending changes with "quorate vm set"'
     : "Specify the VM's current node with --node and another pool with --pool";

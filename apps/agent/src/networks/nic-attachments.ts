@@ -1,0 +1,162 @@
+/**
+ * Sets up the host's side of NICs: their TAP devices, and their ports in the network service. Each step is recorded in
+ * the VM's NIC file before it is performed, so that the next agent can complete or undo it.
+ */
+import type { NetworkBackend } from '@quorate/core/compute/network-backend';
+import type { LocalPort } from '@quorate/core/compute/network-state';
+import type { Forward, VmNic, VmSpec } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { Clock } from '@quorate/kit/clock';
+import { createMutex } from '@quorate/kit/mutex';
+import { type Forwarding, requireFreePort } from './forward-ports';
+import type { NicFiles } from './nic-files';
+import { hasUserStack, planNic, type SlottedNic } from './nic-plan';
+import type { ServiceSync } from './service-sync';
+import type { Tap, TapManager } from './taps';
+
+type AttachmentDeps = {
+  readonly clock: Clock;
+  readonly forwarding: Forwarding;
+  readonly nicFiles: NicFiles;
+  readonly taps: TapManager;
+  readonly sync: ServiceSync;
+};
+/** A VM whose process exists or is about to start. */
+type Vm = { readonly spec: VmSpec; readonly networkBackend: NetworkBackend; readonly signal: AbortSignal };
+
+export type NicAttachments = ReturnType<typeof createNicAttachments>;
+
+const SETTLE = { timeoutMs: 5_000, everyMs: 100 };
+
+const isFilteredOnBridge = ({ network, securityGroups, antiSpoofing }: VmNic): boolean =>
+  network.type === 'bridge' && (securityGroups === true || antiSpoofing === true);
+const isOnOverlay = (vm: Vm, { network }: VmNic): boolean => network.type === 'nat' && vm.networkBackend === 'overlay';
+
+/** Creates the operations. The caller holds the VM's lock. All throw `NODE_UNSCHEDULABLE`. */
+export const createNicAttachments = (deps: AttachmentDeps) => {
+  const { clock, forwarding, nicFiles, taps, sync } = deps;
+  const withTapLock = createMutex();
+  const ports = createPortOperations(deps);
+  const reconcileTaps = (signal: AbortSignal) => withTapLock(() => taps.reconcile(nicFiles.taps(), signal), signal);
+  const plan = ({ spec, networkBackend: backend }: Vm, nic: SlottedNic, hasVhost = false) =>
+    planNic(spec, nic, { backend, hasVhost, forwardAddress: forwarding.forward_address, tapName: taps.tapName });
+  const putTaps = ({ spec }: Vm, added: readonly Tap[]): void => {
+    const others = nicFiles.get(spec.id).taps.filter(({ name }) => !added.some((tap) => tap.name === name));
+    nicFiles.update(spec.id, { taps: [...others, ...added] });
+  };
+  /** The proxy closes the port of a removed forward in the background. */
+  const requirePort = ({ networkBackend, signal }: Vm, forward: Forward): Promise<void> => {
+    const check = () => requireFreePort(forward, forwarding);
+    return networkBackend === 'overlay' ? retryBriefly(check, clock, signal) : check();
+  };
+
+  return {
+    plan,
+    requirePort,
+    reconcileTaps,
+    /** Creates the TAP devices for the user `uid`. A device joins a host bridge only after its filters are in place. */
+    prepare: async (vm: Vm, nics: readonly SlottedNic[], uid?: number): Promise<void> => {
+      const { signal } = vm;
+      const filtered = nics.filter(isFilteredOnBridge);
+      const needsService = filtered.length > 0 || nics.some((nic) => isOnOverlay(vm, nic));
+      if (needsService) await sync.requireService(signal);
+      if (needsService || nics.some(({ network }) => network.type === 'nat')) await sync.refreshState(signal);
+      for (const nic of nics) if (hasUserStack(nic, vm.networkBackend)) requireNoSecurityGroup(sync, vm, nic);
+      // This also removes the ports of an earlier process, which would hold the forwarded ports and make the service
+      // move a new device before QEMU has opened it.
+      if (needsService) await ports.put(vm, filtered);
+      for (const forward of nics.flatMap(({ forwards }) => forwards)) await requirePort(vm, forward);
+      const added = nics.flatMap((nic) => plan(vm, nic).tap ?? []);
+      if (added.length === 0) return;
+      putTaps(vm, added);
+      await withTapLock(() => taps.create(added, signal, uid), signal);
+    },
+
+    /** Connects NICs to their overlay networks, or updates their forwards. QEMU must have opened the TAP devices. */
+    activate: async (vm: Vm, nics: readonly SlottedNic[]): Promise<void> => {
+      const onOverlays = nics.filter((nic) => isOnOverlay(vm, nic));
+      if (onOverlays.length > 0) await ports.put(vm, onOverlays);
+    },
+
+    /** Applies the filters, the VLAN and the rate limit of a NIC on a bridge. After a failed VLAN it has no link. */
+    update: async (vm: Vm, from: SlottedNic, to: SlottedNic): Promise<void> => {
+      const { tap } = plan(vm, to);
+      if (tap === null || tap.bridge === null) return;
+      if (!isFilteredOnBridge(to)) await ports.remove(vm, tap.name);
+      else {
+        await sync.requireService(vm.signal);
+        await sync.refreshState(vm.signal);
+        await ports.put(vm, [{ ...to, address: from.address }]);
+      }
+      // The file differs from the run's spec after an attempt that failed.
+      const earlier = [plan(vm, from).tap, nicFiles.get(vm.spec.id).taps.find(({ name }) => name === tap.name)];
+      const hasChanged = (key: keyof Tap): boolean => earlier.some((entry) => entry?.[key] !== tap[key]);
+      const changes = { vlan: hasChanged('vlan'), rateLimit: hasChanged('rateLimitMbps') };
+      if (!changes.vlan && !changes.rateLimit) return;
+      putTaps(vm, [tap]);
+      await withTapLock(() => taps.update(tap, changes, vm.signal), vm.signal);
+    },
+
+    /** Removes whatever exists of a NIC. The device goes first, so that it is never on a bridge without its filters. */
+    remove: async (vm: Vm, { slot }: SlottedNic): Promise<void> => {
+      const name = taps.tapName(vm.spec.id, slot);
+      const before = nicFiles.get(vm.spec.id).taps;
+      if (before.some((tap) => tap.name === name)) {
+        nicFiles.update(vm.spec.id, { taps: before.filter((tap) => tap.name !== name) });
+        await reconcileTaps(vm.signal);
+      }
+      await ports.remove(vm, name);
+    },
+  };
+};
+
+const createPortOperations = ({ clock, nicFiles, taps, sync }: AttachmentDeps) => {
+  const toPort = ({ spec }: Vm, nic: SlottedNic): LocalPort => {
+    const { mac, address, forwards, securityGroups, antiSpoofing } = nic;
+    const port = { vmId: spec.id, tap: taps.tapName(spec.id, nic.slot), mac, address, forwards };
+    if (nic.network.type === 'bridge') return { ...port, vni: null, securityGroups, antiSpoofing };
+    const overlay = sync.getState()?.overlays.find(({ name }) => name === nic.network.name);
+    if (overlay?.members.some((member) => member.mac === mac)) return { ...port, vni: overlay.vni };
+    throw new AppError('NODE_UNSCHEDULABLE', {
+      message: `this node has not received the configuration of network ${nic.network.name} for VM ${spec.name}`,
+      hint: 'Check that the cluster has quorum and that its replicas run Quorate 0.4.0 or newer, then retry.',
+    });
+  };
+  return {
+    /** Adds or replaces the ports of these NICs, and resolves when the service enforces them. */
+    put: async (vm: Vm, nics: readonly SlottedNic[]): Promise<void> => {
+      // A 0.3.2 replica rejects the request for the current state, which an upgraded replica then sends a little later.
+      const added = await retryBriefly(async () => nics.map((nic) => toPort(vm, nic)), clock, vm.signal);
+      const others = nicFiles.get(vm.spec.id).ports.filter(({ tap }) => !added.some((port) => port.tap === tap));
+      nicFiles.update(vm.spec.id, { ports: [...others, ...added] });
+      await sync.enforce(added, vm.signal);
+    },
+    remove: async ({ spec }: Vm, tap: string): Promise<void> => {
+      const { ports } = nicFiles.get(spec.id);
+      if (!ports.some((port) => port.tap === tap)) return;
+      nicFiles.update(spec.id, { ports: ports.filter((port) => port.tap !== tap) });
+      await sync.tryApply();
+    },
+  };
+};
+
+const requireNoSecurityGroup = (sync: ServiceSync, { spec }: Vm, { mac, network }: VmNic): void => {
+  const overlay = sync.getState()?.overlays.find(({ name }) => name === network.name);
+  if (overlay?.groups.some(({ members }) => members.includes(mac)))
+    throw new AppError('NODE_UNSCHEDULABLE', {
+      message: `this node cannot enforce the security groups of VM ${spec.name}, because it uses restricted user networking`,
+      hint: 'Run the VM on a node with overlay networks. "quorate doctor" shows what this node lacks.',
+    });
+};
+
+const retryBriefly = async <T>(attempt: () => Promise<T>, clock: Clock, signal: AbortSignal): Promise<T> => {
+  const untilMs = clock.monotonic() + SETTLE.timeoutMs;
+  for (;;) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (clock.monotonic() > untilMs) throw error;
+    }
+    await clock.sleep(SETTLE.everyMs, signal);
+  }
+};
