@@ -3,6 +3,7 @@
  * so they keep running without the service, and the next service adopts them. An idle process holds each namespace,
  * because a bind mount would disappear with the private mount namespace of the systemd unit.
  */
+import { closeSync, openSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -43,8 +44,17 @@ export const openHost = async ({ runDir, searchPath, logger }: HostOptions) => {
   };
   const enter = (pid: number, command: Command): Command =>
     pid === process.pid ? command : ['nsenter', `--net=/proc/${pid}/ns/net`, ...command];
-  const listPrograms = (namespace: Namespace): string[] =>
-    [...processes.records].filter(([, record]) => record.namespace === namespace).map(([name]) => name);
+  /** If a holder is killed, its descriptor keeps the namespace and the guests' TAP devices for the next holder. */
+  const descriptors = new Map<Namespace, number>();
+  /** Stops all programs in a namespace. The kernel then deletes the namespace and its devices. */
+  const deleteNamespace = async (namespace: Namespace): Promise<void> => {
+    for (const [name, record] of processes.records)
+      if (record.namespace === namespace && name !== namespace) await processes.stop(name);
+    await processes.stop(namespace);
+    const descriptor = descriptors.get(namespace);
+    if (descriptor !== undefined) closeSync(descriptor);
+    descriptors.delete(namespace);
+  };
   /** Returns the command line that runs a command in a namespace. It verifies that the PID has not been reused. */
   const wrap = async (namespace: Namespace, command: Command): Promise<Command> => {
     if (namespace !== 'host' && (await processes.find(namespace)) === null)
@@ -81,18 +91,16 @@ export const openHost = async ({ runDir, searchPath, logger }: HostOptions) => {
       [...processes.records].filter(([name, { namespace }]) => name === namespace).map(([name]) => name as Namespace),
     /** Creates a namespace unless it exists. Returns true if the namespace is new. */
     ensureNamespace: async (namespace: Namespace): Promise<boolean> => {
-      if ((await processes.find(namespace)) !== null) return false;
-      // If only the holder was killed, another program still holds the namespace and the guests' TAP devices.
-      const survivor = (await Promise.all(listPrograms(namespace).map(processes.find))).find((pid) => pid !== null);
-      const command: Command = survivor === undefined ? ['unshare', '--net', ...HOLDER] : enter(survivor, HOLDER);
-      await processes.start(namespace, { namespace, command, isReady: (output) => output.startsWith('ready') });
-      return survivor === undefined;
+      const descriptor = descriptors.get(namespace);
+      const hasHolder = (await processes.find(namespace)) !== null;
+      const isNew = !hasHolder && descriptor === undefined;
+      if (isNew) await deleteNamespace(namespace);
+      const command: Command = isNew ? ['unshare', '--net', ...HOLDER] : ['nsenter', `--net=/proc/${process.pid}/fd/${descriptor}`, ...HOLDER];
+      if (!hasHolder) await processes.start(namespace, { namespace, command, isReady: (output) => output.startsWith('ready') });
+      descriptors.set(namespace, descriptor ?? openSync(`/proc/${getPid(namespace)}/ns/net`, 'r'));
+      return isNew;
     },
-    /** Stops all programs in a namespace. The kernel then deletes the namespace and its devices. */
-    deleteNamespace: async (namespace: Namespace): Promise<void> => {
-      for (const name of listPrograms(namespace)) if (name !== namespace) await processes.stop(name);
-      await processes.stop(namespace);
-    },
+    deleteNamespace,
   };
 };
 

@@ -27,10 +27,14 @@ export const connectSocket = async (path: string, socket = new Socket()): Promis
 };
 
 /**
- * Listens on a socket that any user can connect to, because QEMU may have changed its user. Returns a function that
- * stops listening.
+ * Listens on a socket. By default, any user can connect, because QEMU may have changed its user. Returns a function
+ * that stops listening.
  */
-export const listenSocket = async (path: string, accept: (socket: Socket) => void): Promise<() => void> => {
+export const listenSocket = async (
+  path: string,
+  accept: (socket: Socket) => void,
+  mode = 0o666,
+): Promise<() => void> => {
   rmSync(path, { force: true });
   const fd = openSync(dirname(path), O_PATH);
   const server = createServer((socket) => accept(socket.on('error', () => undefined)));
@@ -44,7 +48,7 @@ export const listenSocket = async (path: string, accept: (socket: Socket) => voi
   };
   try {
     await once(server.listen(`/proc/self/fd/${fd}/${basename(path)}`), 'listening');
-    chmodSync(path, 0o666);
+    chmodSync(path, mode);
     return close;
   } catch (error) {
     close();

@@ -1,0 +1,139 @@
+/** Configures the devices of one overlay network on this node. */
+import { existsSync } from 'node:fs';
+import { getEui64Address } from '@quorate/core/compute/ip-ranges';
+import { getNatAddresses, numberToIpv4, parseCidr } from '@quorate/core/compute/network';
+import type { Overlay } from '@quorate/core/compute/network-state';
+import { getProxyAddress } from '@quorate/core/compute/overlay-addresses';
+import { filterHook, formatSet, type Table } from './firewall/syntax';
+import type { Host } from './host';
+import {
+  DEVICES,
+  GATEWAY_MAC,
+  getProxyMac,
+  getTunnelAddress,
+  getUplinkAddress,
+  TRANSIT_ADDRESS,
+  VXLAN_PORT,
+} from './layout';
+import { configureLinks, deleteDevice, ensureVeth, readDevices, runIp, setParameters } from './links';
+import { NAT_TABLE, UPLINK_NAT } from './uplink';
+
+type Layout = Pick<Overlay, 'vni' | 'cidr' | 'ipv6Cidr' | 'mtu'> & { readonly nodeIndex: number };
+
+const FLOOD_MAC = '00:00:00:00:00:00';
+const MIN_IPV6_MTU = 1_280;
+
+/** A bridge silently drops a packet that exceeds a port's MTU, whereas the tunnel responds with an ICMP error. */
+const getPortMtu = (mtu: number): number => Math.max(mtu, 1_500);
+
+/** Creates the bridge with its gateway addresses, and its links to other nodes, the host and the proxy namespace. */
+export const applyOverlayLinks = async (host: Host, { vni, cidr, ipv6Cidr, mtu, nodeIndex }: Layout): Promise<void> => {
+  const network = `network-${vni}` as const;
+  const proxy = `proxy-${vni}` as const;
+  const downlink = `${DEVICES.networkPrefix}${vni}`;
+  const devices = await readDevices(host, network);
+  // The MTU is set later, because the first port would override an MTU that is given here.
+  if (!devices.has(DEVICES.bridge))
+    await runIp(host, network, [`link add ${DEVICES.bridge} address ${GATEWAY_MAC} type bridge mcast_snooping 0`]);
+  await setParameters(host, network, {
+    'ipv4/ip_forward': 1,
+    'ipv6/conf/default/disable_ipv6': 1,
+    // Every node has the same gateway addresses, so duplicate address detection would disable them.
+    [`ipv6/conf/${DEVICES.bridge}/accept_dad`]: 0,
+    [`ipv6/conf/${DEVICES.bridge}/accept_ra`]: 0,
+    [`ipv6/conf/${DEVICES.bridge}/disable_ipv6`]: 0,
+    // After a migration, a node sees connections whose earlier packets went through another node.
+    'netfilter/nf_conntrack_tcp_be_liberal': 1,
+  });
+  await setParameters(host, proxy, { 'ipv4/ip_forward': 0, 'ipv6/conf/default/disable_ipv6': 1 });
+  // The device's UDP socket stays in the transit namespace.
+  if (!devices.has(DEVICES.vxlan))
+    await runIp(host, 'transit', [
+      `link add ${DEVICES.vxlan} netns ${host.getPid(network)} type vxlan id ${vni} dstport ${VXLAN_PORT}`,
+    ]);
+  await ensureVeth(host, ['transit', downlink], [network, DEVICES.uplink]);
+  await ensureVeth(host, [network, DEVICES.proxyPort], [proxy, DEVICES.proxy]);
+
+  const { gateway, dns } = getNatAddresses(cidr);
+  const { base, prefix } = parseCidr(cidr);
+  const hasIpv6 = mtu >= MIN_IPV6_MTU && existsSync('/proc/sys/net/ipv6');
+  const ipv6 = hasIpv6 ? [`${getEui64Address(ipv6Cidr, GATEWAY_MAC)}/64`] : [];
+  const uplinkAddress = `${getUplinkAddress(vni)}/32`;
+  const proxyAddress = getProxyAddress(vni, nodeIndex);
+  await configureLinks(host, 'transit', [
+    { name: downlink, addresses: [`${TRANSIT_ADDRESS}/32`], routes: [uplinkAddress] },
+  ]);
+  await configureLinks(host, network, [
+    { name: 'lo' },
+    { name: DEVICES.bridge, mtu, mac: GATEWAY_MAC, addresses: [`${gateway}/${prefix}`, `${dns}/${prefix}`, ...ipv6] },
+    { name: DEVICES.vxlan, mtu: getPortMtu(mtu), master: DEVICES.bridge },
+    { name: DEVICES.proxyPort, mtu: getPortMtu(mtu), master: DEVICES.bridge },
+    { name: DEVICES.uplink, addresses: [uplinkAddress], routes: [`default via ${TRANSIT_ADDRESS} onlink`] },
+  ]);
+  await configureLinks(host, proxy, [
+    { name: 'lo' },
+    {
+      name: DEVICES.proxy,
+      mtu,
+      mac: getProxyMac(nodeIndex),
+      addresses: [`${proxyAddress}/32`],
+      // The other addresses belong to load balancers.
+      keepsOtherAddresses: true,
+      routes: [`${numberToIpv4(base)}/${prefix} src ${proxyAddress}`],
+    },
+  ]);
+};
+
+/**
+ * Returns a network's tables for address translation. A guest sends its packets for a proxy address to the gateway.
+ * They get the proxy's MAC address and are bridged, because the gateway's own frames must not enter the tunnel.
+ */
+export const renderOverlayNat = ({ vni, nodeIndexes }: Overlay, nodeIndex: number): Table[] => {
+  const proxies = [nodeIndex, ...nodeIndexes].map((index) => `${getProxyAddress(vni, index)} : ${getProxyMac(index)}`);
+  const rules = [`ether daddr ${GATEWAY_MAC} ether daddr set ip daddr map ${formatSet(proxies)}`];
+  const chains = [{ name: 'to_proxy', hook: filterHook('prerouting', -250), rules }];
+  return [UPLINK_NAT, { family: 'bridge', name: NAT_TABLE, chains }];
+};
+
+/** Sets the nodes that receive broadcasts. MAC addresses are learned, because a static entry would not follow a VM. */
+export const applyFloodList = async (host: Host, vni: number, nodeIndexes: readonly number[]): Promise<void> => {
+  const desired = new Set(nodeIndexes.map(getTunnelAddress));
+  const listing = await host.run(`network-${vni}`, ['bridge', 'fdb', 'show', 'dev', DEVICES.vxlan]);
+  const entries = [...listing.matchAll(/^(\S+) dst (\S+)/gm)].map(([, mac, node = '']) => ({ mac, node }));
+  const flooded = new Set(entries.filter(({ mac }) => mac === FLOOD_MAC).map(({ node }) => node));
+  const commands = [
+    ...[...desired].filter((node) => !flooded.has(node)).map((node) => `append ${FLOOD_MAC} dst ${node}`),
+    ...entries.filter(({ node }) => !desired.has(node)).map(({ mac, node }) => `delete ${mac} dst ${node}`),
+  ];
+  const script = commands.map((command) => `fdb ${command} dev ${DEVICES.vxlan}\n`).join('');
+  if (script !== '') await host.run(`network-${vni}`, ['bridge', '-force', '-batch', '-'], script);
+};
+
+/** Deletes the TAP devices of NICs that have left the network, and devices that a new device on the host replaces. */
+export const deleteObsoleteTaps = async (host: Host, vni: number, taps: readonly string[]): Promise<void> => {
+  const onHost = await readDevices(host, 'host');
+  const kept = new Set([...Object.values(DEVICES), ...taps.filter((tap) => !onHost.has(tap))]);
+  const names = [...(await readDevices(host, `network-${vni}`)).keys()];
+  // Tunnel modules add a device, such as sit0, to every namespace. These devices cannot be deleted.
+  const builtIn = await readDevices(host, `proxy-${vni}`);
+  for (const name of names)
+    if (!kept.has(name) && !builtIn.has(name)) await deleteDevice(host, [`network-${vni}`, name]);
+};
+
+/** Moves TAP devices from the host into the network's namespace. Returns true if there were any. */
+export const moveTaps = async (host: Host, vni: number, taps: readonly string[]): Promise<boolean> => {
+  const onHost = await readDevices(host, 'host');
+  const pid = host.getPid(`network-${vni}`);
+  const commands = taps.filter((tap) => onHost.has(tap)).map((tap) => `link set dev ${tap} netns ${pid}`);
+  await runIp(host, 'host', commands);
+  return commands.length > 0;
+};
+
+/** Adds TAP devices to the bridge. A missing device is skipped, because its VM may have stopped. */
+export const attachTaps = async (host: Host, { vni, mtu }: Overlay, taps: readonly string[]): Promise<void> => {
+  const devices = await readDevices(host, `network-${vni}`);
+  const specs = taps
+    .filter((tap) => devices.has(tap))
+    .map((name) => ({ name, mtu: getPortMtu(mtu), master: DEVICES.bridge }));
+  if (specs.length > 0) await configureLinks(host, `network-${vni}`, specs);
+};
