@@ -100,7 +100,7 @@ const renderNetwork = (overlay: Overlay): Instance => {
     ],
     files: {
       'servers-file': servers.map((server) => `server=${server}`),
-      'dhcp-hostsfile': members.map(({ mac, address, ipv6 }) => `${mac},${address},[${ipv6}]`),
+      'dhcp-hostsfile': members.map(({ mac, address, ipv6 }) => `${mac},set:${address},${address},[${ipv6}]`),
       'dhcp-optsfile': [
         `option:router,${gateway}`,
         // A client that uses these routes ignores the router option (RFC 3442).
@@ -109,6 +109,8 @@ const renderNetwork = (overlay: Overlay): Instance => {
         `option:domain-name,${domain}`,
         `option:domain-search,${[domain, ...overlay.searchDomains].join(',')}`,
         'option6:dns-server',
+        // A name in the hosts file for DHCP would keep resolving after the VM has been deleted.
+        ...members.map(({ vm, address }) => `tag:${address},12,"${vm}"`),
       ],
       'addn-hosts': [
         ...members.flatMap(({ vm, address, ipv6 }) => [toRecord(address, vm), toRecord(ipv6, vm)]),

@@ -28,6 +28,8 @@ export type Host = Awaited<ReturnType<typeof openHost>>;
 
 const RecordSchema = z.object({ pid: z.number().int().min(2), startTime: z.string(), namespace: z.string() });
 const HOLDER: Command = ['sh', '-c', 'echo ready; exec sleep infinity'];
+/** Node.js passes input through a socket, which programs such as conntrack cannot open as /dev/stdin. */
+const THROUGH_PIPE: Command = ['sh', '-c', 'cat | "$@"', 'sh'];
 const TIMEOUT_MS = 60_000;
 const POLL_MS = 10;
 const MAX_OUTPUT_BYTES = 64 * 2 ** 20;
@@ -73,8 +75,14 @@ export const openHost = async ({ runDir, searchPath, logger }: HostOptions) => {
     getPid,
     /** Runs a command and returns its output. Rejects with the command's error message if it fails. */
     run: async (namespace: Namespace, command: Command, input = ''): Promise<string> => {
-      const [file, ...args] = await wrap(namespace, command);
-      const result = await exec(file, args, { env, input, timeoutMs: TIMEOUT_MS, maxBytes: MAX_OUTPUT_BYTES });
+      const [file, ...args] = await wrap(namespace, input === '' ? command : [...THROUGH_PIPE, ...command]);
+      const result = await exec(file, args, {
+        env,
+        input,
+        killsGroup: true,
+        timeoutMs: TIMEOUT_MS,
+        maxBytes: MAX_OUTPUT_BYTES,
+      });
       if (result.code === 0) return result.stdout;
       throw new AppError('UNSUPPORTED', { message: `${command[0]} failed: ${result.stderr.trim().slice(0, 1_000)}` });
     },
@@ -95,8 +103,11 @@ export const openHost = async ({ runDir, searchPath, logger }: HostOptions) => {
       const hasHolder = (await processes.find(namespace)) !== null;
       const isNew = !hasHolder && descriptor === undefined;
       if (isNew) await deleteNamespace(namespace);
-      const command: Command = isNew ? ['unshare', '--net', ...HOLDER] : ['nsenter', `--net=/proc/${process.pid}/fd/${descriptor}`, ...HOLDER];
-      if (!hasHolder) await processes.start(namespace, { namespace, command, isReady: (output) => output.startsWith('ready') });
+      const command: Command = isNew
+        ? ['unshare', '--net', ...HOLDER]
+        : ['nsenter', `--net=/proc/${process.pid}/fd/${descriptor}`, ...HOLDER];
+      if (!hasHolder)
+        await processes.start(namespace, { namespace, command, isReady: (output) => output.startsWith('ready') });
       descriptors.set(namespace, descriptor ?? openSync(`/proc/${getPid(namespace)}/ns/net`, 'r'));
       return isNew;
     },
