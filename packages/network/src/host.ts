@@ -71,6 +71,9 @@ export const openHost = async ({ runDir, searchPath, logger }: HostOptions) => {
     /** False in a user namespace with one user, and if other users cannot reach the run directory. */
     canDropRoot: /\s4294967295$/m.test(await readFile('/proc/self/uid_map', 'utf8')) && (await isSearchable(runDir)),
     wrap,
+    /** Returns the names of the programs in a namespace, including those that have exited. */
+    listPrograms: (namespace: Namespace): string[] =>
+      [...processes.records].filter(([, record]) => record.namespace === namespace).map(([name]) => name),
     /** Returns the PID of a process in the namespace. The namespace's file is /proc/PID/ns/net. */
     getPid,
     /** Runs a command and returns its output. Rejects with the command's error message if it fails. */

@@ -1,5 +1,6 @@
 /** The requests that the agent sends to the node's network service over its Unix socket. */
 import { Duplex } from 'node:stream';
+import { BalancerReportSchema } from '@quorate/core/compute/load-balancer';
 import { NetworkReportSchema } from '@quorate/core/compute/network-report';
 import { RuleSetSchema } from '@quorate/core/compute/network-rules';
 import { ClusterNetworkStateSchema, LocalPortSchema, VniSchema } from '@quorate/core/compute/network-state';
@@ -17,6 +18,8 @@ export const DesiredStateSchema = z.object({
   outboundRules: RuleSetSchema.shape.networks,
   /** The host address on which port forwards and published ports listen. */
   forwardAddress: z.union([z.ipv4(), z.ipv6()]),
+  /** The TCP ports that load balancers may publish, such as `80,1024-2000`. Default: all ports. */
+  publishablePorts: z.string().optional(),
   /** The UDP port of this node's WireGuard socket. */
   listenPort: z.number().int().min(1).max(65_535),
 });
@@ -61,6 +64,8 @@ export const CALLS = {
   /** Repairs drift and probes other nodes now. The service also does both periodically. */
   check: { input: z.null(), output: StatusSchema },
   status: { input: z.null(), output: StatusSchema },
+  /** Returns the errors of the load balancers on this node, and the backend health of those that it owns. */
+  balancers: { input: z.null(), output: z.array(BalancerReportSchema) },
   /** Returns the counters of the TAP devices in overlay networks, by device name. */
   counters: { input: z.null(), output: z.record(z.string(), CountersSchema) },
   /** Returns the tracked connections of a NIC inside its network, for `importConnections` on a migration's target. */

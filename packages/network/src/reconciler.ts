@@ -16,6 +16,7 @@ import {
   renderOverlayNat,
 } from './overlay';
 import type { DesiredState, Failure } from './protocol';
+import { createProxy } from './proxy/proxy';
 import { applyHostForwarding, applyUplink, NAT_TABLE, removeUplink, UPLINK_NAT } from './uplink';
 import { applyTunnel, listActivePeers, removeTunnel, type Tunnel } from './wireguard';
 
@@ -35,6 +36,7 @@ type Step = { readonly subject: string; readonly input?: unknown; readonly taps?
 /** Creates the reconciler of a node. Calls of `apply` must not overlap. */
 export const createReconciler = (host: Host) => {
   const filters = createFilters(host);
+  const proxy = createProxy(host);
   const applied = new Map<string, string>();
   const natRulesets = new Map<Namespace, Ruleset>();
   const getNat = (namespace: Namespace): Ruleset => {
@@ -68,9 +70,10 @@ export const createReconciler = (host: Host) => {
     for (const { vni, tap, vmId } of state.ports)
       if (vni !== null && !namespaces.includes(`network-${vni}`))
         pass.failures.push({ message: `the node has not received the network of VM ${vmId}`, taps: [tap] });
+    pass.failures.push(...(await proxy.apply(state, options)));
     return pass.failures;
   };
-  return { apply, canFilter: filters.canFilter };
+  return { apply, canFilter: filters.canFilter, reportBalancers: proxy.report };
 };
 
 const runStep = async (

@@ -168,6 +168,7 @@ const createService = async (host: Host, { stateDir, logger, signal, isUnencrypt
       return status();
     },
     status,
+    balancers: reconciler.reportBalancers,
     counters: () => readCounters(host, state?.ports ?? []),
     exportConnections: (nic) => exportConnections(host, state, nic),
     importConnections: (input) => importConnections(host, state, input),

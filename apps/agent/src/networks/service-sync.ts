@@ -15,7 +15,7 @@ import { openFilter } from './filter';
 export type SyncContext = Pick<AgentContext, 'callReplica' | 'clock' | 'handle' | 'logger' | 'signal'>;
 type SyncOptions = {
   readonly dir: string;
-  readonly config: Pick<Config['node'], 'forward_address' | 'network'>;
+  readonly config: Pick<Config['node'], 'forward_address' | 'forward_ports' | 'network'>;
   /** Null if the node has no network service. */
   readonly socketPath: string | null;
   readonly listPorts: () => LocalPort[];
@@ -60,6 +60,7 @@ export const startServiceSync = async (context: SyncContext, { dir, config, sock
       cluster,
       ports,
       forwardAddress: config.forward_address,
+      publishablePorts: config.forward_ports,
       listenPort: config.network.port,
     };
     return (await service.call('apply', desired, withTimeout(signal, APPLY_TIMEOUT_MS))).failures;

@@ -64,6 +64,9 @@ export const startNetworkService = async (context: NetworkContext, options: Netw
   const dial = createGuestDialer({ clock: context.clock, runTool, listRunningVms, nicFiles, sync });
 
   context.handle(networkCalls.findFreePort, async ({ ports }) => ({ port: await findFreePort(ports, config) }));
+  context.handle(networkCalls.balancers, async (_, call) => ({
+    balancers: await sync.call('balancers', null, call.signal),
+  }));
   context.handle(networkCalls.bridges, (_, call) => taps.bridges(call.signal));
   context.handle(networkCalls.report, () => buildReport(context, sync, { ...options, backend }));
   context.serve(vmStreams.tunnel, ({ id, port }, signal) => dial({ vmId: id, port }, signal));

@@ -5,6 +5,7 @@ import { toAppError } from '@quorate/core/errors/app-error';
 import type { Host } from '../host';
 import type { Namespace } from '../layout';
 import type { DesiredState, Failure } from '../protocol';
+import { withRestrictedPorts } from '../proxy/host-ports';
 import { createRuleset, type Ruleset } from './ruleset';
 import type { Table } from './syntax';
 import {
@@ -27,7 +28,7 @@ type Plan = {
 };
 
 const planFilters = (state: DesiredState, tracking: Tracking): Plan[] => {
-  const filter = compileFilter(state.protectedEndpoints, state.outboundRules);
+  const filter = compileFilter(withRestrictedPorts(state), state.outboundRules);
   const groups = state.cluster?.bridgeGroups ?? [];
   const bridged = state.ports.filter(({ vni }) => vni === null);
   return [

@@ -14,6 +14,8 @@ export const FILTER_TABLE = 'quorate_filter';
 /** Anti-spoofing runs before connection tracking, so that forged packets cannot change the state of a connection. */
 const ANTI_SPOOFING_HOOK = filterHook('prerouting', -300);
 const ACCEPT_REPLIES = 'ct state established,related accept';
+/** Only UDP port forwards translate destination addresses. */
+const ACCEPT_UDP_FORWARDS = 'meta l4proto udp ct status dnat accept';
 /** The MAC addresses of the gateway and the proxies. */
 const NODE_MACS = '02:51:00:00:00:00-02:51:00:ff:ff:ff';
 
@@ -106,6 +108,7 @@ export const renderNetworkTables = (
     forward: [
       // If br_netfilter is loaded, bridged traffic passes this hook too. The bridge table filters that traffic.
       `iifname "${bridge}" oifname "${bridge}" accept`,
+      ACCEPT_UDP_FORWARDS,
       `iifname "${bridge}" oifname "${uplink}" goto egress`,
       `iifname "${uplink}" ${ACCEPT_REPLIES}`,
     ],
@@ -123,7 +126,11 @@ export const renderTransitTables = (): Table[] => {
   return [
     renderRouter({
       input: [`iifname "${tunnel}" udp dport ${VXLAN_PORT} accept`, `iifname "${tunnel}" meta l4proto icmp accept`],
-      forward: [`iifname "${networkPrefix}*" oifname "${uplink}" accept`, `iifname "${uplink}" ${ACCEPT_REPLIES}`],
+      forward: [
+        ACCEPT_UDP_FORWARDS,
+        `iifname "${networkPrefix}*" oifname "${uplink}" accept`,
+        `iifname "${uplink}" ${ACCEPT_REPLIES}`,
+      ],
     }),
   ];
 };

@@ -1,4 +1,6 @@
 /** Chooses the owner of a load balancer: the node that serves its address inside the network. */
+
+import { hasCapability } from '@quorate/core/compute/capabilities';
 import type { NodeInfo } from '@quorate/core/compute/node';
 
 type Node = Pick<NodeInfo, 'capabilities' | 'isAlive' | 'name' | 'since' | 'state'>;
@@ -13,7 +15,7 @@ type Cluster = {
 const FAILOVER_DELAY_MS = 10_000;
 
 /** Returns true if the node is reachable and can run load balancers. */
-export const canServe = (node: Node): boolean => node.isAlive && (node.capabilities ?? []).includes('overlay');
+export const canServe = (node: Node): boolean => node.isAlive && hasCapability(node, 'overlay');
 
 /**
  * Keeps the current owner unless it has failed, was drained or was removed. Otherwise returns the node that owns the

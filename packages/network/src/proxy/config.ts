@@ -1,0 +1,137 @@
+/**
+ * Renders the HAProxy configuration of one network. It works with HAProxy 2.6 and newer.
+ * See https://docs.haproxy.org/2.6/configuration.html.
+ */
+import type { ResolvedBalancer } from '@quorate/core/compute/network-state';
+import type { LocalForward } from './host-ports';
+
+/** The paths in the configuration, relative to HAProxy's working directory. */
+export const HAPROXY_FILES = { socket: 'admin.sock', health: 'health.state', chroot: 'empty' } as const;
+/**
+ * HAProxy inherits the host's network namespace as descriptor 9. It looks up names in /run/netns, where the service is
+ * not allowed to mount anything.
+ */
+const HOST_NAMESPACE = '../../proc/self/fd/9';
+
+type ProxyPlan = {
+  /** The node's proxy address, from which all connections to guests are opened. */
+  readonly sourceAddress: string;
+  readonly forwardAddress: string;
+  readonly nodeIndex: number;
+  /** The number of nodes that have the network. */
+  readonly nodeCount: number;
+  /** The user and group ID of HAProxy, or null in a user namespace that has only one user. */
+  readonly userId: number | null;
+  readonly balancers: readonly ResolvedBalancer[];
+  readonly forwards: readonly LocalForward[];
+};
+
+const MAX_CONNECTIONS = 16_000;
+/** Every node checks the backends of a published port. In a large cluster, only the owner keeps the full rate. */
+const MAX_CHECKS_PER_SECOND = 20;
+
+/** Returns the name of a load balancer in HAProxy's statistics. */
+export const getBackendName = ({ id }: Pick<ResolvedBalancer, 'id'>): string => `balancer_${id}`;
+/** The name includes the port, because a state file would restore the old port of a server that keeps its name. */
+export const getServerName = ({ address, port }: ResolvedBalancer['backends'][number]): string => `${address}_${port}`;
+/** Returns the line that listens on a port of the host. `transparent` permits an address that is not assigned yet. */
+const formatHostBind = (address: string, port: number): string =>
+  `bind ${address}:${port} transparent namespace ${HOST_NAMESPACE}`;
+
+/** Returns true if a configuration listens on a port of the host, on any address. */
+export const listensOnHostPort = (config: string, port: number): boolean =>
+  config.includes(`:${port} transparent namespace `);
+
+/** Returns the host addresses on which a published port listens. */
+export const listPublishedAddresses = (
+  { virtualIps = [] }: NonNullable<ResolvedBalancer['published']>,
+  forwardAddress: string,
+): string[] => (forwardAddress === '0.0.0.0' ? [forwardAddress] : [...new Set([forwardAddress, ...virtualIps])]);
+
+const formatSection = (title: string, lines: readonly string[]): string => `${[title, ...lines].join('\n  ')}\n`;
+
+const renderSettings = ({ userId, sourceAddress }: ProxyPlan): string[] => [
+  formatSection('global', [
+    `stats socket unix@${HAPROXY_FILES.socket} mode 600 level admin expose-fd listeners`,
+    `server-state-file ${HAPROXY_FILES.health}`,
+    `chroot ${HAPROXY_FILES.chroot}`,
+    ...(userId === null ? [] : [`uid ${userId}`, `gid ${userId}`]),
+    'nbthread 2',
+    `maxconn ${MAX_CONNECTIONS}`,
+    'no strict-limits',
+    'max-spread-checks 1s',
+    // Each reload leaves a process behind until its connections have closed.
+    'hard-stop-after 24h',
+  ]),
+  formatSection('defaults', [
+    'mode tcp',
+    `source ${sourceAddress}`,
+    // One port must not use up the connections of all other ports.
+    `maxconn ${MAX_CONNECTIONS / 2}`,
+    'timeout client 24h',
+    'timeout server 24h',
+    'option tcpka',
+    'clitcpka-idle 5m',
+    'srvtcpka-idle 5m',
+  ]),
+];
+
+const renderBackend = (balancer: ResolvedBalancer, { nodeIndex, nodeCount }: ProxyPlan): string => {
+  const { httpPath, intervalSeconds = 2 } = balancer.healthCheck ?? {};
+  const minSeconds = balancer.ownerIndex === nodeIndex ? 0 : Math.ceil(nodeCount / MAX_CHECKS_PER_SECOND);
+  const servers = balancer.backends.map(
+    (backend) => `server ${getServerName(backend)} ${backend.address}:${backend.port}`,
+  );
+  return formatSection(`backend ${getBackendName(balancer)}`, [
+    'balance roundrobin',
+    'retries 3',
+    'option redispatch 1',
+    'timeout connect 3s',
+    'timeout check 5s',
+    'load-server-state-from-file global',
+    ...(httpPath === undefined
+      ? []
+      : ['option httpchk', `http-check send meth GET uri ${httpPath} hdr Host ${balancer.name}`]),
+    `default-server check inter ${Math.max(intervalSeconds, minSeconds)}s fastinter ${intervalSeconds}s fall 3 rise 2`,
+    // Adopted VMs can have the same address.
+    ...new Set(servers),
+  ]);
+};
+
+const renderBalancer = (balancer: ResolvedBalancer, plan: ProxyPlan): string[] => {
+  const { id, address, port, published } = balancer;
+  const useBackend = `default_backend ${getBackendName(balancer)}`;
+  const frontends: string[] = [];
+  if (balancer.ownerIndex === plan.nodeIndex)
+    frontends.push(formatSection(`frontend internal_${id}`, [`bind ${address}:${port} transparent`, useBackend]));
+  if (published !== null) {
+    const { allowedSources } = published;
+    const hosts = listPublishedAddresses(published, plan.forwardAddress);
+    frontends.push(
+      formatSection(`frontend published_${id}`, [
+        ...hosts.map((host) => formatHostBind(host, published.port)),
+        ...allowedSources.map((range) => `acl allowed src ${range}`),
+        ...(allowedSources.length === 0 ? [] : ['tcp-request connection reject unless allowed']),
+        useBackend,
+      ]),
+    );
+  }
+  return frontends.length === 0 ? [] : [...frontends, renderBackend(balancer, plan)];
+};
+
+const renderForward = ({ hostPort, address, guestPort }: LocalForward, { forwardAddress }: ProxyPlan): string =>
+  formatSection(`listen forward_${hostPort}`, [
+    formatHostBind(forwardAddress, hostPort),
+    'retries 0',
+    'timeout connect 30s',
+    `server guest ${address}:${guestPort}`,
+  ]);
+
+/** Returns the configuration file, or null if the node has no port to listen on. */
+export const renderConfig = (plan: ProxyPlan): string | null => {
+  const sections = [
+    ...plan.balancers.flatMap((balancer) => renderBalancer(balancer, plan)),
+    ...plan.forwards.map((forward) => renderForward(forward, plan)),
+  ];
+  return sections.length === 0 ? null : [...renderSettings(plan), ...sections].join('\n');
+};
