@@ -5,6 +5,7 @@ import { ensureBuilt } from './build.mjs';
 import { ensureCeph } from './ceph.mjs';
 import { ensureChromium } from './chromium.mjs';
 import { ensureDebianGuest } from './debian-guest.mjs';
+import { ensureDebianKernel } from './debian-kernel.mjs';
 import { ensureEtcd } from './etcd.mjs';
 import { ensureEtcdVersions } from './etcd-versions.mjs';
 import { withSetupLock } from './lock.mjs';
@@ -112,7 +113,7 @@ async function provideTestTools({ chromium, qemu, debianGuest, ceph, restic, res
   const debianOptions = { isRequired: require === 'all' && canInstallPackages(), skips: 'Tests with a Debian guest' };
   const debian =
     debianGuest && emulator.skipReason === undefined
-      ? await provideTool(() => ensureDebianGuest({ log }), debianOptions)
+      ? await provideTool(() => ensureDebianGuest({ log }).then(() => ensureDebianKernel({ log })), debianOptions)
       : {};
   const rbd = ceph ? await provideTool(() => ensureCeph({ log }), { ...debianOptions, skips: 'Ceph tests' }) : {};
   if (resticVersions) await ensureResticVersions({ log });

@@ -2,6 +2,7 @@
 
 import { LoadBalancerSchema } from '@quorate/core/api/load-balancers';
 import { ListNetworksOutputSchema } from '@quorate/core/api/networks';
+import { SecurityGroupSchema } from '@quorate/core/api/security-groups';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { keysForKind } from '../platform/store/keys';
 import { createLocalReplica, type LocalReplica, runEtcdctl } from './testing/local-replica';
@@ -167,5 +168,28 @@ describe('load balancers', () => {
     await expect(remove('used')).rejects.toThrow('in use by these load balancers: user');
     await replica.call('mutation', 'loadBalancers.delete', { name: 'user' });
     await remove('used');
+  });
+});
+
+describe('security groups', () => {
+  const call = (method: string, input: object) => replica.call('mutation', `securityGroups.${method}`, input);
+
+  it('are stored without loss, protected against concurrent edits, and audited', async () => {
+    const rule = { protocol: 'tcp', ports: ['5432-5439'], peer: { type: 'network' }, description: 'PostgreSQL' };
+    const group = { name: 'db', labels: { team: 'a' }, spec: { selector: 'app=db', inbound: [rule], outbound: null } };
+    const { resourceVersion, ...created } = SecurityGroupSchema.parse(await call('create', group));
+    expect(created).toMatchObject(group);
+    await expect(call('create', group)).rejects.toThrow('already exists');
+    const edits = await Promise.allSettled(
+      ['a=1', 'a=2'].map((selector) => call('update', { name: 'db', spec: { selector }, resourceVersion })),
+    );
+    expect(edits.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected']);
+    expect(await replica.call('query', 'resources.securityGroups.get', { name: 'db' })).toMatchObject({
+      metadata: { labels: group.labels, generation: 2 },
+      spec: { inbound: [] },
+    });
+    expect(JSON.stringify(await replica.call('query', 'audit.list', {}))).toContain('5432-5439');
+    await call('delete', { name: 'db' });
+    await expect(call('update', group)).rejects.toThrow('does not exist');
   });
 });

@@ -171,3 +171,25 @@ describe('a VM whose spec was reported by its node', () => {
     expect(NetworkConfigSchema.safeParse({ ...network, cidr: '10.0.0.0/16,more' }).success).toBe(false);
   });
 });
+
+describe('a VM with a security group', () => {
+  const spec = { selector: 'app=db', inbound: [], outbound: null };
+  const securityGroups = [{ name: 'db', project: 'default', spec }];
+  const nic = { network: DEFAULT_NETWORK, mac: '52:54:00:00:00:01', address: '10.92.0.3', forwards: [] };
+  const db = buildVm('db', 1, { labels: { app: 'db' }, nics: [nic] });
+  const nodes = [n1, buildNode('n2', { capabilities: ['firewall'] })];
+  const cluster = { ...buildCluster(nodes, { n1: [db], n2: [web] }), securityGroups };
+
+  it('runs only on a node that can enforce the group', () => {
+    expect(placeVm(db, cluster)).toBe('n2');
+    expect(() => placeVm(db, cluster, { node: 'n1' })).toThrow('n1 cannot enforce security groups');
+    expect(placeVm({ ...db, labels: {} }, cluster)).toBe('n1');
+    expect(placeVm({ ...db, memoryBytes: 0 }, cluster, { node: 'n1' })).toBe('n1');
+  });
+
+  it('needs such a node on a bridge only if a filter is turned on', () => {
+    const bridged = { ...nic, network: { ...DEFAULT_NETWORK, type: 'bridge' as const } };
+    expect(placeVm({ ...db, nics: [bridged] }, cluster)).toBe('n1');
+    expect(placeVm({ ...db, nics: [{ ...bridged, antiSpoofing: true }] }, cluster)).toBe('n2');
+  });
+});

@@ -1,0 +1,198 @@
+/** The checks of the firewall with real packets. They do not use Vitest, so that they can also run in a QEMU guest. */
+import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
+import { PROXY_SOURCE } from '@quorate/core/api/security-groups';
+import { explainConnection } from '@quorate/core/compute/explain-connection';
+import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
+import { compileFilter } from '@quorate/core/compute/network-rules';
+import { getIpv6Cidr } from '@quorate/core/compute/overlay';
+import { getProxyAddress } from '@quorate/core/compute/overlay-addresses';
+import { type GroupDefinition, resolveBridgeGroups, resolveGroups } from '@quorate/core/compute/security-groups';
+import { type Direction, parseSecurityRule } from '@quorate/core/compute/security-rules';
+import { getUplinkAddress, HOST_ADDRESS } from '../../layout';
+import { ROUTER_ADDRESS, type TestNetwork } from '../../testing/test-network';
+import { buildFrames } from './frames';
+import { ECHO_PORTS, type Probe, startTraffic, type Traffic } from './traffic';
+
+const project = 'default';
+const DENIED_HOST = '192.0.2.253';
+const METADATA_HOST = '169.254.169.254';
+const PROTECTED = [{ service: 'api', hosts: ['192.0.2.1', ROUTER_ADDRESS], ports: [8_080] }];
+const NETWORK_RULES = [
+  { network: 'default', allow: ['192.0.2.1', `${ROUTER_ADDRESS}:8080`, `${DENIED_HOST}:81`, METADATA_HOST], deny: [DENIED_HOST] },
+];
+const SERVICES = [
+  ...ECHO_PORTS.map((port) => ({ protocol: 'tcp', port }) as const),
+  { protocol: 'udp', port: 81 },
+  { protocol: 'icmp', port: undefined },
+] as const;
+
+type Endpoint = Traffic & { readonly mac: string; readonly address: string };
+
+const defineGroup = (selector: string, rules: Partial<Record<Direction, string[]>>): GroupDefinition => {
+  const parse = (direction: Direction) => rules[direction]?.map((text) => parseSecurityRule(text, direction)) ?? null;
+  return { name: 'test', project, spec: { selector, inbound: parse('inbound'), outbound: parse('outbound') } };
+};
+
+/** Connects the guests web and db to host 1, and the guest remote to host 2. Each has its name as the label `app`. */
+export const setUpFirewall = async (network: TestNetwork) => {
+  const { overlay, lan } = network;
+  overlay.ipv6Cidr = getIpv6Cidr(DEFAULT_NETWORK);
+  const addGuest = async (name: string, hostIndex: number) => {
+    const guest = await network.addGuest(name, hostIndex);
+    const nics = [{ ...guest.port, network: DEFAULT_NETWORK, securityGroups: undefined, antiSpoofing: undefined }];
+    return { ...guest, project, labels: { app: name }, nics, warning: null };
+  };
+  const vms = await Promise.all([addGuest('web', 1), addGuest('db', 1), addGuest('remote', 2)]);
+  for (const index of [1, 2])
+    Object.assign(network.host(index).state, { protectedEndpoints: PROTECTED, outboundRules: NETWORK_RULES });
+  await network.apply();
+  await lan.sh(`ip address add ${DENIED_HOST}/32 dev lan; ip address add ${METADATA_HOST}/32 dev lan`);
+  const start = async (vm: (typeof vms)[number]) => ({ ...vm, ...(await startTraffic(vm, [vm.address, vm.ipv6])) });
+  const enterProxy = `nsenter --net --target ${await network.host(2).getPid('proxy-1')}`;
+  const [web, db, remote, proxy, host] = await Promise.all([
+    start(vms[0]),
+    start(vms[1]),
+    start(vms[2]),
+    startTraffic(network.host(2), [getProxyAddress(1, 2)], enterProxy),
+    startTraffic(network.host(1), ['192.0.2.1', HOST_ADDRESS]),
+    startTraffic(lan, [ROUTER_ADDRESS, DENIED_HOST, METADATA_HOST]),
+  ]);
+  const setGroups = (...groups: GroupDefinition[]): Promise<void> => {
+    overlay.groups = resolveGroups(overlay, { groups, vms });
+    return network.apply();
+  };
+  await expectPorts(web, remote.address, { 80: true });
+  return { network, web, db, remote, proxy, host, setGroups };
+};
+export type FirewallFixture = Awaited<ReturnType<typeof setUpFirewall>>;
+
+/** Asserts which TCP ports are reachable. */
+const expectPorts = async (from: Traffic, address: string, ports: Record<number, boolean>): Promise<void> => {
+  const probes = Object.entries(ports).map(([port, isExpected]): Probe => ({ protocol: 'tcp', address, port: Number(port), isExpected }));
+  assert.deepEqual(await from.probe(probes), Object.values(ports));
+};
+
+/** Sends all frames, and asserts which kinds arrive. */
+const expectFrames = async (from: Endpoint, to: Endpoint, kinds: (keyof ReturnType<typeof buildFrames>)[]) => {
+  const frames = buildFrames(from, to);
+  await to.startCapture();
+  await from.sendFrames(Object.values(frames).flatMap((list) => list.map(({ hex }) => hex)));
+  assert.deepEqual(await to.readFrames('IPv4'), kinds.flatMap((kind) => frames[kind].map(({ name }) => name)));
+};
+
+const checkExplain = async ({ web, db, remote, proxy, setGroups }: FirewallFixture): Promise<void> => {
+  const groups = [
+    defineGroup('app=db', { inbound: ['tcp:80 from app=web', 'udp:80-81,81 from app=remote', 'tcp:8080 from proxy'] }),
+    defineGroup('app!=web', { inbound: ['icmp from network', `tcp:81 from ${web.ipv6}`] }),
+    defineGroup('app=db', { outbound: ['tcp:81 to any', 'udp to 192.0.2.0/24', 'icmp to app=remote'] }),
+  ];
+  await setGroups(...groups);
+  const vms = [web, db, remote];
+  const cluster = { vms, groups, balancers: [], filter: compileFilter(PROTECTED, NETWORK_RULES) };
+  const others = [ROUTER_ADDRESS, DENIED_HOST, METADATA_HOST, HOST_ADDRESS, '192.0.2.1', '10.92.0.1', getProxyAddress(1, 2)];
+  const compare = async (from: string, traffic: Traffic, addresses: readonly string[]) => {
+    const probes = addresses.flatMap((address) =>
+      SERVICES.map((service) => {
+        const { isAllowed } = explainConnection({ from, to: address, ...service }, cluster);
+        return { ...service, from, address, isExpected: isAllowed };
+      }),
+    );
+    const results = await traffic.probe(probes);
+    return probes.filter(({ isExpected }, index) => results[index] !== isExpected);
+  };
+  const getNeighbors = (vm: unknown) => vms.flatMap((other) => (other === vm ? [] : [other.address, other.ipv6]));
+  const differences = await Promise.all([
+    ...vms.map((vm) => compare(vm.name, vm, [...getNeighbors(vm), ...others])),
+    compare(PROXY_SOURCE, proxy, vms.map(({ address }) => address)),
+  ]);
+  assert.deepEqual(differences.flat(), []);
+  // The kernel and the explanation share the resolved rules, so some results are also stated here.
+  await Promise.all([
+    expectPorts(web, db.address, { 80: true, 81: false, 8080: false }),
+    expectPorts(proxy, db.address, { 80: false, 8080: true }),
+    expectPorts(remote, '192.0.2.1', { 80: true, 8080: false }),
+    expectPorts(db, ROUTER_ADDRESS, { 80: false, 81: true }),
+  ]);
+  assert.ok((await db.sh('getent ahostsv4 web')).includes(web.address));
+};
+
+const checkRoutes = async ({ network, web, db, host, setGroups }: FirewallFixture): Promise<void> => {
+  await setGroups(defineGroup('app=db', { inbound: ['tcp:80 from any'] }));
+  await web.sh(`ip route add ${db.address} via 10.92.0.1`);
+  await expectPorts(web, db.address, { 81: false });
+  await web.sh(`ip route delete ${db.address}; ip route flush cache`);
+  // Even with routes all the way, a connection from outside does not enter the network.
+  await network.host(1).sh(`ip route add ${web.address} via 169.254.92.2`);
+  await network.host(1).shIn('transit', `ip route add ${web.address} via ${getUplinkAddress(1)}`);
+  await expectPorts(host, web.address, { 80: false });
+};
+
+const checkChanges = async ({ network, web, db, setGroups }: FirewallFixture): Promise<void> => {
+  const allow = (port: number) => setGroups(defineGroup('app=db', { inbound: ['udp:80 from app=web', `tcp:${port} from any`] }));
+  await allow(80);
+  await web.startLoad(db.address);
+  for (const port of [81, 80, 8_080, 81]) await allow(port);
+  const { opened, ...errors } = await web.stopLoad();
+  assert.ok(opened > 0);
+  assert.deepEqual(errors, { lost: 0, leaked: 0 });
+  await expectPorts(web, db.address, { 80: false, 81: true });
+
+  const { members } = network.overlay;
+  network.overlay.members = members.filter(({ mac }) => mac !== db.mac);
+  await setGroups();
+  await expectPorts(web, db.address, { 81: false });
+  network.overlay.members = members;
+};
+
+const checkDrift = async ({ network, web, db, setGroups }: FirewallFixture): Promise<void> => {
+  await setGroups(defineGroup('app=db', { inbound: ['tcp:80 from any'] }));
+  for (const command of ['insert rule bridge quorate_filter inbound_0 accept', 'flush ruleset']) {
+    await network.host(1).shIn('network-1', `nft ${command}`);
+    await network.host(1).call('check', null);
+    await expectPorts(web, db.address, { 80: true, 81: false });
+  }
+};
+
+const checkHostBridge = async ({ network, host }: FirewallFixture): Promise<void> => {
+  const node = network.host(1);
+  await node.sh('ip link add office up address 02:00:00:00:07:01 type bridge; ip address add 10.7.0.1/24 dev office');
+  const addGuest = async (number: number) => {
+    const nic = { tap: `tap${number}`, mac: `52:54:00:00:07:0${number}`, address: `10.7.0.${number}`, forwards: [] };
+    const guest = await network.lan.createChild();
+    await guest.sh(`ip link add eth0 up address ${nic.mac} type veth peer name ${nic.tap} netns ${node.pid}
+      ip address add ${nic.address}/24 dev eth0; ip route add default via 10.7.0.1`);
+    await node.sh(`ip link set ${nic.tap} up master office`);
+    return { ...nic, ...(await startTraffic(guest, [nic.address])) };
+  };
+  const [filtered, plain] = await Promise.all([addGuest(2), addGuest(3)]);
+  const nic = { ...filtered, securityGroups: true, antiSpoofing: true } as const;
+  const vms = [{ project, labels: {}, nics: [{ ...nic, network: { ...DEFAULT_NETWORK, type: 'bridge' as const } }] }];
+  const setGroups = (...groups: GroupDefinition[]): Promise<void> => {
+    Object.assign(node.state.cluster ?? {}, { bridgeGroups: resolveBridgeGroups({ groups, vms }) });
+    return network.apply();
+  };
+  node.state.ports.push({ ...nic, vmId: randomUUID(), vni: null });
+  await setGroups(defineGroup('', { inbound: ['tcp:80 from 10.7.0.0/24'], outbound: ['tcp:81 to any'] }));
+  for (const from of [plain, host]) await expectPorts(from, filtered.address, { 80: true, 81: false });
+  for (const to of [plain, node]) await expectPorts(filtered, to.address, { 80: false, 81: true });
+  await setGroups();
+  await expectFrames(filtered, plain, ['valid']);
+  await expectFrames(plain, filtered, ['forged', 'overlayOnly', 'valid']);
+  node.state.ports.pop();
+  await network.apply();
+  assert.doesNotMatch(await node.sh('nft list tables'), /quorate_filter/);
+};
+
+/** The checks by title. They can run in any order on one fixture. */
+export const FIREWALL_CHECKS: Readonly<Record<string, (fixture: FirewallFixture) => Promise<void>>> = {
+  'drops forged frames': async ({ web, db, setGroups }) => {
+    await setGroups();
+    await expectFrames(web, db, ['overlayOnly', 'valid']);
+  },
+  'allows exactly the connections that network explain allows': checkExplain,
+  'cannot be bypassed with routes': checkRoutes,
+  'changes rules without dropping allowed packets, and blocks unknown NICs': checkChanges,
+  'restores rules that another program has changed': checkDrift,
+  'filters only the selected NICs on a host bridge': checkHostBridge,
+};
