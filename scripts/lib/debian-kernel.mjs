@@ -33,7 +33,8 @@ export async function ensureDebianKernel({ log }) {
   try {
     await unpackDebianPackages({ suite, packages, dir: join(dir, 'apt'), target: join(dir, 'tree') });
     const { status, stderr } = await capture('sh', [join(scriptsDir, 'build.sh')], { cwd: dir });
-    if (status !== 0) throw new SetupProblem("the initramfs for Debian's kernel could not be built", { detail: stderr });
+    if (status !== 0)
+      throw new SetupProblem("the initramfs for Debian's kernel could not be built", { detail: stderr });
     renameSync(join(dir, 'out'), target);
     writeFileSync(stampFile, digest);
   } finally {

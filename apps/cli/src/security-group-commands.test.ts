@@ -18,7 +18,9 @@ const explain = async (connection: string) => (await quorate(`network explain ${
 describe('security groups', () => {
   it('are created, edited and deleted, and explain follows each change', async () => {
     const created = await quorate('security-group create logs -l app=logs --inbound', 'tcp:80,514-515 from label:app');
-    expect(created.out).toMatch(/Inbound +tcp:80,514-515 from label:app\nOutbound +unrestricted\nNote: .*\nWarning: VM logs/);
+    expect(created.out).toMatch(
+      /Inbound +tcp:80,514-515 from label:app\nOutbound +unrestricted\nNote: .*\nWarning: VM logs/,
+    );
     expect(await explain('web1 logs:515')).toMatch(/is allowed.*"tcp:80,514-515 from label:app".*not enforced/s);
     expect(await explain('@proxy logs:22')).toMatch(/is denied.*require "tcp:22 from proxy"/s);
     await quorate('security-group rule add logs --inbound', 'tcp:22 from proxy');

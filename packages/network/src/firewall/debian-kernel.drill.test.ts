@@ -19,30 +19,40 @@ const KERNEL_OPTIONS = 'console=ttyS0 quiet panic=-1 no_timer_check cryptomgr.no
 const canRun = existsSync(KERNEL_DIR);
 if (!canRun) process.stderr.write('skipped: debian-kernel.drill needs the kernel that "npm run test:all" downloads\n');
 
-it.runIf(canRun)("overlay networks and the firewall work on Debian's kernel", { timeout: TIMEOUT_MS }, async ({ signal }) => {
-  const dir = await mkdtemp(join(tmpdir(), 'quorate-kernel-'));
-  onTestFinished(() => rm(dir, { recursive: true }));
-  await build({
-    absWorkingDir: import.meta.dirname,
-    entryPoints: { service: '../testing/service-main.ts', checks: './testing/guest-main.ts' },
-    outdir: dir,
-    outExtension: { '.js': '.cjs' },
-    bundle: true,
-    external: ['esbuild'],
-    platform: 'node',
-    logLevel: 'error',
-  });
-  await writeFile(join(dir, 'run.sh'), `mkdir /dev/shm; TMPDIR=/dev/shm NO_COLOR=1 '${process.execPath}' /mnt/checks.cjs`);
-  const share = (tag: string, path: string) => ['-virtfs', `local,path=${path},mount_tag=${tag},security_model=none,readonly=on,multidevs=remap`];
-  const args = [
-    ...'-accel kvm -accel tcg -m 1536 -nodefaults -no-reboot -display none -serial stdio'.split(' '),
-    ...['-kernel', join(KERNEL_DIR, 'vmlinuz'), '-initrd', join(KERNEL_DIR, 'initrd'), '-append', KERNEL_OPTIONS],
-    ...share('host', '/'),
-    ...share('test', dir),
-  ];
-  const onOutput = (_stream: string, chunk: Buffer) => process.stderr.write(chunk);
-  const { stdout } = await exec('qemu-system-x86_64', args, { signal, timeoutMs: TIMEOUT_MS, onOutput });
-  expect(stdout.match(/^failed: .*/gm)).toBeNull();
-  for (const title of Object.keys(FIREWALL_CHECKS)) expect(stdout).toContain(`passed: ${title}`);
-  expect(stdout).toContain('exit status: 0');
-});
+it.runIf(canRun)(
+  "overlay networks and the firewall work on Debian's kernel",
+  { timeout: TIMEOUT_MS },
+  async ({ signal }) => {
+    const dir = await mkdtemp(join(tmpdir(), 'quorate-kernel-'));
+    onTestFinished(() => rm(dir, { recursive: true }));
+    await build({
+      absWorkingDir: import.meta.dirname,
+      entryPoints: { service: '../testing/service-main.ts', checks: './testing/guest-main.ts' },
+      outdir: dir,
+      outExtension: { '.js': '.cjs' },
+      bundle: true,
+      external: ['esbuild'],
+      platform: 'node',
+      logLevel: 'error',
+    });
+    await writeFile(
+      join(dir, 'run.sh'),
+      `mkdir /dev/shm; TMPDIR=/dev/shm NO_COLOR=1 '${process.execPath}' /mnt/checks.cjs`,
+    );
+    const share = (tag: string, path: string) => [
+      '-virtfs',
+      `local,path=${path},mount_tag=${tag},security_model=none,readonly=on,multidevs=remap`,
+    ];
+    const args = [
+      ...'-accel kvm -accel tcg -m 1536 -nodefaults -no-reboot -display none -serial stdio'.split(' '),
+      ...['-kernel', join(KERNEL_DIR, 'vmlinuz'), '-initrd', join(KERNEL_DIR, 'initrd'), '-append', KERNEL_OPTIONS],
+      ...share('host', '/'),
+      ...share('test', dir),
+    ];
+    const onOutput = (_stream: string, chunk: Buffer) => process.stderr.write(chunk);
+    const { stdout } = await exec('qemu-system-x86_64', args, { signal, timeoutMs: TIMEOUT_MS, onOutput });
+    expect(stdout.match(/^failed: .*/gm)).toBeNull();
+    for (const title of Object.keys(FIREWALL_CHECKS)) expect(stdout).toContain(`passed: ${title}`);
+    expect(stdout).toContain('exit status: 0');
+  },
+);

@@ -1,6 +1,6 @@
 /** Keeps the filter tables of a node's namespaces equal to the desired state. */
 import { compileFilter } from '@quorate/core/compute/network-rules';
-import type { LocalPort, ResolvedGroup } from '@quorate/core/compute/network-state';
+import type { LocalPort, Overlay, ResolvedGroup } from '@quorate/core/compute/network-state';
 import { toAppError } from '@quorate/core/errors/app-error';
 import type { Host } from '../host';
 import type { Namespace } from '../layout';
@@ -45,9 +45,27 @@ const planFilters = (state: DesiredState, tracking: Tracking): Plan[] => {
   ];
 };
 
+/**
+ * Deletes the tracked connections of addresses that now belong to another NIC. A client of the previous VM could
+ * otherwise reuse such a connection to bypass the groups of the new VM.
+ *
+ * @param owners - The MAC address that last had each address, by "VNI/ADDRESS". This function updates the map.
+ */
+const deleteStaleConnections = async (host: Host, { vni, members }: Overlay, owners: Map<string, string>) => {
+  for (const [address, mac] of new Map(members.map((member) => [member.address, member.mac]))) {
+    const key = `${vni}/${address}`;
+    // conntrack also fails if no entry matches.
+    if ((owners.get(key) ?? mac) !== mac)
+      for (const option of ['--orig-src', '--reply-src'])
+        await host.run(`network-${vni}`, ['conntrack', '--delete', option, address]).catch(() => undefined);
+    owners.set(key, mac);
+  }
+};
+
 /** Creates the firewall of a node. Calls of `apply` must not overlap. */
 export const createFilters = (host: Host) => {
   const rulesets = new Map<Namespace, { readonly pid: number; readonly ruleset: Ruleset }>();
+  const addressOwners = new Map<string, string>();
   let tracking: Tracking = null;
   /** An administrator can load a module at any time, so a negative result is not kept. */
   const getTracking = async (): Promise<Tracking> => {
@@ -94,6 +112,7 @@ export const createFilters = (host: Host) => {
       const failures: Failure[] = [];
       for (const plan of planFilters(state, await getTracking()))
         if (existing.has(plan.namespace)) failures.push(...(await applyPlan(plan, isRepair)));
+      for (const overlay of state.cluster?.overlays ?? []) await deleteStaleConnections(host, overlay, addressOwners);
       return failures;
     },
   };

@@ -19,7 +19,11 @@ const DENIED_HOST = '192.0.2.253';
 const METADATA_HOST = '169.254.169.254';
 const PROTECTED = [{ service: 'api', hosts: ['192.0.2.1', ROUTER_ADDRESS], ports: [8_080] }];
 const NETWORK_RULES = [
-  { network: 'default', allow: ['192.0.2.1', `${ROUTER_ADDRESS}:8080`, `${DENIED_HOST}:81`, METADATA_HOST], deny: [DENIED_HOST] },
+  {
+    network: 'default',
+    allow: ['192.0.2.1', `${ROUTER_ADDRESS}:8080`, `${DENIED_HOST}:81`, METADATA_HOST],
+    deny: [DENIED_HOST],
+  },
 ];
 const SERVICES = [
   ...ECHO_PORTS.map((port) => ({ protocol: 'tcp', port }) as const),
@@ -69,7 +73,9 @@ export type FirewallFixture = Awaited<ReturnType<typeof setUpFirewall>>;
 
 /** Asserts which TCP ports are reachable. */
 const expectPorts = async (from: Traffic, address: string, ports: Record<number, boolean>): Promise<void> => {
-  const probes = Object.entries(ports).map(([port, isExpected]): Probe => ({ protocol: 'tcp', address, port: Number(port), isExpected }));
+  const probes = Object.entries(ports).map(
+    ([port, isExpected]): Probe => ({ protocol: 'tcp', address, port: Number(port), isExpected }),
+  );
   assert.deepEqual(await from.probe(probes), Object.values(ports));
 };
 
@@ -78,7 +84,10 @@ const expectFrames = async (from: Endpoint, to: Endpoint, kinds: (keyof ReturnTy
   const frames = buildFrames(from, to);
   await to.startCapture();
   await from.sendFrames(Object.values(frames).flatMap((list) => list.map(({ hex }) => hex)));
-  assert.deepEqual(await to.readFrames('IPv4'), kinds.flatMap((kind) => frames[kind].map(({ name }) => name)));
+  assert.deepEqual(
+    await to.readFrames('IPv4'),
+    kinds.flatMap((kind) => frames[kind].map(({ name }) => name)),
+  );
 };
 
 const checkExplain = async ({ web, db, remote, proxy, setGroups }: FirewallFixture): Promise<void> => {
@@ -90,7 +99,15 @@ const checkExplain = async ({ web, db, remote, proxy, setGroups }: FirewallFixtu
   await setGroups(...groups);
   const vms = [web, db, remote];
   const cluster = { vms, groups, balancers: [], filter: compileFilter(PROTECTED, NETWORK_RULES) };
-  const others = [ROUTER_ADDRESS, DENIED_HOST, METADATA_HOST, HOST_ADDRESS, '192.0.2.1', '10.92.0.1', getProxyAddress(1, 2)];
+  const others = [
+    ROUTER_ADDRESS,
+    DENIED_HOST,
+    METADATA_HOST,
+    HOST_ADDRESS,
+    '192.0.2.1',
+    '10.92.0.1',
+    getProxyAddress(1, 2),
+  ];
   const compare = async (from: string, traffic: Traffic, addresses: readonly string[]) => {
     const probes = addresses.flatMap((address) =>
       SERVICES.map((service) => {
@@ -104,7 +121,11 @@ const checkExplain = async ({ web, db, remote, proxy, setGroups }: FirewallFixtu
   const getNeighbors = (vm: unknown) => vms.flatMap((other) => (other === vm ? [] : [other.address, other.ipv6]));
   const differences = await Promise.all([
     ...vms.map((vm) => compare(vm.name, vm, [...getNeighbors(vm), ...others])),
-    compare(PROXY_SOURCE, proxy, vms.map(({ address }) => address)),
+    compare(
+      PROXY_SOURCE,
+      proxy,
+      vms.map(({ address }) => address),
+    ),
   ]);
   assert.deepEqual(differences.flat(), []);
   // The kernel and the explanation share the resolved rules, so some results are also stated here.
@@ -129,7 +150,8 @@ const checkRoutes = async ({ network, web, db, host, setGroups }: FirewallFixtur
 };
 
 const checkChanges = async ({ network, web, db, setGroups }: FirewallFixture): Promise<void> => {
-  const allow = (port: number) => setGroups(defineGroup('app=db', { inbound: ['udp:80 from app=web', `tcp:${port} from any`] }));
+  const allow = (port: number) =>
+    setGroups(defineGroup('app=db', { inbound: ['udp:80 from app=web', `tcp:${port} from any`] }));
   await allow(80);
   await web.startLoad(db.address);
   for (const port of [81, 80, 8_080, 81]) await allow(port);
@@ -142,6 +164,11 @@ const checkChanges = async ({ network, web, db, setGroups }: FirewallFixture): P
   network.overlay.members = members.filter(({ mac }) => mac !== db.mac);
   await setGroups();
   await expectPorts(web, db.address, { 81: false });
+  const listConnections = () => network.host(1).shIn('network-1', `conntrack --dump --orig-dst ${db.address} -p tcp`);
+  assert.notEqual(await listConnections(), '');
+  network.overlay.members.push({ vm: 'successor', mac: '52:54:00:00:01:99', address: db.address });
+  await network.apply();
+  assert.equal(await listConnections(), '');
   network.overlay.members = members;
 };
 
@@ -192,7 +219,8 @@ export const FIREWALL_CHECKS: Readonly<Record<string, (fixture: FirewallFixture)
   },
   'allows exactly the connections that network explain allows': checkExplain,
   'cannot be bypassed with routes': checkRoutes,
-  'changes rules without dropping allowed packets, and blocks unknown NICs': checkChanges,
+  'changes rules without dropping allowed packets, blocks unknown NICs, and forgets the connections of a reused address':
+    checkChanges,
   'restores rules that another program has changed': checkDrift,
   'filters only the selected NICs on a host bridge': checkHostBridge,
 };

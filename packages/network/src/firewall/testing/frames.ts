@@ -21,19 +21,27 @@ const toHex = ({ mac, address }: Nic) => ({
   ipv6: LINK_LOCAL + Buffer.from(getInterfaceId(mac)).toString('hex'),
 });
 
-const arp = (mac: string, address: string): Packet => (payload) => `08060001080006040001${mac}${address}${hex(1, 10)}${payload}`;
+const arp =
+  (mac: string, address: string): Packet =>
+  (payload) =>
+    `08060001080006040001${mac}${address}${hex(1, 10)}${payload}`;
 
-const udp = (source: string, port: number): Packet => (payload) => {
-  const length = 8 + payload.length / 2;
-  const header = (checksum: number) => `4500${hex(20 + length, 2)}0000000040${hex(UDP, 1)}${hex(checksum, 2)}${source}ffffffff`;
-  const sum = (header(0).match(/.{4}/g) ?? []).reduce((total, word) => total + Number.parseInt(word, 16), 0);
-  return `0800${header(0xffff - (sum % 0xffff))}${hex(1_000, 2)}${hex(port, 2)}${hex(length, 2)}0000${payload}`;
-};
+const udp =
+  (source: string, port: number): Packet =>
+  (payload) => {
+    const length = 8 + payload.length / 2;
+    const header = (checksum: number) =>
+      `4500${hex(20 + length, 2)}0000000040${hex(UDP, 1)}${hex(checksum, 2)}${source}ffffffff`;
+    const sum = (header(0).match(/.{4}/g) ?? []).reduce((total, word) => total + Number.parseInt(word, 16), 0);
+    return `0800${header(0xffff - (sum % 0xffff))}${hex(1_000, 2)}${hex(port, 2)}${hex(length, 2)}0000${payload}`;
+  };
 
-const icmpv6 = (source: string, type: number, target = source): Packet => (payload) => {
-  const message = `${hex(type, 1)}${hex(0, 7)}${target}${payload}`;
-  return `86dd60000000${hex(message.length / 2, 2)}${hex(ICMPV6, 1)}ff${source}ff02${hex(1, 14)}${message}`;
-};
+const icmpv6 =
+  (source: string, type: number, target = source): Packet =>
+  (payload) => {
+    const message = `${hex(type, 1)}${hex(0, 7)}${target}${payload}`;
+    return `86dd60000000${hex(message.length / 2, 2)}${hex(ICMPV6, 1)}ff${source}ff02${hex(1, 14)}${message}`;
+  };
 
 /** Returns frames by name. `overlayOnly` are valid in an overlay network. The last valid frame is named `IPv4`. */
 export const buildFrames = (sender: Nic, victim: Nic) => {

@@ -15,7 +15,7 @@ export type Probe = {
 /** The number of connections to port 80, how many of them failed, and the number of responses from port 81. */
 type LoadResult = { readonly opened: number; readonly lost: number; readonly leaked: number };
 
-const PROGRAM = String.raw`
+const PROGRAM = `
 import contextlib, json, re, sys, threading, time
 from socket import *
 TIMEOUT, GRACE, ETH_P_ALL = 15, 0.2, 3

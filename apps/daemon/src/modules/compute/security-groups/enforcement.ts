@@ -1,7 +1,7 @@
 /** Finds the VMs whose security groups are not enforced, for the API and for the health check. */
 import { type CapableNode, hasCapability } from '@quorate/core/compute/capabilities';
 import type { ExplainVm } from '@quorate/core/compute/explain-connection';
-import { type GroupDefinition, requiresFirewall } from '@quorate/core/compute/security-groups';
+import { findVmGroups, type GroupDefinition, requiresFirewall } from '@quorate/core/compute/security-groups';
 import { hasProcess } from '@quorate/core/compute/vm';
 import type { VmsStore } from '../vms/store';
 
@@ -20,6 +20,8 @@ export const listEnforcement = (vms: VmsStore['cache'], { groups, nodes }: Clust
     const vm = { name, node, project, labels, nics: spec.nics, isRunning };
     if (!capable.has(node) && requiresFirewall(groups, vm))
       return { ...vm, warning: `Node ${node} cannot enforce the VM's rules. Migrate the VM to another node.` };
+    if ((report?.networkBackend ?? 'overlay') !== 'overlay' && findVmGroups(groups, vm).length > 0)
+      return { ...vm, warning: `The rules are not enforced until you run "quorate vm reboot ${name}".` };
     return { ...vm, warning: null };
   });
 };
