@@ -1,5 +1,5 @@
-// Builds `tiny-linux`, a small VM image for the lab and the tests, from Debian's cloud kernel, BusyBox and SYSLINUX.
-// The build does not require root.
+// Builds `tiny-linux`, a small VM image for the lab and the tests, from Debian's cloud kernel, BusyBox, Dropbear and
+// SYSLINUX. The build does not require root.
 import { createHash } from 'node:crypto';
 import {
   cpSync,
@@ -8,6 +8,7 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
+  realpathSync,
   renameSync,
   rmSync,
   truncateSync,
@@ -31,6 +32,17 @@ const packages = [
   'syslinux',
   'syslinux-common',
   'mtools',
+  ...['dropbear-bin', 'openssh-sftp-server', 'libc6', 'libcrypt1', 'libgmp10', 'libtomcrypt1', 'libtommath1', 'zlib1g'],
+];
+/** The SSH server's files: each path in the guest, and its source in the packages. scp needs the SFTP server. */
+const sshFiles = [
+  ['bin/dropbear', 'sbin/dropbear'],
+  ['usr/lib/sftp-server', 'lib/openssh/sftp-server'],
+  ['lib64/ld-linux-x86-64.so.2', 'lib/x86_64-linux-gnu/ld-linux-x86-64.so.2'],
+  ...['c.so.6', 'crypt.so.1', 'gmp.so.10', 'tomcrypt.so.1', 'tommath.so.1', 'z.so.1'].map((name) => [
+    `lib/lib${name}`,
+    `lib/x86_64-linux-gnu/lib${name}`,
+  ]),
 ];
 const modules = [
   'virtio_pci',
@@ -106,6 +118,7 @@ async function buildInitrd({ dir, tree }) {
   for (const name of ['bin', 'modules']) mkdirSync(join(guest, name), { recursive: true });
   cpSync(guestFiles, guest, { recursive: true });
   cpSync(busybox, join(guest, 'bin/busybox'));
+  for (const [path, source] of sshFiles) cpSync(realpathSync(inTree(tree, source)), join(guest, path));
   const moduleName = (file) => basename(file).split('.')[0].replaceAll('-', '_');
   const files = new Map(
     readdirSync(modulesDir, { recursive: true }).flatMap((file) =>
@@ -129,7 +142,7 @@ async function buildInitrd({ dir, tree }) {
     [
       'sh',
       '-c',
-      'set -eo pipefail; chmod 755 init dhcp-script; "$0" find . | "$0" cpio -o -H newc -R 0:0 | "$0" gzip >../initrd.gz',
+      'set -eo pipefail; chmod -R 755 .; "$0" find . | "$0" cpio -o -H newc -R 0:0 | "$0" gzip >../initrd.gz',
       busybox,
     ],
     { cwd: guest },

@@ -23,7 +23,7 @@ import {
   getOvercommitWarnings,
   MEMORY_MESSAGE,
   supportsCloudInit,
-  supportsSsh,
+  supportsUserData,
   toCreateVmInput,
   type VmDraft,
   validateNics,
@@ -136,10 +136,10 @@ export const CreateVmDialog = ({ images, catalogs, existingNames, onCreated, onC
       <p role="status" className="text-xs text-warning empty:hidden">
         {getOvercommitWarnings(draft, { nodes, pools }).join(' ')}
       </p>
-      {supportsSsh(image) && <SshKeysField />}
+      {supportsCloudInit(image) && <SshKeysField />}
       <AdvancedOptions>
         {supportsCloudInit(image) && <UserFields />}
-        {supportsSsh(image) && <CloudInitFileFields />}
+        {supportsUserData(image) && <CloudInitFileFields />}
         <PlacementFields
           defaultPoolLabel={
             draft.ha ? 'Automatic (shared pool with the most free space)' : "Default (the node's local pool)"

@@ -78,8 +78,8 @@ export const getImageDefaults = (
   };
 };
 
-/** Returns whether the image may contain an SSH server. */
-export const supportsSsh = (image: ImageChoice | undefined): boolean =>
+/** Returns whether the image may support user data and a network configuration. */
+export const supportsUserData = (image: ImageChoice | undefined): boolean =>
   supportsCloudInit(image) && image?.name !== TINY_LINUX;
 
 /** Returns whether the image may contain cloud-init, which is needed to create a user. */
@@ -187,8 +187,8 @@ export const gibToBytes = (text: string): number => Math.ceil((Number(text) * GI
  */
 export const toCreateVmInput = (draft: VmDraft, image: ImageChoice | undefined): Omit<CreateVmInput, 'spread'> => {
   const { name, user, password, node, pool, ha, start } = draft;
-  const sshKeys = supportsSsh(image) ? toSshKeys(draft.sshKeys) : [];
-  const files = supportsSsh(image) ? toCloudInitFiles(draft) : {};
+  const sshKeys = supportsCloudInit(image) ? toSshKeys(draft.sshKeys) : [];
+  const files = supportsUserData(image) ? toCloudInitFiles(draft) : {};
   return {
     name,
     cpus: toNumber(draft.cpus),

@@ -23,7 +23,7 @@ import { requireStopped } from './queries';
 import type { VmRecord } from './store';
 import { defineTaskHandler, type RequestContext, type TaskContext, type TaskHandler } from './tasks';
 
-/** This test image reads the user and the password from its seed, but has no cloud-init and no SSH server. */
+/** This test image reads the user, the password and the SSH keys from its seed, but has no cloud-init. */
 const TINY_LINUX_IMAGE = 'tiny-linux';
 
 /** The fields of a `vm.create` payload that describe the seed. A 0.3.2 replica knows only `user`. */
@@ -50,7 +50,7 @@ export const planNewSeed = async (deps: VmsDeps, request: NewSeedRequest, contex
   const { name, cloudInit, image, nics } = request;
   const isCloudImage = image !== null && image.name !== TINY_IMAGE;
   const hasCloudInit = isCloudImage && image.name !== TINY_LINUX_IMAGE;
-  const usesSavedKeys = cloudInit?.useSavedKeys ?? (hasCloudInit && !cloudInit?.sshKeys.length);
+  const usesSavedKeys = cloudInit?.useSavedKeys ?? (isCloudImage && !cloudInit?.sshKeys.length);
   const savedKeys = usesSavedKeys ? await deps.sshKeys.getKeyLines(context.actor, context.signal) : [];
   const requested = await toSeedSettings(cloudInit ?? {}, savedKeys);
   // Without credentials, naming a user would only lock that user's password or override the user data.
@@ -61,8 +61,6 @@ export const planNewSeed = async (deps: VmsDeps, request: NewSeedRequest, contex
   const warnings = checkSeedSettings(settings, { ...cloudInit, name, nics, needsLogin: hasCloudInit });
   const isRequested = Object.values(requested).some((value) => (Array.isArray(value) ? value.length > 0 : value));
   if (isRequested && !isCloudImage) warnings.push(noCloudImageWarning(name));
-  if (image?.name === TINY_LINUX_IMAGE && settings.sshKeys.length > 0)
-    warnings.push({ code: 'CLOUD_INIT_UNUSED', message: 'The image tiny-linux has no SSH server. Use the console.' });
   const summary: VmSpec['cloudInit'] = {
     hasUserData: settings.userDataBase64 !== null,
     hasNetworkConfig: settings.networkConfig !== null,
@@ -88,7 +86,7 @@ const requireSupportedByImage = (image: string | null | undefined, settings: See
   if (image !== TINY_LINUX_IMAGE || (settings.userDataBase64 ?? settings.networkConfig) === null) return;
   throw new AppError('INVALID_INPUT', {
     message: 'the image tiny-linux has no cloud-init, so it cannot use user data or a network configuration',
-    hint: 'Use a cloud image, or specify only a user and a password.',
+    hint: 'Use a cloud image, or specify only a user, a password and SSH keys.',
   });
 };
 
