@@ -65,10 +65,11 @@ for name in quorated quorate; do
   sed "s/NAME/$name/" "$lib/launch.sh" > "/usr/bin/$name"
   chmod 0755 "/usr/bin/$name" "$lib/$name.mjs"
 done
-install -m 0644 "$lib/quorated.service" "$lib/quorate-agent.service" "$lib/quorate-install.service" /etc/systemd/system/
+install -m 0644 "$lib"/*.service /etc/systemd/system/
 install -d -m 0755 /etc/quorate
 [ -e /etc/quorate/quorate.yaml ] || install -m 0600 /dev/null /etc/quorate/quorate.yaml
 systemctl daemon-reload
+systemctl try-restart quorate-network
 
 if [ -n "$as_node" ]; then
   quorated agent "$@"

@@ -6,9 +6,10 @@ import { bundleOptions } from './bundle-options.mjs';
 const source = (file) => join(import.meta.dirname, 'src/cli', file);
 
 /**
- * Bundles `quorated` into the small executable `quorated.mjs` and the program `quorated-program.js`.
+ * Bundles `quorated` into the small executable `quorated.mjs`, the program `quorated-program.js` and the network
+ * service `quorated-network.js`.
  *
- * Both file names are fixed, because replicas that run 0.3.2 reject an upgrade package that lacks either file.
+ * The first two file names are fixed, because replicas that run 0.3.2 reject an upgrade package that lacks either file.
  *
  * @param {string} directory The output directory.
  * @param {import('esbuild').BuildOptions} [more] Options that override `bundleOptions`.
@@ -21,6 +22,11 @@ export async function bundleDaemon(directory, more = {}) {
   const [{ metafile }] = await Promise.all([
     build({ ...options, entryPoints: [source('program.ts')], outfile: program, metafile: true }),
     build({ ...options, entryPoints: [source('main.ts')], outfile: executable }),
+    build({
+      ...options,
+      entryPoints: [source('network-service.ts')],
+      outfile: resolve(directory, 'quorated-network.js'),
+    }),
   ]);
   // This file makes Node.js load the program as an ES module wherever it is installed.
   await writeFile(resolve(directory, 'package.json'), '{ "type": "module" }\n');

@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { etcdPrograms } from './etcd-programs.mjs';
 import { root } from './paths.mjs';
 
-const units = ['quorated.service', 'quorate-agent.service', 'quorate-install.service'];
+const units = ['quorated.service', 'quorate-agent.service', 'quorate-install.service', 'quorate-network.service'];
 
 /**
  * Copies the built programs, the dashboard and the systemd units into `dir`.

@@ -20,9 +20,11 @@ import {
   waitForUpgradeState,
   waitForVoters,
 } from '../checks/install-steps';
+import { checkNetworksUnderSystemd, type NetworkHosts } from '../checks/networks-under-systemd';
 import { checkVmsUnderSystemd } from '../checks/vms-under-systemd';
 import { startContainerEngine } from '../harness/container-engine';
 import { buildPackages, repackWithVersion } from '../harness/packages';
+import { repoRoot } from '../harness/paths';
 import {
   buildHostImage,
   checkSystemdHostsSupport,
@@ -30,10 +32,12 @@ import {
   type SystemdHost,
 } from '../harness/systemd-hosts';
 import { waitFor } from '../harness/wait-for';
+import { buildLinux } from '../lab/lab-vms';
 
 const HELP = `npm run prove:install [-- OPTIONS] [SYSTEM…]: Test installation, joins, upgrades and removal with systemd and in containers.
 
-  SYSTEM          A Debian suite, "compose", or "machines[:SUITE]" to test VMs under systemd (default: bookworm trixie compose machines)
+  SYSTEM          A Debian suite, "compose", or "machines[:SUITE]" or "networks[:SUITE]" to test VMs or their networks under systemd
+                  (default: bookworm trixie compose machines networks)
   --from DIR      Start with the packages of an earlier release in DIR, and upgrade the cluster.
   --packages DIR  Use the packages in DIR instead of building new packages.
   --docker DIR    Keep Docker's images and build cache in DIR for the next run.
@@ -78,8 +82,11 @@ const main = async (): Promise<number> => {
   await repackWithVersion(packages, { version: QUORATE_VERSION, to: archive('broken'), prelude: FAILING_PRELUDE });
   if (values.from !== undefined) cpSync(values.from, path.join(packages, 'former'), { recursive: true });
   const hasPreviousRelease = values.from !== undefined;
-  for (const system of positionals.length === 0 ? ['bookworm', 'trixie', 'compose', 'machines'] : positionals) {
+  for (const system of positionals.length === 0
+    ? ['bookworm', 'trixie', 'compose', 'machines', 'networks']
+    : positionals) {
     if (system.startsWith('machines')) await testVms(system.split(':')[1] ?? 'bookworm', packages);
+    else if (system.startsWith('networks')) await testNetworks(system.split(':')[1] ?? 'bookworm', packages);
     else
       await (system === 'compose'
         ? testCompose(packages, values.docker && path.resolve(values.docker))
@@ -178,6 +185,23 @@ const testVms = async (suite: string, packages: string): Promise<void> => {
     await checkVmsUnderSystemd(hosts as [SystemdHost, SystemdHost], step);
   } catch (error) {
     for (const host of hosts) log((await host.run('journalctl --lines 40 --output cat')).stdout);
+    throw error;
+  } finally {
+    await close();
+  }
+};
+
+const testNetworks = async (suite: string, packages: string): Promise<void> => {
+  log(`\nNetworks on Debian ${suite}`);
+  const problem = await buildLinux(new AbortController().signal);
+  if (problem !== null) throw new Error(problem);
+  const volumes = [`${repoRoot()}/.quorate/tools/tiny-linux.qcow2:/tiny-linux.qcow2:ro`];
+  const { hosts, close } = await createSystemdHosts(3, log, { suite, packages, volumes, areNodes: true });
+  cleanUp = close;
+  try {
+    await checkNetworksUnderSystemd(hosts as NetworkHosts, step);
+  } catch (error) {
+    for (const host of hosts) log((await host.run("journalctl --unit 'quorate*' --lines 40 --output cat")).stdout);
     throw error;
   } finally {
     await close();

@@ -206,29 +206,26 @@ const rebootAndReadJournal = async (host: SystemdHost): Promise<string> => {
 };
 
 const checkIsolation = (host: SystemdHost, step: Step): Promise<void> =>
-  step('the switch and QEMU cannot read keys or use the admin socket', async () => {
+  step('QEMU cannot read keys or use the admin socket', async () => {
     const secrets = [
       '/var/lib/quorate/ca/cluster-ca.key',
       '/etc/quorate/quorate.yaml',
       '/run/quorate/admin.sock',
       '/run/systemd/private',
     ];
-    const uids: string[] = [];
-    for (const unit of ['quorate-helper-quorate-switch-*', 'quorate-vm-app-*']) {
-      const pid = (await host.runOrThrow(`systemctl show --value --property MainPID '${unit}'`)).trim();
-      const uid = (await host.runOrThrow(`ps -o euid= -p ${pid}`)).trim();
-      assertTrue(uid !== '0', `${unit} runs as root`);
-      uids.push(uid);
-      const asProcess = `nsenter --target ${pid} --mount setpriv --reuid ${uid} --regid ${uid} --clear-groups`;
-      await host.runOrThrow(`${asProcess} test -r /etc/passwd`);
-      for (const path of secrets)
-        await host.runOrThrow(`test -e ${path} && ! ${asProcess} test -r ${path} -o -w ${path}`);
-      assertTrue(
-        !(await host.runOrThrow(`systemctl show --property MemoryMax,TasksMax '${unit}'`)).includes('infinity'),
-        `${unit} has no limits`,
-      );
-    }
-    return `users ${uids.join(' and ')}`;
+    const unit = 'quorate-vm-app-*';
+    const pid = (await host.runOrThrow(`systemctl show --value --property MainPID '${unit}'`)).trim();
+    const uid = (await host.runOrThrow(`ps -o euid= -p ${pid}`)).trim();
+    assertTrue(uid !== '0', `${unit} runs as root`);
+    const asProcess = `nsenter --target ${pid} --mount setpriv --reuid ${uid} --regid ${uid} --clear-groups`;
+    await host.runOrThrow(`${asProcess} test -r /etc/passwd`);
+    for (const path of secrets)
+      await host.runOrThrow(`test -e ${path} && ! ${asProcess} test -r ${path} -o -w ${path}`);
+    assertTrue(
+      !(await host.runOrThrow(`systemctl show --property MemoryMax,TasksMax '${unit}'`)).includes('infinity'),
+      `${unit} has no limits`,
+    );
+    return `user ${uid}`;
   });
 
 /** A blocking unit keeps the start of every VM waiting inside systemd, as the daemon's own stop does. */

@@ -37,6 +37,10 @@ const TOOLS = ['podman', 'runc', 'debootstrap', 'ip'];
 const PACKAGES =
   'ca-certificates,curl,iproute2,jq,libstdc++6,netcat-openbsd,openssh-server,procps,sudo,systemd,systemd-sysv';
 const LIMITS = ['--ulimit', 'nofile=20000:20000', '--ulimit', 'nproc=10000:10000'];
+const NETWORK_PACKAGES = 'conntrack dnsmasq-base haproxy iputils-ping nftables wireguard-go wireguard-tools';
+/** Only the network settings become writable, because the other kernel settings are shared with the real host. */
+const NODE_INIT =
+  'mount --bind /proc/sys/net /proc/sys/net && mount -o remount,bind,rw /proc/sys/net && exec /sbin/init';
 const BOOT_TIMEOUT_MS = 120_000;
 
 const command = (args: readonly string[], options: { readonly timeoutMs?: number; readonly stdin?: string } = {}) =>
@@ -161,7 +165,7 @@ const createHost = async ({
   await runOrThrow(['ip', '-n', bridgeNamespace, 'link', 'set', `p${number}`, 'master', 'br0', 'up']);
   await runOrThrow(['ip', '-n', name, 'link', 'set', 'eth0', 'up']);
   await plugIn();
-  const capabilities = areNodes ? ['--cap-add', 'SYS_ADMIN,SYS_PTRACE', '--device', '/dev/net/tun'] : [];
+  const capabilities = areNodes ? ['--cap-add', 'SYS_ADMIN,SYS_PTRACE,NET_RAW', '--device', '/dev/net/tun'] : [];
   await runOrThrow(
     podman(
       ...[
@@ -175,6 +179,7 @@ const createHost = async ({
         ...volumes.flatMap((volume) => ['-v', volume]),
       ],
       ...['--hostname', `host-${number}`, '--name', name, '--network', `ns:/run/netns/${name}`, image],
+      ...(areNodes ? ['sh', '-c', NODE_INIT] : []),
     ),
   );
   await waitForBoot();
@@ -250,12 +255,12 @@ export const buildHostImage = async (log: (line: string) => void, requestedSuite
 
 /** Builds a variant of the host image with QEMU unless it is cached. Returns the image name. */
 const addQemu = async (log: (line: string) => void, baseImage: string): Promise<string> => {
-  const image = `${baseImage}-qemu-restic`;
+  const image = `${baseImage}-qemu-restic-networks`;
   if ((await command(podman('image', 'exists', image))).code === 0) return image;
   log('adding QEMU to the host image (once)');
   const name = `qs${randomBytes(2).toString('hex')}`;
-  const install =
-    'apt-get update -q && apt-get install -y -q --no-install-recommends qemu-system-x86 qemu-utils restic && apt-get clean';
+  // The hosts have no mirror, so `quorated node enable` installs the network programs from apt's cache.
+  const install = `apt-get update -q && apt-get install -y -q --no-install-recommends qemu-system-x86 qemu-utils restic && apt-get clean && apt-get install -y -q --no-install-recommends --download-only ${NETWORK_PACKAGES}`;
   try {
     await runOrThrow(podman('run', ...LIMITS, '--network', 'host', '--name', name, baseImage, 'sh', '-c', install), {
       timeoutMs: 600_000,

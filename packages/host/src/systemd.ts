@@ -6,12 +6,28 @@ import { type ExecOptions, type ExecResult, exec } from '@quorate/kit/exec';
 export const DAEMON_UNIT = 'quorated.service';
 /** The unit of the agent on a node that is not a replica. */
 export const AGENT_UNIT = 'quorate-agent.service';
+/** The unit that configures a node's overlay networks, firewall and load balancers. */
+export const NETWORK_UNIT = 'quorate-network.service';
 /** The unit that installs a new Quorate release, which the daemon is not permitted to do itself. */
 export const INSTALL_UNIT = 'quorate-install.service';
 
 /** Runs a command. The default is `exec`, and tests pass a fake. */
 export type CommandRunner = (file: string, args: readonly string[], options: ExecOptions) => Promise<ExecResult>;
 type Options = { readonly signal?: AbortSignal; readonly run?: CommandRunner };
+
+/**
+ * Runs systemctl and waits for its jobs.
+ *
+ * @throws AppError `UNSUPPORTED` with the error output of systemctl.
+ */
+export const systemctl = async (...args: readonly string[]): Promise<void> => {
+  const { code, stderr } = await exec('systemctl', args, { timeoutMs: 120_000 });
+  if (code === 0) return;
+  throw new AppError('UNSUPPORTED', {
+    message: `systemctl ${args.join(' ')} failed: ${stderr.trim()}`,
+    hint: `Check the log with "journalctl -u 'quorate*' -n 50".`,
+  });
+};
 
 /** `absent` means that the unit does not exist or that the host does not run systemd. */
 export type UnitState = 'absent' | 'active' | 'inactive';

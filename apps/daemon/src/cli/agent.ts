@@ -8,19 +8,19 @@ import { clearAgentStatus, createAgentStatusWriter, waitForAgentConnection } fro
 import { createNodeMembership, joinAsNode, type NodeIdentity, readNodeIdentity } from '@quorate/agent/node-membership';
 import { getAgentDir, lockAgentDir, startAgent } from '@quorate/agent/run-agent';
 import { MemberNameSchema } from '@quorate/core/cluster/member';
-import { AppError, errorChain } from '@quorate/core/errors/app-error';
+import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { parseInvitation } from '@quorate/core/join/invitation';
-import { AGENT_UNIT, DAEMON_UNIT, notifyUnit, unitState } from '@quorate/host/systemd';
+import { AGENT_UNIT, DAEMON_UNIT, notifyUnit, systemctl, unitState } from '@quorate/host/systemd';
 import { untilAborted } from '@quorate/kit/abort';
 import { systemClock as clock } from '@quorate/kit/clock';
 import { createCloser } from '@quorate/kit/closer';
 import { ensureDataDir } from '@quorate/kit/data-dir';
 import { readEnvironment } from '@quorate/kit/environment';
-import { exec } from '@quorate/kit/exec';
 import { createLogger } from '@quorate/kit/logger';
 import { parseProxySettings } from '@quorate/kit/proxy-settings';
 import { resolvePaths } from '../config/paths';
 import { checkFilePermissions } from '../main/file-permissions';
+import { enableNetworkService } from './install-network';
 import { withInterruptSignal } from './interrupt';
 import { type ConfigOptions, loadConfigFromOptions } from './options';
 
@@ -107,6 +107,11 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
   if (unit === 'absent') return;
   // Disable the replica's unit, which would otherwise create a new cluster at the next boot.
   await systemctl('disable', '--quiet', DAEMON_UNIT);
+  // The host has already joined, so a missing package mirror must not fail the command.
+  const write = (text: string): void => void process.stdout.write(text);
+  await enableNetworkService({ env, isRoot: true, write }).catch((error: unknown) =>
+    write(`warning: ${toAppError(error).message}. To retry, run "sudo quorated node enable".\n`),
+  );
   await systemctl('enable', '--now', '--quiet', AGENT_UNIT);
   process.stdout.write(`started ${AGENT_UNIT}; waiting for it to connect to the cluster\n`);
   const { qemuVersion } = await waitForAgentConnection(dir);
@@ -123,14 +128,5 @@ const parseNodeName = (text: string): string => {
   throw new AppError('INVALID_INPUT', {
     message: `${JSON.stringify(text)} is not a valid node name: ${parsed.error.issues[0]?.message}`,
     hint: 'Specify a valid name with --name.',
-  });
-};
-
-const systemctl = async (...args: readonly string[]): Promise<void> => {
-  const { code, stderr } = await exec('systemctl', args, { timeoutMs: 120_000 });
-  if (code === 0) return;
-  throw new AppError('UNSUPPORTED', {
-    message: `systemctl ${args.join(' ')} failed: ${stderr.trim()}`,
-    hint: `Check the log with "journalctl -u ${AGENT_UNIT} -n 50".`,
   });
 };

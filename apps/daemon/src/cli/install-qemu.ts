@@ -81,7 +81,8 @@ const findQemuVersion = async ({ env }: QemuHost): Promise<string | null> => {
   return qemu?.version ?? null;
 };
 
-const runApt = async (host: QemuHost, args: readonly string[]) => {
+/** Runs apt-get without prompts, and passes its output to `host.write`. Throws if the host has no apt-get. */
+export const runApt = async (host: QemuHost, args: readonly string[]) => {
   const inherited = Object.fromEntries(
     Object.entries(host.env).flatMap(([name, value]) => (value === undefined ? [] : [[name, value]])),
   );

@@ -6,6 +6,8 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code !== 'EPIPE') throw error;
 });
 
-const programUrl = new URL('./quorated-program.js', import.meta.url);
+// The network service has its own bundle, so that it does not keep the daemon's code in memory.
+const bundle = process.argv[2] === 'network-service' ? './quorated-network.js' : './quorated-program.js';
+const programUrl = new URL(bundle, import.meta.url);
 const { runProgram }: typeof import('./program') = await import(programUrl.href);
 await runProgram(process.argv.slice(2));

@@ -19,6 +19,7 @@ import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { readEnvironment } from '@quorate/kit/environment';
 import { enableNodeInConfig } from '../config/enable-node-in-config';
 import { resolvePaths } from '../config/paths';
+import { enableNetworkService } from './install-network';
 import { ensureQemu, ensureRestic, type QemuHost } from './install-qemu';
 import { type LocalApi, openLocalApi } from './local-api';
 import { readLocalState } from './local-daemon';
@@ -32,9 +33,9 @@ const READY_TIMEOUT_MS = 180_000;
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 /**
- * Installs QEMU, sets `node.enabled`, restarts the replica or the agent if necessary, and waits until the node is
- * ready.
- * @throws AppError `FILE_PERMISSION_DENIED`, `CONFIG_INVALID`, `QEMU_MISSING`, `NOT_SAFE`, `TIMEOUT` or
+ * Installs QEMU, enables the network service, sets `node.enabled`, restarts the replica or the agent if necessary, and
+ * waits until the node is ready.
+ * @throws AppError `FILE_PERMISSION_DENIED`, `CONFIG_INVALID`, `QEMU_MISSING`, `NOT_SAFE`, `TIMEOUT`, `UNSUPPORTED` or
  *   `NODE_UNREACHABLE`.
  */
 export const enableNode = async (options: ConfigOptions): Promise<void> => {
@@ -55,6 +56,7 @@ export const enableNode = async (options: ConfigOptions): Promise<void> => {
   const qemuVersion = await ensureQemu(host);
   print(`QEMU ${qemuVersion} is installed`);
   await ensureRestic(host);
+  await enableNetworkService(host);
 
   const { dataDir, adminSocket } = resolvePaths(config);
   const isReplica = existsSync(join(dataDir, 'identity.json'));

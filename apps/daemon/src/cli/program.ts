@@ -14,7 +14,7 @@ import { decodeSnapshotFile } from '@quorate/etcd/decode-snapshot';
 import { freeBytes } from '@quorate/host/disk';
 import { readEnvironment } from '@quorate/kit/environment';
 import { requestJson } from '@quorate/kit/http-json';
-import { Command, CommanderError } from 'commander';
+import { Command } from 'commander';
 import { stringify } from 'yaml';
 import { resolvePaths } from '../config/paths';
 import { redactConfig } from '../config/redact-config';
@@ -29,8 +29,9 @@ import { withInterruptSignal } from './interrupt';
 import { joinCommand } from './join';
 import { type KeyOption, loadSnapshotKeys, withKeyOption } from './key-option';
 import { problemToError } from './local-api';
+import { networkServiceCommand } from './network-service';
 import { type ConfigOptions, getConfigPath, loadConfigFromOptions, withConfigOptions } from './options';
-import { runCommand } from './print-error';
+import { parseAndRun, runCommand } from './print-error';
 import { recoverCommand } from './recover';
 import { recoveryKitCommand } from './recovery-kit';
 import { restoreCommand } from './restore';
@@ -61,6 +62,7 @@ Examples:
   program.addCommand(joinCommand());
   program.addCommand(agentCommand());
   program.addCommand(nodeCommand());
+  program.addCommand(networkServiceCommand());
   program.addCommand(initCommand());
   program.addCommand(userCommand());
   program.addCommand(caCommand());
@@ -110,7 +112,7 @@ const nodeCommand = (): Command =>
   new Command('node').description('Configure this host as a node that runs VMs.').addCommand(
     new Command('enable')
       .description(
-        'Enable this host to run VMs. Installs QEMU, sets node.enabled, restarts the replica when it is safe, and waits until the node is ready.',
+        'Enable this host to run VMs. Installs QEMU and the network programs, enables the network service, sets node.enabled, restarts the replica when it is safe, and waits until the node is ready.',
       )
       .option('--config <file>', 'configuration file (default: $QUORATE_CONFIG or /etc/quorate/quorate.yaml)')
       .addHelpText(
@@ -126,34 +128,8 @@ const backupCommand = (): Command =>
     .addCommand(backupVerifyCommand())
     .addCommand(backupDecodeCommand());
 
-/**
- * Runs the command in `args`. A usage error is printed like any other error, with a code, a hint and an exit status.
- * Never throws.
- */
-export const runProgram = async (args: readonly string[]): Promise<void> => {
-  const program = createProgram();
-  // Suppress commander's own error line, because the error is printed below. The help for a missing subcommand is still
-  // printed.
-  for (const command of flattenCommands(program))
-    command.exitOverride().configureOutput({ outputError: () => undefined });
-  await runCommand(async () => {
-    try {
-      await program.parseAsync(args, { from: 'user' });
-    } catch (thrown) {
-      if (!(thrown instanceof CommanderError)) throw thrown;
-      if (thrown.exitCode === 0) return;
-      const message =
-        thrown.code === 'commander.help' ? 'a subcommand is required' : thrown.message.replace(/^error: /, '');
-      // biome-ignore lint/style/useErrorCause: the cause would print the same message twice.
-      throw new AppError('INVALID_INPUT', { message, hint: 'Use --help to list the available commands and options.' });
-    }
-  });
-};
-
-const flattenCommands = (command: Command): readonly Command[] => [
-  command,
-  ...command.commands.flatMap(flattenCommands),
-];
+/** Runs the command in `args`. Never throws. */
+export const runProgram = (args: readonly string[]): Promise<void> => parseAndRun(createProgram(), args);
 
 type DecodeOptions = KeyOption & { readonly to: string; readonly json?: boolean };
 

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { NETWORK_SERVICE_DIRS } from '@quorate/core/config/node-network-schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isLauncherDirectory, UPGRADES_DIR } from '@quorate/host/running-release';
 import { readEnvironment } from '@quorate/kit/environment';
@@ -11,7 +12,7 @@ import { resolvePaths } from '../config/paths';
 import { type ConfigOptions, loadConfigFromOptions, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 
-const UNITS = ['quorated', 'quorate-agent', 'quorate-install'];
+const UNITS = ['quorated', 'quorate-agent', 'quorate-install', 'quorate-network'];
 /** The files that `install.sh` writes, in addition to the release and runtime directories. */
 const FILES = [...UNITS.map((unit) => `/etc/systemd/system/${unit}.service`), '/usr/bin/quorated', '/usr/bin/quorate'];
 const PROGRAM_DIR = '/usr/lib/quorate';
@@ -58,14 +59,16 @@ const uninstall = async (options: UninstallOptions): Promise<void> => {
   // The same order as in deploy/debian/quorate.prerm, which explains it.
   await systemctl('stop', 'quorate-vm-*', ...units);
   await systemctl('stop', 'quorate-vm-*', 'quorate-proof-*', 'quorate-helper-*');
+  if (existsSync(NETWORK_SERVICE_DIRS.run)) await run('quorated', ['network-service', '--teardown']);
   // Leave the runtime to dpkg if a package installed it.
   const runtime = (await isPackageInstalled('quorate-runtime')) ? [] : [`${PROGRAM_DIR}-runtime`];
   const pathsToRemove = [
     ...FILES,
     PROGRAM_DIR,
     UPGRADES_DIR,
+    NETWORK_SERVICE_DIRS.run,
     ...runtime,
-    ...(options.purge === true ? [dataDir, CONFIG_DIR] : []),
+    ...(options.purge === true ? [dataDir, CONFIG_DIR, NETWORK_SERVICE_DIRS.state] : []),
   ];
   for (const file of pathsToRemove) await rm(file, { recursive: true, force: true });
   await systemctl('daemon-reload');
