@@ -3,9 +3,10 @@
 import { which } from './lib/exec.mjs';
 import { runProgram } from './lib/program.mjs';
 
+const hasQemu = which('qemu-img') !== undefined;
 process.exitCode = await runProgram({
   name: 'lab',
   args: process.argv.slice(2),
   describe: 'The lab',
-  needs: { dashboard: false, restic: which('qemu-img') !== undefined },
+  needs: { dashboard: false, network: hasQemu, restic: hasQemu },
 });

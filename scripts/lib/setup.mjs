@@ -9,6 +9,7 @@ import { ensureDebianKernel } from './debian-kernel.mjs';
 import { ensureEtcd } from './etcd.mjs';
 import { ensureEtcdVersions } from './etcd-versions.mjs';
 import { withSetupLock } from './lock.mjs';
+import { ensureNetworkPrograms } from './network-programs.mjs';
 import { ensureNodeModules } from './node-modules.mjs';
 import { canInstallPackages, provideTool } from './optional-tools.mjs';
 import { SetupProblem } from './problem.mjs';
@@ -26,7 +27,7 @@ const minimumNode = [20, 19];
  *
  * @param {{ etcd?: boolean, etcdVersions?: boolean, chromium?: boolean, qemu?: boolean, qemu10?: boolean,
  *   debianGuest?: boolean, ceph?: boolean, restic?: boolean, resticVersions?: boolean, build?: boolean,
- *   dashboard?: boolean }} needs `dashboard` selects whether the build includes the dashboard.
+ *   network?: boolean, dashboard?: boolean }} needs `dashboard` selects whether the build includes the dashboard.
  * @param {{ require?: 'none' | 'installable' | 'all' }} [options] Which of Chromium, QEMU and the Linux guest fail the
  *   setup when they are needed and missing. `installable` means Chromium and QEMU, and only if setup could have
  *   installed them.
@@ -44,6 +45,7 @@ export async function setup(
     qemu10 = false,
     debianGuest = false,
     ceph = false,
+    network = qemu,
     restic = qemu,
     resticVersions = false,
     build = true,
@@ -66,8 +68,8 @@ export async function setup(
         etcd ? ensureEtcd({ log }).then((found) => Object.assign(tools, { etcd: found })) : undefined,
         etcdVersions ? ensureEtcdVersions({ log }) : undefined,
         qemu10 ? ensureQemu10({ log }) : undefined,
-        provideTestTools({ chromium, qemu, debianGuest, ceph, restic, resticVersions, require, log }).then((found) =>
-          Object.assign(tools, found),
+        provideTestTools({ chromium, qemu, debianGuest, ceph, network, restic, resticVersions, require, log }).then(
+          (found) => Object.assign(tools, found),
         ),
       ]);
       const problems = outcomes.filter((outcome) => outcome.status === 'rejected').map((outcome) => outcome.reason);
@@ -99,12 +101,13 @@ function checkNode() {
 }
 
 /** The tools are provided in sequence, because apt runs one installation at a time. */
-async function provideTestTools({ chromium, qemu, debianGuest, ceph, restic, resticVersions, require, log }) {
+async function provideTestTools({ chromium, qemu, debianGuest, ceph, network, restic, resticVersions, require, log }) {
   const isRequired = require === 'all' || (require === 'installable' && canInstallPackages());
   const browser = chromium
     ? await provideTool(() => ensureChromium({ log }), { isRequired, skips: 'Browser tests' })
     : {};
   const emulator = qemu ? await provideTool(() => ensureQemu({ log }), { isRequired, skips: 'VM tests' }) : {};
+  if (network) await ensureNetworkPrograms({ log });
   // The guest is built from Debian's packages, so root alone is not enough to get it on another distribution.
   const guestOptions = { isRequired: require === 'all', skips: 'Tests with a Linux guest' };
   const guest =

@@ -37,9 +37,13 @@ export const runDocument = async (
     `#!/bin/sh\nexec '${process.execPath}' '${executable('quorated')}' "$@"\n`,
     { mode: 0o755 },
   );
+  // ssh cannot ask about host keys here, and it ignores HOME when it looks for the user's files.
+  const sshOptions = `-F none -o BatchMode=yes -o StrictHostKeyChecking=accept-new -o 'UserKnownHostsFile=${dir}/known_hosts'`;
+  writeFileSync(path.join(bin, 'ssh'), `#!/bin/sh\nexec /usr/bin/ssh ${sshOptions} "$@"\n`, { mode: 0o755 });
   const substituteExampleValues = (text: string): string =>
     text
       .replaceAll(/(?:\$PWD\/)?\.quorate\/lab/g, cluster.dir)
+      .replaceAll('127.0.0.11', replica.address.host)
       .replaceAll('quorate-20260606T031500Z.db', snapshots[0] ?? '')
       .replaceAll('quorate-20260607T031500Z.db', snapshots[1] ?? '')
       .replaceAll(/https:\/\/10\.0\.0\.1(\d):8080/g, (_, index: string) => cluster.replica(Number(index)).publicUrl);

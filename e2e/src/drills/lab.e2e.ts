@@ -5,6 +5,7 @@
 import { ListVmsOutputSchema } from '@quorate/core/api/vms';
 import { describe, expect, it } from 'vitest';
 import { RUNNABLE_DOCUMENTS, runDocument, sendApiExamples } from '../documents/run-document';
+import { canRunOverlay } from '../harness/overlay-requirements';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { findNodeProcesses, hasQemu } from '../harness/vm-processes';
@@ -13,8 +14,17 @@ import { bringUp } from '../lab/bring-up';
 import { buildLinux, enableNodes, powerOffVms, provisionVmResources } from '../lab/lab-vms';
 import { createProgress } from '../lab/progress';
 
+const NETWORK_TOUR = 'docs/getting-started/network-tour.md';
+
 describe('the lab', () => {
-  const getCluster = useCluster('lab', { count: 3, block: 37, story: true, config: { hasAutomaticBackups: true } });
+  const overlay = hasQemu() && canRunOverlay();
+  const getCluster = useCluster('lab', {
+    count: 3,
+    block: 37,
+    story: true,
+    overlay,
+    config: { hasAutomaticBackups: true },
+  });
   const lines: string[] = [];
   const progress = createProgress((text) => lines.push(text.trim()), { color: false });
   const REPLICA_NAMES = ['quorate-0', 'quorate-1', 'quorate-2'];
@@ -77,6 +87,12 @@ describe('the lab', () => {
     },
   );
 
+  it.skipIf(!overlay)('runs the network tutorial without a failed request', { timeout: 240_000 }, async () => {
+    const { stdout } = expectSuccess(NETWORK_TOUR, await runDocument(getCluster(), NETWORK_TOUR));
+    expect(stdout).toMatch(/\d Hello from web1\n +\d+ Hello from web2/);
+    expect(stdout).not.toContain('ERROR');
+  });
+
   it('runs the quick start guide, and recovers as the guide describes', { timeout: 120_000 }, async () => {
     const cluster = getCluster();
     const { stdout } = expectSuccess(
@@ -97,7 +113,9 @@ describe('the lab', () => {
     const { stdout } = expectSuccess('quorate backup list', await cluster.replica(0).quorate(['backup', 'list']));
     const snapshots = stdout.match(/quorate-\d\S*\.db/g) ?? [];
     const failed: string[] = [];
-    for (const file of RUNNABLE_DOCUMENTS.filter((document) => document !== 'docs/getting-started/quick-start.md')) {
+    for (const file of RUNNABLE_DOCUMENTS.filter(
+      (document) => !['docs/getting-started/quick-start.md', NETWORK_TOUR].includes(document),
+    )) {
       const { code, stdout: out, stderr } = await runDocument(cluster, file, snapshots);
       if (code !== 0) failed.push(`${file} exited with status ${code}\n${out.slice(-1_000)}\n${stderr.slice(-2_000)}`);
     }

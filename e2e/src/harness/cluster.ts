@@ -8,6 +8,7 @@ import { FIRST_HOST, type ReplicaAddress, replicaAddress } from './addresses';
 import { createAdministrator } from './administrator';
 import type { Binaries } from './binaries';
 import { createNamespaces, type Namespaces } from './namespaces';
+import { type NodeNetworks, startNodeNetworks } from './node-networks';
 import { createOperator, type Operator } from './operator';
 import { createProcessGroup } from './processes';
 import { createReplica, formatPeerUrl, type Replica, type ReplicaSpec } from './replica';
@@ -27,6 +28,11 @@ export type ClusterOptions = {
   readonly wholeLoopback: boolean;
   /** Runs each replica in its own network namespace so that tests can partition it. Requires root and `ip`. */
   readonly isolated?: boolean;
+  /**
+   * Runs a network service for each node, so that VMs get overlay networks instead of only port forwards. Check
+   * `canRunOverlay` first.
+   */
+  readonly overlay?: boolean;
   /** Keeps the files that an earlier run left in `dir`. */
   readonly resume?: boolean;
   readonly deathSignal?: 'SIGTERM' | 'SIGKILL';
@@ -40,6 +46,8 @@ export type Cluster = Operator & {
   readonly replica: (index: number) => Replica;
   /** Null if the replicas share this host's network. */
   readonly namespaces: Namespaces | null;
+  /** Null without the option `overlay`. */
+  readonly networks: NodeNetworks | null;
   /** Bootstraps the cluster from the first `founders` replicas and creates the administrator. Returns replica 0. */
   readonly bootstrap: () => Promise<Replica>;
   /** Returns the last lines of every replica's log. */
@@ -60,6 +68,15 @@ export const createCluster = async (options: ClusterOptions): Promise<Cluster> =
     { length: founders },
     (_, index) => `${replicaName(index)}=${formatPeerUrl(getReplicaAddress(options, index))}`,
   ).join(',');
+  const networks = options.overlay ? await startNodeNetworks(path.join(options.dir, 'networks')) : null;
+  const hosts = await Promise.all(
+    Array.from({ length: options.count }, (_, index) =>
+      networks?.addHost({ name: replicaName(index), forwardAddress: getReplicaAddress(options, index).clientHost }),
+    ),
+  ).catch(async (error: unknown) => {
+    await networks?.close();
+    throw error;
+  });
   const replicas = Array.from({ length: options.count }, (_, index) =>
     createReplica(group, {
       name: replicaName(index),
@@ -70,6 +87,7 @@ export const createCluster = async (options: ClusterOptions): Promise<Cluster> =
       ...(namespaces ? { network: namespaces.getNetwork(index) } : {}),
       ...(options.config ? { config: options.config } : {}),
       binaries: options.binaries,
+      daemonEnv: hosts[index]?.env,
     }),
   );
   const replica = (index: number): Replica => {
@@ -83,6 +101,7 @@ export const createCluster = async (options: ClusterOptions): Promise<Cluster> =
     replicas,
     replica,
     namespaces,
+    networks,
     bootstrap: async () => {
       const [first, ...others] = replicas.slice(0, founders);
       if (first === undefined) throw new Error('the cluster has no replica to bootstrap from');
@@ -100,10 +119,14 @@ export const createCluster = async (options: ClusterOptions): Promise<Cluster> =
       return first;
     },
     logs: (linesEach) =>
-      replicas.map((member) => `===== ${member.name} (${member.logFile})\n${member.logTail(linesEach)}`).join('\n'),
+      replicas
+        .map((member) => `===== ${member.name} (${member.logFile})\n${member.logTail(linesEach)}`)
+        .concat(networks?.logs(linesEach) ?? [])
+        .join('\n'),
     close: async ({ keepFiles = false } = {}) => {
       await group.killAll();
       await cutPower(options.dir);
+      await networks?.close();
       await namespaces?.close();
       // A daemon's child processes exit with the daemon but may still write briefly, so the removal is retried.
       if (!keepFiles) rmSync(options.dir, { recursive: true, force: true, maxRetries: 20, retryDelay: 100 });

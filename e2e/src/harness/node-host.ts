@@ -81,6 +81,8 @@ export const createNodeHosts = (getAgentCommand = getLocalAgentCommand) => {
   const add = async (cluster: Cluster, name: string, enter: readonly string[] = []) => {
     const dir = path.join(cluster.dir, name);
     dirs.push(dir);
+    const forwardAddress = cluster.replica(0).address.clientHost.replace(/\d+$/, String(100 + dirs.length));
+    const network = await cluster.networks?.addHost({ name, forwardAddress });
     const run = (...args: readonly string[]): Child =>
       group.start({
         command: [
@@ -93,7 +95,7 @@ export const createNodeHosts = (getAgentCommand = getLocalAgentCommand) => {
           'node.accel=tcg',
           ...args,
         ],
-        env: childEnv(),
+        env: childEnv(network?.env),
         logFile: `${dir}.log`,
         deathSignal: 'SIGKILL',
       });

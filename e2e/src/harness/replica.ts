@@ -30,6 +30,8 @@ export type ReplicaSpec = {
   readonly network?: { readonly enter: readonly string[]; readonly publicSocket: string };
   /** Defaults to the build of this checkout. */
   readonly binaries?: Binaries;
+  /** Additional environment variables for every run of the daemon. */
+  readonly daemonEnv?: StartOptions['env'];
   readonly config?: Pick<
     ReplicaConfig,
     | 'hasDynamicAddress'
@@ -101,7 +103,7 @@ export const createReplica = (group: ProcessGroup, spec: ReplicaSpec): Replica =
   const daemon = createReplicaProcess(group, {
     name: spec.name,
     command: () => [...enter, process.execPath, executable('quorated'), 'serve', '--config', configFile],
-    childEnv,
+    childEnv: (extra) => childEnv({ ...spec.daemonEnv, ...extra }),
     logFile,
     deathSignal: spec.deathSignal,
     readyz: () => sendHttpRequest(target, { path: '/readyz', timeoutMs: 2_000 }),

@@ -34,7 +34,7 @@ export const enableNodes = (cluster: Cluster, accel: 'auto' | 'tcg' = 'auto'): v
     if (/^node:/m.test(readFileSync(replica.configFile, 'utf8'))) continue;
     appendFileSync(
       replica.configFile,
-      `node:\n  enabled: true\n  allow_shared_user: true\n  accel: ${accel}\n  forward_address: "${replica.address.host}"\n`,
+      `node:\n  enabled: true\n  allow_shared_user: true\n  accel: ${accel}\n  forward_address: "${replica.address.host}"\n  network:\n    allow_fallback: true\n`,
     );
   }
 };

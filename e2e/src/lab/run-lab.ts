@@ -9,6 +9,7 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { hasWholeLoopback } from '../harness/addresses';
 import { type Cluster, createCluster } from '../harness/cluster';
+import { listMissingForOverlay } from '../harness/overlay-requirements';
 import { repoRoot } from '../harness/paths';
 import { describeExit } from '../harness/replica-process';
 import { cutPower, hasQemu } from '../harness/vm-processes';
@@ -34,16 +35,28 @@ export const runLab = async (options: LabOptions): Promise<number> => {
   try {
     if (options.fresh) await cutPower(dir);
     const state = planState(options, dir);
+    const missing = hasQemu() ? listMissingForOverlay() : [];
+    if (missing.length > 0)
+      progress.warn(
+        'networks',
+        `VMs get only port forwards, because overlay networks require ${missing.join(' and ')}`,
+      );
     const cluster = await createCluster({
       dir,
       count: state.wanted,
       block: 0,
       wholeLoopback: await hasWholeLoopback(),
+      overlay: hasQemu() && missing.length === 0,
       resume: true,
       deathSignal: 'SIGTERM',
       config: { hasAutomaticBackups: true },
     });
-    await waitForFreePorts(cluster, progress);
+    await waitForFreePorts(cluster, progress).catch(async (error: unknown) => {
+      await cluster.networks?.close();
+      throw error;
+    });
+    // The VMs of a lab that was killed are still running, but their networks are gone. They must boot again.
+    if (cluster.networks !== null) await powerOffVms(cluster, progress);
     return await runUntilStopped({ cluster, state, dir, progress });
   } finally {
     unlockLab(dir);
@@ -55,6 +68,7 @@ const planState = (options: LabOptions, dir: string): LabState => {
   if (options.fresh)
     for (const name of [
       'lab.json',
+      'networks',
       SHARED_POOL,
       ...Array.from({ length: MAX_REPLICAS }, (_, index) => `quorate-${index}`),
     ])
@@ -141,6 +155,9 @@ const startClusterAndVms = async (
 ): Promise<void> => {
   const linux = hasQemu() ? buildLinux(signal) : null;
   if (linux !== null) enableNodes(cluster);
+  await cluster.networks
+    ?.connectOutside()
+    .catch((error: Error) => progress.warn('networks', `VMs have no outbound access, because ${error.message}`));
   await bringUp({ cluster, progress });
   if (linux === null)
     return progress.warn(

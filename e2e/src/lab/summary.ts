@@ -30,6 +30,7 @@ export const formatLabSummary = (
     '',
     'Try these in another terminal (see docs/getting-started/quick-start.md for more):',
     ...(hasQemu() ? [row('Create a VM', `${firstReplica.publicUrl}/vms`)] : []),
+    ...(cluster.networks === null ? [] : [row('Try VM networks', 'see docs/getting-started/network-tour.md')]),
     row('Set up the CLI', `export PATH="$PWD/${relativePath(labCommandDir(cluster))}:$PATH"`),
     row('Show the status', 'quorate status'),
     row('Simulate a failure', `quorate cluster simulate --down ${victim.name}`),
