@@ -182,7 +182,9 @@ const connectOutside = async (sandbox: Sandbox, router: Namespace): Promise<void
   const hostAddresses = Object.values(networkInterfaces())
     .flatMap((addresses) => addresses ?? [])
     .flatMap(({ family, address }) => (family === 'IPv4' ? [address] : []));
+  // Debian 12's pasta sends TCP segments without flags. NAT skips them, and the router would answer with a reset.
   await router.run(`nft 'table ip outside {
+    chain input { type filter hook input priority filter; ct state invalid drop; }
     chain forward { type filter hook forward priority filter; oifname out0 ip daddr { ${hostAddresses.join(', ')} } drop; }
     chain postrouting { type nat hook postrouting priority srcnat; oifname out0 masquerade; }
   }'`);
