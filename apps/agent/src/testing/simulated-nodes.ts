@@ -3,6 +3,7 @@
  * dialer, dispatcher, claim service and status reporter over mutual TLS. It has no QEMU, storage or networks. The
  * benchmark declares the interface of this file in e2e/src/bench-fleet/simulator.ts.
  */
+import { randomBytes } from 'node:crypto';
 import { PassThrough } from 'node:stream';
 import { networkCalls } from '@quorate/core/compute/network-calls';
 import type { NodeFacts } from '@quorate/core/compute/node';
@@ -119,6 +120,9 @@ const handleHostCalls = (
 ): void => {
   const succeed = async () => ({});
   handle(nodeCalls.free, async () => ({ diskBytes: FREE_DISK_BYTES, memoryBytes }));
+  const identity = { publicKey: randomBytes(32).toString('base64'), endpoint: { host: '192.0.2.1', port: 61_820 } };
+  handle(networkCalls.report, async () => ({ mode: 'kernel' as const, identity }));
+  handle(networkCalls.state, async () => ({ isBaseKnown: true }));
   handle(networkCalls.filter, succeed);
   handle(networkCalls.bridges, async () => ({ bridges: [] }));
   handle(seedCalls.write, succeed);

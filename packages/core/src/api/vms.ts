@@ -230,7 +230,7 @@ export const NicRequestSchema = z.strictObject({
     .array(ForwardSchema.strict())
     .max(32)
     .default([])
-    .describe('Ports to forward from the node to the VM. Only for NAT networks.'),
+    .describe('Ports to forward from the node to the VM. Only for overlay networks.'),
   mac: z
     .string()
     .regex(

@@ -1,5 +1,5 @@
 /**
- * Defines which destinations the guests of a NAT network may reach. Replicas send the cluster's protected endpoints and
+ * Defines which destinations the guests of an overlay network may reach. Replicas send the cluster's protected endpoints and
  * the administrator's rules to each agent, which compiles them into a filter for the node's switch.
  */
 import { z } from 'zod';
@@ -53,7 +53,7 @@ export const parseDestination = (text: string): Destination | null => {
 
 const isDestination = (text: string): boolean => parseDestination(text) !== null;
 
-/** The allow and deny rules of one NAT network. */
+/** The allow and deny rules of one overlay network. */
 export const NetworkRulesSchema = z.object({
   allow: z
     .array(

@@ -44,7 +44,7 @@ export const planNicOptions = (
     });
   if (network.type === 'nat' && (vlan || rateLimitMbps))
     throw new AppError('INVALID_INPUT', {
-      message: `${vlan ? 'a VLAN tag' : 'a rate limit'} requires a bridge network, but ${network.name} is a NAT network`,
+      message: `${vlan ? 'a VLAN tag' : 'a rate limit'} requires a bridge network, but ${network.name} is an overlay network`,
       hint: 'Create a bridge network with "quorate network create NAME --bridge BRIDGE".',
     });
   if (vlan && network.vlan !== undefined && vlan !== network.vlan)

@@ -88,7 +88,7 @@ export const VmIsoSchema = z.object({ image: BoundedTextSchema, volume: VolumeSc
 export type VmIso = z.infer<typeof VmIsoSchema>;
 
 const PortSchema = z.number().int().min(1).max(65_535);
-/** A port forward from a node to a guest in a NAT network. */
+/** A port forward from a node to a guest in an overlay network. */
 export const ForwardSchema = z.object({
   protocol: z.enum(['tcp', 'udp']).default('tcp'),
   hostPort: PortSchema,
@@ -119,7 +119,7 @@ export const NetworkConfigSchema = z.object({
     .nullable(),
   cidr: z.cidrv4().nullable(),
   gateway: z.ipv4().nullable(),
-  /** The name servers of the guests. If absent, the guests of a NAT network use the node's resolver. */
+  /** The name servers of the guests. If absent, the guests of an overlay network use the node's resolver. */
   dns: z.array(z.ipv4()).max(8).optional(),
   /** If absent, the guests use the Ethernet default of 1500 bytes. */
   mtu: MtuSchema.optional(),

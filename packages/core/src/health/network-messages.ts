@@ -41,7 +41,7 @@ export const networkMessages = {
     why: 'Docker and many host firewalls drop forwarded packets. VMs can then reach each other, but nothing outside their network.',
     evidence: describeReasons(nodes),
     remedy:
-      "Allow forwarding from and to Quorate's uplink interface in the host's firewall. The VM networking guide has the rules for Docker, ufw and firewalld.",
+      "Allow forwarding from and to the interface quorate0 in the host's firewall. The VM networking guide has the rules for Docker, ufw and firewalld.",
     subject: null,
   }),
   NETWORK_SERVICE_FAILED: (nodes) => ({

@@ -34,7 +34,7 @@ export const checkNetworkConfig = (text: string, nics: readonly VmNic[]): Proble
   for (const { address, network, mac } of nics) {
     if (address === null || text.includes(address) || (network.type === 'nat' && usesDhcp)) continue;
     const advice =
-      network.type === 'nat' ? 'Use DHCP on a NAT network.' : 'Give the NIC the address that you configure.';
+      network.type === 'nat' ? 'Use DHCP on an overlay network.' : 'Give the NIC the address that you configure.';
     problems.push(warn(`The network configuration does not use ${address}, the address of NIC ${mac}. ${advice}`));
   }
   return problems;

@@ -57,7 +57,7 @@ const observePool = async (
   return { report, ready: { status: 'false', reason: 'Unusable', message } };
 };
 
-/** A bridge network is ready if at least one node has the bridge. Returns null for a NAT network. */
+/** A bridge network is ready if at least one node has the bridge. Returns null for an overlay network. */
 const observeNetwork = async (
   { links, nodes }: ReadinessDeps,
   { bridge }: NetworkRecord,

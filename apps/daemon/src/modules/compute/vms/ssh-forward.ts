@@ -13,7 +13,7 @@ const CHECK_TIMEOUT_MS = 1_500;
 const ASSUMED_PORTS = '22000-32767';
 
 /**
- * Adds a forward to port 22 to the first NIC on a NAT network. The port is unique in the cluster, so that it never
+ * Adds a forward to port 22 to the first NIC on an overlay network. The port is unique in the cluster, so that it never
  * prevents a migration or a failover. The plan must therefore be written with the allocation guard.
  *
  * @returns The NICs, which are unchanged if they already have a forward, or if the node has no port for one.
