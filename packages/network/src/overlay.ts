@@ -7,7 +7,7 @@ import { getProxyAddress } from '@quorate/core/compute/overlay-addresses';
 import { filterHook, formatSet, type Table } from './firewall/syntax';
 import type { Host } from './host';
 import {
-  DEVICES,
+  DEVICES, type Namespace,
   GATEWAY_MAC,
   getProxyMac,
   getTunnelAddress,
@@ -118,6 +118,16 @@ export const deleteObsoleteTaps = async (host: Host, vni: number, taps: readonly
   const builtIn = await readDevices(host, `proxy-${vni}`);
   for (const name of names)
     if (!kept.has(name) && !builtIn.has(name)) await deleteDevice(host, [`network-${vni}`, name]);
+};
+
+/**
+ * Returns those of the TAP devices that are in a namespace to the host, where they are down. QEMU cannot reopen a
+ * deleted device, so the device of a running VM must outlast a network that a cluster restore removes or renumbers.
+ */
+export const returnTapsToHost = async (host: Host, namespace: Namespace, taps: readonly string[]): Promise<void> => {
+  const [inside, onHost] = await Promise.all([readDevices(host, namespace), readDevices(host, 'host')]);
+  const misplaced = taps.filter((tap) => inside.has(tap) && !onHost.has(tap));
+  await runIp(host, namespace, misplaced.map((tap) => `link set dev ${tap} netns ${process.pid}`));
 };
 
 /** Moves TAP devices from the host into the network's namespace. Returns true if there were any. */

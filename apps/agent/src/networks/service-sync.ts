@@ -1,6 +1,6 @@
 /** Keeps the node's network service supplied with the desired state, and tracks whether that service works. */
 import { networkCalls } from '@quorate/core/compute/network-calls';
-import type { LocalPort } from '@quorate/core/compute/network-state';
+import type { LocalPort, Overlay } from '@quorate/core/compute/network-state';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
@@ -18,7 +18,7 @@ type SyncOptions = {
   readonly config: Pick<Config['node'], 'forward_address' | 'forward_ports' | 'network'>;
   /** Null if the node has no network service. */
   readonly socketPath: string | null;
-  readonly listPorts: () => LocalPort[];
+  readonly listPorts: (overlays: readonly Overlay[]) => LocalPort[];
 };
 export type ServiceSync = Awaited<ReturnType<typeof startServiceSync>>;
 
@@ -51,7 +51,7 @@ export const startServiceSync = async (context: SyncContext, { dir, config, sock
     if (socketPath === null) return [];
     const rules = await filter.read(signal);
     const cluster = state.get();
-    const ports = listPorts();
+    const ports = listPorts(cluster?.overlays ?? []);
     // The service keeps its last state, so a corrupt file neither disconnects guests nor removes their rules.
     if (rules === null || (cluster === null && ports.length > 0))
       throw new Error('the node has not received its network configuration from a replica');

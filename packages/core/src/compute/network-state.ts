@@ -119,6 +119,8 @@ export const LocalPortSchema = z.object({
   address: z.ipv4().nullable(),
   /** Null for a filtered NIC on a host bridge. */
   vni: VniSchema.nullable(),
+  /** The name of the overlay network. The agent uses it to keep `vni` current. */
+  network: IdSchema.optional(),
   /** The filters of a NIC on a host bridge. */
   securityGroups: z.boolean().optional(),
   antiSpoofing: z.boolean().optional(),
