@@ -53,6 +53,9 @@ export const startOverlayControl = (context: StateUpdatesContext, { links, publi
       const node = withReport(record);
       return node.report && { mode: node.report.mode, missing: node.report.missing, problems: listNodeProblems(node) };
     },
+    /** Returns why a node cannot connect VMs to overlay networks now, or null. The node is asked again after an error. */
+    findServiceError: async (node: string): Promise<string | null> =>
+      reports.get(node)?.serviceError ? ((await reports.fetch(node))?.serviceError ?? null) : null,
     getTopology: async (network: Network, signal: AbortSignal): Promise<NetworkTopology> => {
       const [cache] = await Promise.all([createLoadBalancersStore(resources).read(signal), nodes.read(signal)]);
       const balancers = cache.all().filter(({ value }) => value.spec.network === network.name);

@@ -51,7 +51,7 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
   const { etcd } = context;
   const { getBridges, fetchAllBridges } = createBridgeQueries(context, sources);
   const rulesStore = createNetworkRulesStore(etcd);
-  const { listNodes, getTopology, describeNodeNetwork, metricsText } = startOverlayControl(context, sources);
+  const { listNodes, getTopology, ...nodeQueries } = startOverlayControl(context, sources);
   const { updateFilters, readFilter } = startFilterUpdates(context, { ...sources, store: rulesStore, listNodes });
   const store = createNetworksStore(context.resources);
   const vms = createVmsStore(context.resources);
@@ -81,8 +81,7 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
     /** Returns a network with its nodes and load balancers. Throws `NOT_FOUND`. */
     topology: async (name: string, signal: AbortSignal): Promise<NetworkTopology> =>
       getTopology(await get(name, signal), signal),
-    describeNodeNetwork,
-    metricsText,
+    ...nodeQueries,
     readFilter,
     ...createNetworkMutations(context, { sources, store, rulesStore, vms, describeAll, updateFilters, listNodes }),
 

@@ -243,7 +243,7 @@ type Probe = {
   readonly signal: AbortSignal;
 };
 
-/** Returns the evaluation of a suitable node after checking its free space and its bridges. */
+/** Returns the evaluation of a suitable node after checking its free space and its networks. */
 const probeNode = async (
   deps: VmsDeps,
   evaluation: NodeEvaluation,
@@ -258,6 +258,10 @@ const probeNode = async (
     if (rejection !== null) rejections.push(rejection);
   }
   const bridged = requirements.nics.filter(({ network }) => network.bridge !== null);
+  if (bridged.length < requirements.nics.length && !requirements.acceptsOfflineNode) {
+    const error = await deps.networks.findServiceError(node);
+    if (error !== null) rejections.push({ code: 'NODE_UNSCHEDULABLE', message: `node ${node} has no working network service (${error})` });
+  }
   if (bridged.length > 0) {
     const bridges = await deps.networks.getBridges(node, { maxAgeMs, signal });
     const unreported = requirements.acceptsOfflineNode ? null : 'did not report its network bridges';

@@ -190,6 +190,7 @@ const createFakeServices = (nodes: readonly FakeNode[]) => ({
   },
   networks: {
     planNics: async () => [],
+    findServiceError: async () => null,
     getBridges: async () => ({ bridges: [] }),
     getNetworksByNode: async () => () => [],
     places: async () => [],
