@@ -1,6 +1,7 @@
 /** The file `network-config` of a cloud-init seed. Pure. */
 import { parseCidr } from '@quorate/core/compute/network';
-import { getIpv6Address, getIpv6Cidr, getNetworkDomain, getOverlayMtu } from '@quorate/core/compute/overlay';
+import { getEui64Address } from '@quorate/core/compute/ip-ranges';
+import { getIpv6Cidr, getNetworkDomain, getOverlayMtu } from '@quorate/core/compute/overlay';
 import type { VmNic } from '@quorate/core/compute/vm';
 
 /** A NIC of hardware version 1 has no slot, and uses its index instead. */
@@ -53,7 +54,7 @@ const buildNicConfig = ({ mac, address, network }: VmNic, name: string) => {
  * the MTU or the search domain, and some choose a random IPv6 address, which anti-spoofing blocks.
  */
 const buildOverlayConfig = ({ mac, network }: VmNic, name: string) => ({
-  addresses: [`${getIpv6Address(getIpv6Cidr(network), mac)}/64`],
+  addresses: [`${getEui64Address(getIpv6Cidr(network), mac)}/64`],
   nameservers: { search: [getNetworkDomain(network.name), ...(network.searchDomains ?? [])] },
   match: { macaddress: mac },
   'set-name': name,

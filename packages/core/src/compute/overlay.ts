@@ -2,6 +2,7 @@
  * The properties of an overlay network that follow from its configuration. They are not stored, so the default network
  * and the networks that 0.3.2 created have them too, and a restore does not change them.
  */
+import { getEui64Address } from './ip-ranges';
 import { OVERLAY_MTU } from './network-state';
 import type { NetworkConfig, VmNic } from './vm';
 
@@ -33,20 +34,11 @@ export const getIpv6Cidr = ({ name, cidr }: Pick<NetworkConfig, 'name' | 'cidr'>
   return `${groups.map((group) => group.toString(16)).join(':')}::/64`;
 };
 
-/** Returns the address that a NIC derives from its MAC address in a /64 (modified EUI-64, RFC 4291 appendix A). */
-export const getIpv6Address = (ipv6Cidr: string, mac: string): string => {
-  const prefix = [...(ipv6Cidr.split('::')[0] ?? '').split(':'), '0', '0', '0'].slice(0, 4);
-  const digits = mac.replaceAll(':', '');
-  const interfaceId = BigInt(`0x${digits.slice(0, 6)}fffe${digits.slice(6)}`) ^ (2n << 56n);
-  const groups = [48n, 32n, 16n, 0n].map((shift) => ((interfaceId >> shift) & 0xffffn).toString(16));
-  return [...prefix, ...groups].join(':');
-};
-
 /** Returns the IPv6 address and the DNS name of a VM's NIC. A NIC on a host bridge has neither. */
 export const getOverlayNames = (
   vm: string,
   { network, mac }: Pick<VmNic, 'network' | 'mac'>,
 ): { readonly ipv6Address?: string; readonly dnsName?: string } =>
   network.type === 'nat'
-    ? { ipv6Address: getIpv6Address(getIpv6Cidr(network), mac), dnsName: `${vm}.${getNetworkDomain(network.name)}` }
+    ? { ipv6Address: getEui64Address(getIpv6Cidr(network), mac), dnsName: `${vm}.${getNetworkDomain(network.name)}` }
     : {};

@@ -50,6 +50,16 @@ export const getAssignedAddresses = ({ address, mac }: VmNic, ipv6Cidr: string |
   ...(ipv6Cidr === null ? [] : [getEui64Address(ipv6Cidr, mac)]),
 ];
 
+/** Every change of a VM resolves all rules again, and formatting IPv6 addresses would take most of that time. */
+const hostCidrsByNic = new WeakMap<VmNic, { readonly ipv6Cidr: string | null; readonly cidrs: string[] }>();
+const getHostCidrs = (nic: VmNic, ipv6Cidr: string | null): string[] => {
+  const cached = hostCidrsByNic.get(nic);
+  if (cached?.ipv6Cidr === ipv6Cidr) return cached.cidrs;
+  const cidrs = getAssignedAddresses(nic, ipv6Cidr).map(toHostCidr);
+  hostCidrsByNic.set(nic, { ipv6Cidr, cidrs });
+  return cidrs;
+};
+
 const getNics = (vms: readonly LabeledVm[], network: string): VmNic[] =>
   vms.flatMap(({ nics }) => nics.filter((nic) => nic.network.name === network));
 
@@ -64,8 +74,7 @@ const resolvePeer = (peer: RulePeer, { network, project, vms }: RuleScope): stri
   if (peer.type === 'load-balancer')
     return network.balancers.filter(({ name }) => name === peer.name).map(({ address }) => toHostCidr(address));
   return getNics(selectVms(vms, project, peer.selector), network.name)
-    .flatMap((nic) => getAssignedAddresses(nic, network.ipv6Cidr))
-    .map(toHostCidr);
+    .flatMap((nic) => getHostCidrs(nic, network.ipv6Cidr));
 };
 
 /** Resolves the peer of a rule to CIDR blocks. */

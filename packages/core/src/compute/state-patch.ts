@@ -47,6 +47,7 @@ const nest = (key: string | number, patch: Patch): Patch =>
 
 /** Items with the same key are compared recursively, and the other items are added or removed. */
 const diffArrays = (before: readonly unknown[], after: readonly unknown[], diff: Diff): Patch => {
+  if (before.length === after.length && before.every((item, index) => item === after[index])) return [];
   const patch: Patch = [];
   const oldKeys = before.map(getItemKey);
   const newKeys = after.map(getItemKey);
