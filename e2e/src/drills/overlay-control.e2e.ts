@@ -20,7 +20,9 @@ const SSH_PORT = 30_022;
 
 const readGreeting = async (host: string | undefined): Promise<string> => {
   const socket = connect({ host, port: SSH_PORT });
-  return once(socket, 'data', { signal: AbortSignal.timeout(3_000) }).then(String, String).finally(() => socket.destroy());
+  return once(socket, 'data', { signal: AbortSignal.timeout(3_000) })
+    .then(String, String)
+    .finally(() => socket.destroy());
 };
 
 describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('overlay networks', { timeout: 240_000 }, () => {
@@ -35,10 +37,14 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('overlay netwo
   const runCli = async (line: string) => expectSuccess(line, await tryCli(line)).stdout;
   const readChecks = async () => {
     const { healthChecks } = ClusterStatusSchema.parse(await replica().query('cluster.status'));
-    return Object.fromEntries(healthChecks.filter(({ code }) => code.includes('NETWORK')).map(({ code, evidence }) => [code, evidence]));
+    return Object.fromEntries(
+      healthChecks.filter(({ code }) => code.includes('NETWORK')).map(({ code, evidence }) => [code, evidence]),
+    );
   };
   const drop = (node: string, hook: string, match: string) =>
-    host(node)?.run(`nft 'table ip fault { chain ${hook} { type filter hook ${hook} priority -500; ${match} drop; }; }'`);
+    host(node)?.run(
+      `nft 'table ip fault { chain ${hook} { type filter hook ${hook} priority -500; ${match} drop; }; }'`,
+    );
   const readPeers = async () => (await host('a')?.run(`grep Endpoint ${host('a')?.runDir}/wireguard.conf`))?.trim();
 
   it('span the nodes of their VMs', async () => {
@@ -78,7 +84,7 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('overlay netwo
   });
 
   it('reconnect a VM whose network is newer than a restored backup, and keep a removed node out', async () => {
-    await runCli(`image import tiny-linux --file ${IMAGE}`);
+    await runCli(`image create tiny-linux --file ${IMAGE}`);
     await runCli('backup create --replica quorate-0 --wait');
     // The restore removes both networks, so the second one returns with the VNI of the first one.
     for (const name of ['first', 'second']) await runCli(`network create ${name}`);

@@ -7,11 +7,12 @@ import { getProxyAddress } from '@quorate/core/compute/overlay-addresses';
 import { filterHook, formatSet, type Table } from './firewall/syntax';
 import type { Host } from './host';
 import {
-  DEVICES, type Namespace,
+  DEVICES,
   GATEWAY_MAC,
   getProxyMac,
   getTunnelAddress,
   getUplinkAddress,
+  type Namespace,
   TRANSIT_ADDRESS,
   VXLAN_PORT,
 } from './layout';
@@ -127,7 +128,11 @@ export const deleteObsoleteTaps = async (host: Host, vni: number, taps: readonly
 export const returnTapsToHost = async (host: Host, namespace: Namespace, taps: readonly string[]): Promise<void> => {
   const [inside, onHost] = await Promise.all([readDevices(host, namespace), readDevices(host, 'host')]);
   const misplaced = taps.filter((tap) => inside.has(tap) && !onHost.has(tap));
-  await runIp(host, namespace, misplaced.map((tap) => `link set dev ${tap} netns ${process.pid}`));
+  await runIp(
+    host,
+    namespace,
+    misplaced.map((tap) => `link set dev ${tap} netns ${process.pid}`),
+  );
 };
 
 /** Moves TAP devices from the host into the network's namespace. Returns true if there were any. */

@@ -59,7 +59,9 @@ export const createReconciler = (host: Host) => {
     for (const namespace of new Set([...host.listNamespaces(), ...namespaces]))
       await runStep(pass, { subject: `the namespace ${namespace}` }, async () => {
         const isObsolete = !namespaces.includes(namespace);
-        const foreignTaps = state.ports.filter(({ vni }) => isObsolete || `network-${vni}` !== namespace).map(({ tap }) => tap);
+        const foreignTaps = state.ports
+          .filter(({ vni }) => isObsolete || `network-${vni}` !== namespace)
+          .map(({ tap }) => tap);
         // A namespace whose process has died cannot be entered, and must still be removed or created again.
         if (namespace.startsWith('network-') && foreignTaps.length > 0)
           await returnTapsToHost(host, namespace, foreignTaps).catch(() => undefined);

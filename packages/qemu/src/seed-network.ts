@@ -1,6 +1,7 @@
 /** The file `network-config` of a cloud-init seed. Pure. */
-import { parseCidr } from '@quorate/core/compute/network';
+
 import { getEui64Address } from '@quorate/core/compute/ip-ranges';
+import { parseCidr } from '@quorate/core/compute/network';
 import { getIpv6Cidr, getNetworkDomain, getOverlayMtu } from '@quorate/core/compute/overlay';
 import type { VmNic } from '@quorate/core/compute/vm';
 

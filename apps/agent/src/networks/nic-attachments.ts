@@ -116,7 +116,8 @@ const createPortOperations = ({ clock, nicFiles, taps, sync }: AttachmentDeps) =
     const port = { vmId: spec.id, tap: taps.tapName(spec.id, nic.slot), mac, address, forwards };
     if (nic.network.type === 'bridge') return { ...port, vni: null, securityGroups, antiSpoofing };
     const overlay = sync.getState()?.overlays.find(({ name }) => name === nic.network.name);
-    if (overlay?.members.some((member) => member.mac === mac)) return { ...port, vni: overlay.vni, network: overlay.name };
+    if (overlay?.members.some((member) => member.mac === mac))
+      return { ...port, vni: overlay.vni, network: overlay.name };
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `this node has not received the configuration of network ${nic.network.name} for VM ${spec.name}`,
       hint: 'Check that the cluster has quorum and that its replicas run Quorate 0.4.0 or newer, then retry.',

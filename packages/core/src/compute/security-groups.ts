@@ -73,8 +73,9 @@ const resolvePeer = (peer: RulePeer, { network, project, vms }: RuleScope): stri
   if (peer.type === 'proxy') return network.ipv6Cidr === null ? [] : [PROXY_CIDR];
   if (peer.type === 'load-balancer')
     return network.balancers.filter(({ name }) => name === peer.name).map(({ address }) => toHostCidr(address));
-  return getNics(selectVms(vms, project, peer.selector), network.name)
-    .flatMap((nic) => getHostCidrs(nic, network.ipv6Cidr));
+  return getNics(selectVms(vms, project, peer.selector), network.name).flatMap((nic) =>
+    getHostCidrs(nic, network.ipv6Cidr),
+  );
 };
 
 /** Resolves the peer of a rule to CIDR blocks. */

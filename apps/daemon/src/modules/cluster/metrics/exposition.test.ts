@@ -158,7 +158,9 @@ it('exposes every metric that the alert rules and the dashboard in deploy/monito
 it('exposes every health check code that the alert rules use', async () => {
   const text = await createExposition(() => clusterStatus(), deps).text();
   const rules = readFileSync(new URL('../../../../../../deploy/monitoring/alerts.yml', import.meta.url), 'utf8');
-  const series = rules.match(/quorate_health_check_status\{.*?\}/g) ?? [];
+  const series = [...rules.matchAll(/quorate_health_check_status\{code=~?"(.*?)"\}/g)]
+    .flatMap(([, codes = '']) => codes.split('|'))
+    .map((code) => `quorate_health_check_status{code="${code}"}`);
   expect(series.length).toBeGreaterThan(0);
   expect(series.filter((name) => findLine(text, name) === undefined)).toEqual([]);
 });

@@ -48,7 +48,10 @@ export type VmsServiceDeps = {
     'transferVolume' | 'importDisk' | 'image' | 'pools' | 'provideImage' | 'known' | 'getFreeBytes'
   >;
   readonly catalogs: Pick<CatalogsService, 'find' | 'provideBuild' | 'suggest'>;
-  readonly networks: Pick<NetworksService, 'findServiceError' | 'getBridges' | 'getNetworksByNode' | 'places' | 'planNics'>;
+  readonly networks: Pick<
+    NetworksService,
+    'findServiceError' | 'getBridges' | 'getNetworksByNode' | 'places' | 'planNics'
+  >;
   readonly sshKeys: Pick<SshKeysService, 'getKeyLines'>;
   readonly files: Pick<FilesService['internalApi'], 'drop' | 'find' | 'read'>;
   readonly backups: VmBackupsService['forVms'];

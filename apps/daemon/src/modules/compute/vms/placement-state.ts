@@ -260,7 +260,11 @@ const probeNode = async (
   const bridged = requirements.nics.filter(({ network }) => network.bridge !== null);
   if (bridged.length < requirements.nics.length && !requirements.acceptsOfflineNode) {
     const error = await deps.networks.findServiceError(node);
-    if (error !== null) rejections.push({ code: 'NODE_UNSCHEDULABLE', message: `node ${node} has no working network service (${error})` });
+    if (error !== null)
+      rejections.push({
+        code: 'NODE_UNSCHEDULABLE',
+        message: `node ${node} has no working network service (${error})`,
+      });
   }
   if (bridged.length > 0) {
     const bridges = await deps.networks.getBridges(node, { maxAgeMs, signal });
