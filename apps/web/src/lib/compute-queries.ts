@@ -61,6 +61,18 @@ export const useNetworks = () => {
   return useQuery(trpc.networks.list.queryOptions(undefined, { refetchInterval: POLL_MS }));
 };
 
+/** Polls the list of security groups. */
+export const useSecurityGroups = () => {
+  const trpc = useTRPC();
+  return useQuery(trpc.securityGroups.list.queryOptions({}, { refetchInterval: POLL_MS }));
+};
+
+/** Polls the list of load balancers. */
+export const useLoadBalancers = () => {
+  const trpc = useTRPC();
+  return useQuery(trpc.loadBalancers.list.queryOptions({}, { refetchInterval: POLL_MS }));
+};
+
 /** Returns the SSH keys that the current user has saved. */
 export const useSavedSshKeys = () => useQuery(useTRPC().sshKeys.list.queryOptions());
 
@@ -102,6 +114,8 @@ export const useRefreshCompute = (): (() => void) => {
       trpc.images.pathFilter(),
       trpc.imageCatalogs.pathFilter(),
       trpc.networks.pathFilter(),
+      trpc.securityGroups.pathFilter(),
+      trpc.loadBalancers.pathFilter(),
       trpc.site.pathFilter(),
       trpc.sshKeys.pathFilter(),
       trpc.schedules.pathFilter(),

@@ -14,9 +14,9 @@ export const GuestAgentReportSchema = z.object({
 });
 export type GuestAgentReport = z.infer<typeof GuestAgentReportSchema>;
 
-type AddressedNic = { readonly address: string | null; readonly guestAddresses?: readonly string[] | undefined };
+type AddressedNic = { readonly address: string | null; readonly ipv6Address?: string | undefined; readonly guestAddresses?: readonly string[] | undefined };
 
-/** Returns all addresses of a NIC: the one that Quorate assigned, followed by those that the guest reports. */
-export const listNicAddresses = ({ address, guestAddresses = [] }: AddressedNic): string[] => [
-  ...new Set([...(address === null ? [] : [address]), ...guestAddresses]),
+/** Returns all addresses of a NIC: those that Quorate assigned, followed by those that the guest reports. */
+export const listNicAddresses = ({ address, ipv6Address, guestAddresses = [] }: AddressedNic): string[] => [
+  ...new Set([...(address === null ? [] : [address]), ...(ipv6Address ? [ipv6Address] : []), ...guestAddresses]),
 ];

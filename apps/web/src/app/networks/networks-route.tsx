@@ -1,11 +1,37 @@
 'use client';
 
-import { NetworksPanel } from '../../features/nodes/networks-panel';
+import { useSearchParams } from 'next/navigation';
+import { PageTabs } from '../../components/page-tabs';
+import { ConnectionCheckPanel } from '../../features/networks/connection-check-panel';
+import { LoadBalancersPanel } from '../../features/networks/load-balancers-panel';
+import { NetworksPanel } from '../../features/networks/networks-panel';
+import { SecurityGroupsPanel } from '../../features/networks/security-groups-panel';
 import { AppFrame } from '../app-frame';
 
-/** The Networks page. */
+const TABS = [
+  { tab: null, href: '/networks', label: 'Networks' },
+  { tab: 'security-groups', href: '/networks?tab=security-groups', label: 'Security groups' },
+  { tab: 'load-balancers', href: '/networks?tab=load-balancers', label: 'Load balancers' },
+  { tab: 'check', href: '/networks?tab=check', label: 'Connection check' },
+] as const;
+
+/** The Networks page, with tabs for networks, security groups, load balancers and the connection check. */
 export const NetworksRoute = () => (
-  <AppFrame title="Networks" description="NAT and bridge networks that VMs can be attached to.">
-    {() => <NetworksPanel />}
+  <AppFrame title="Networks" description="Connect VMs across nodes, filter their traffic and balance connections.">
+    {() => <NetworksPage />}
   </AppFrame>
 );
+
+const NetworksPage = () => {
+  const requestedTab = useSearchParams().get('tab');
+  const current = TABS.find(({ tab }) => tab === requestedTab)?.tab ?? null;
+  return (
+    <>
+      <PageTabs label="Networking" tabs={TABS.map(({ tab, ...link }) => ({ ...link, isCurrent: tab === current }))} />
+      {current === null && <NetworksPanel />}
+      {current === 'security-groups' && <SecurityGroupsPanel />}
+      {current === 'load-balancers' && <LoadBalancersPanel />}
+      {current === 'check' && <ConnectionCheckPanel />}
+    </>
+  );
+};

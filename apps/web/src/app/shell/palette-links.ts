@@ -15,7 +15,7 @@ export const PAGE_KEYWORDS: Readonly<Record<string, string>> = {
   '/images': 'iso qcow2 templates cloud image',
   '/nodes': 'hosts hypervisors cordon uncordon drain evacuate capacity cpu memory',
   '/storage': 'pools disks volumes scan nfs cephfs datastore',
-  '/networks': 'nat bridge subnet port forwarding firewall rules',
+  '/networks': 'overlay vxlan wireguard dns topology nat bridge subnet port forwarding firewall rules',
   '/vm-backups': 'restore verify vzdump policies retention coverage restic repositories site',
   '/replicas': 'etcd members voters learners leader evict promote demote standby witness maintenance control plane',
   '/join': 'invite member token guided',
@@ -35,6 +35,9 @@ export const PAGE_KEYWORDS: Readonly<Record<string, string>> = {
 };
 
 export const TABS: readonly PaletteLink[] = [
+  ['Security groups', '/networks?tab=security-groups', 'firewall rules acl inbound outbound'],
+  ['Load balancers', '/networks?tab=load-balancers', 'lb haproxy backends published port'],
+  ['Connection check', '/networks?tab=check', 'network explain firewall allowed denied blocked'],
   ['Queues', '/jobs?tab=queues', 'jobs pause resume drain limits'],
   ['Schedules', '/jobs?tab=schedules', 'jobs cron'],
   ['Workers', '/jobs?tab=workers', 'jobs kinds'],
@@ -55,7 +58,9 @@ export const ACTIONS: readonly PaletteLink[] = [
   ['Add image', '/images?new=1', 'create upload import iso qcow2 url', 'operator'],
   ['Add node', '/nodes?new=1', 'host agent hypervisor', 'operator'],
   ['Create storage pool', '/storage?new=1', 'add directory shared', 'admin'],
-  ['Create network', '/networks?new=1', 'add nat bridge', 'admin'],
+  ['Create network', '/networks?new=1', 'add overlay nat bridge', 'admin'],
+  ['Create security group', '/networks?tab=security-groups&new=1', 'add firewall rules acl', 'operator'],
+  ['Create load balancer', '/networks?tab=load-balancers&new=1', 'add lb publish port', 'operator'],
   ['Create cluster backup', '/backups?take=1', 'take etcd snapshot now', 'operator'],
   ['Import cluster backup', '/backups?import=1', 'etcd snapshot upload', 'admin'],
   ['Restore from a cluster backup', '/backups', 'etcd snapshot download', 'operator'],

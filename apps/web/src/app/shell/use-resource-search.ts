@@ -15,11 +15,15 @@ import {
   ListTodo,
   type LucideIcon,
   Monitor,
+  Network,
   PlugZap,
+  Shield,
+  Split,
   UserRound,
 } from 'lucide-react';
 import { useEffect, useState } from 'react';
 import { describePayload } from '../../components/jobs/describe-payload';
+import { loadBalancerPath, networkPath, securityGroupPath } from '../../components/network-display';
 import { type ApiClient, type Trpc, useApi, useTRPC } from '../../lib/api-context';
 import { formatList } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
@@ -52,6 +56,18 @@ type ResourceType = {
 };
 
 const encode = encodeURIComponent;
+
+/** Searches a list that the API returns as a whole. */
+const findByName = (
+  items: readonly { readonly name: string }[],
+  search: string,
+  toPath: (name: string) => string,
+): SearchResult => ({
+  nextCursor: null,
+  resources: items
+    .filter(({ name }) => name.toLowerCase().includes(search.toLowerCase()))
+    .map(({ name }) => [name, toPath(name)]),
+});
 
 const RESOURCE_TYPES: readonly ResourceType[] = [
   {
@@ -103,10 +119,8 @@ const RESOURCE_TYPES: readonly ResourceType[] = [
     list: '/files?',
     procedure: (trpc) => trpc.files.list,
     find: async (api, { search }, options) => {
-      const files = (await api.files.list.query(undefined, options)).files.filter(({ name }) =>
-        name.toLowerCase().includes(search.toLowerCase()),
-      );
-      return { nextCursor: null, resources: files.map(({ name }) => [name, `/files?search=${encode(name)}`]) };
+      const { files } = await api.files.list.query(undefined, options);
+      return findByName(files, search, (name) => `/files?search=${encode(name)}`);
     },
   },
   {
@@ -141,6 +155,30 @@ const RESOURCE_TYPES: readonly ResourceType[] = [
         ...page,
         resources: page.tokens.map(({ name, id }) => [name ?? id, `/?show=tokens&search=${id}`]),
       })),
+  },
+  {
+    group: 'Security groups',
+    icon: Shield,
+    list: '/networks?tab=security-groups&',
+    procedure: (trpc) => trpc.securityGroups.list,
+    find: async (api, { search }, options) =>
+      findByName((await api.securityGroups.list.query({}, options)).groups, search, securityGroupPath),
+  },
+  {
+    group: 'Load balancers',
+    icon: Split,
+    list: '/networks?tab=load-balancers&',
+    procedure: (trpc) => trpc.loadBalancers.list,
+    find: async (api, { search }, options) =>
+      findByName((await api.loadBalancers.list.query({}, options)).loadBalancers, search, loadBalancerPath),
+  },
+  {
+    group: 'Networks',
+    icon: Network,
+    list: '/networks?',
+    procedure: (trpc) => trpc.networks.list,
+    find: async (api, { search }, options) =>
+      findByName((await api.networks.list.query(undefined, options)).networks, search, networkPath),
   },
   {
     group: 'Jobs',

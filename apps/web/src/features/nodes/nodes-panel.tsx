@@ -11,13 +11,14 @@ import {
   Meter,
 } from '../../components/compute-components';
 import { ListState } from '../../components/list-state';
+import { NETWORK_MODES } from '../../components/network-display';
 import { NoUsableNodeNotice } from '../../components/no-usable-node-notice';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
 import { RelativeTime } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useNodes } from '../../lib/compute-queries';
-import { formatBytes, formatPlural } from '../../lib/format';
+import { capitalizeSentence, formatBytes, formatPlural } from '../../lib/format';
 import { useOpenDialog } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
@@ -26,6 +27,7 @@ import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
 import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 import type { Tone } from '../../ui/tone';
+import { WarningText } from '../../ui/warning-text';
 import { AddNodeDialog, DeleteNodeDialog, DrainNodeDialog } from './node-dialogs';
 
 const STATES = {
@@ -90,7 +92,7 @@ export const NodesPanel = () => {
             label="Nodes"
             head={
               <ColumnHeads
-                names={['Name', 'State', 'vCPUs allocated', 'Memory allocated', 'Disk', 'Virtualization']}
+                names={['Name', 'State', 'vCPUs allocated', 'Memory allocated', 'Disk', 'Virtualization', 'Networking']}
                 actions
               />
             }
@@ -157,6 +159,9 @@ const NodeRow = ({ node, onAction }: { readonly node: Node; readonly onAction: (
       <Cell>
         <Virtualization {...node} />
       </Cell>
+      <Cell>
+        <Networking network={node.network} />
+      </Cell>
       <ActionsCell>
         <ActionMenu
           name={name}
@@ -197,3 +202,21 @@ const Virtualization = ({ accel, qemuVersion }: Pick<Node, 'accel' | 'qemuVersio
     </span>
   </>
 );
+
+/** Shows whether the node provides overlay networks, and which programs or kernel features it lacks. */
+const Networking = ({ network }: Pick<Node, 'network'>) => {
+  if (!network) return <span className="text-faint">unknown</span>;
+  const { label, tone, detail } = NETWORK_MODES[network.mode];
+  return (
+    <div className="max-w-56">
+      <StatusLabel tone={network.problems.length > 0 ? 'warning' : tone}>{label}</StatusLabel>
+      <span className="block text-xs text-soft">{detail}</span>
+      {network.missing.length > 0 && (
+        <span className="block text-xs text-soft">Missing: {network.missing.join(', ')}</span>
+      )}
+      {network.problems.map((problem) => (
+        <WarningText key={problem}>{capitalizeSentence(problem)}</WarningText>
+      ))}
+    </div>
+  );
+};

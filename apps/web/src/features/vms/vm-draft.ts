@@ -34,10 +34,21 @@ export type NicDraft = {
   readonly model: NonNullable<NicRequest['model']> | '';
   readonly vlan: string;
   readonly rateLimitMbps: string;
+  /** The two filters are optional only on a bridge. */
+  readonly securityGroups: boolean;
+  readonly antiSpoofing: boolean;
   /** Absent for a new NIC. */
-  readonly existing?: Pick<Vm['nics'][number], 'mac' | 'model'>;
+  readonly existing?: Pick<Vm['nics'][number], 'mac' | 'model' | 'securityGroups' | 'antiSpoofing'>;
 };
-export const NEW_NIC: NicDraft = { network: 'default', forwards: '', model: '', vlan: '', rateLimitMbps: '' };
+export const NEW_NIC: NicDraft = {
+  network: 'default',
+  forwards: '',
+  model: '',
+  vlan: '',
+  rateLimitMbps: '',
+  securityGroups: false,
+  antiSpoofing: false,
+};
 /** The form values of the table of VM settings. An empty string leaves the setting at its default. */
 export type SettingDrafts = { readonly [Name in VmSettingName]: string };
 /** The values of the Create VM form. Numbers are held as the text that the user typed. */
@@ -141,18 +152,20 @@ export const DISK_MESSAGE = 'Enter a size from 0.001 to 65536 GiB.';
 
 /** Converts a VM's NICs to form values. */
 export const toNicDrafts = ({ nics }: Pick<Vm, 'nics'>): NicDraft[] =>
-  nics.map(({ network, forwards, mac, model, vlan, rateLimitMbps }) => ({
+  nics.map(({ network, forwards, mac, model, vlan, rateLimitMbps, securityGroups = false, antiSpoofing = false }) => ({
     network,
     forwards: forwards.map(formatForward).join(', '),
     model: model ?? '',
     vlan: String(vlan ?? ''),
     rateLimitMbps: String(rateLimitMbps ?? ''),
-    existing: { mac, model },
+    securityGroups,
+    antiSpoofing,
+    existing: { mac, model, securityGroups, antiSpoofing },
   }));
 
 /** Converts the form values of NICs to the NICs of an API request. */
 export const toNicRequests = (nics: readonly NicDraft[]): NicRequest[] =>
-  nics.map(({ network, forwards, model, vlan, rateLimitMbps, existing }) => {
+  nics.map(({ network, forwards, model, vlan, rateLimitMbps, securityGroups, antiSpoofing, existing }) => {
     // An omitted option would keep the current value of an existing NIC.
     const none = existing === undefined ? undefined : null;
     return {
@@ -162,6 +175,8 @@ export const toNicRequests = (nics: readonly NicDraft[]): NicRequest[] =>
       model: model === '' || model === existing?.model ? undefined : model,
       vlan: vlan.trim() === '' ? none : toNumber(vlan),
       rateLimitMbps: rateLimitMbps.trim() === '' ? none : toNumber(rateLimitMbps),
+      securityGroups: securityGroups === Boolean(existing?.securityGroups) ? undefined : securityGroups,
+antiSpoofing: antiSpoofing === Boolean(existing?.antiSpoofing) ? undefined : antiSpoofing,
     };
   });
 

@@ -96,7 +96,7 @@ export const NicFields = () => {
   const current = watch('nics');
   const nics = fields.map((field, index) => ({ ...field, ...current[index] }));
   const networks = useNetworks().data?.networks ?? [];
-  const isNat = (network: string): boolean => networks.find(({ name }) => name === network)?.type !== 'bridge';
+  const isOverlay = (network: string): boolean => networks.find(({ name }) => name === network)?.type !== 'bridge';
   return (
     <>
       {nics.map((nic, index) => (
@@ -115,8 +115,12 @@ export const NicFields = () => {
                 label: name,
               }))}
               onValue={(network) => {
-                for (const field of ['vlan', isNat(network) ? 'rateLimitMbps' : 'forwards'] as const)
+                for (const field of ['vlan', isOverlay(network) ? 'rateLimitMbps' : 'forwards'] as const)
                   setValue(`nics.${index}.${field}`, '', { shouldDirty: true });
+                if (!isOverlay(network)) return;
+                // An overlay network always applies both filters, so the request must not change them.
+                for (const field of ['securityGroups', 'antiSpoofing'] as const)
+                  setValue(`nics.${index}.${field}`, nic.existing?.[field] ?? false, { shouldDirty: true });
               }}
             />
             <FormSelect
@@ -125,7 +129,7 @@ export const NicFields = () => {
               label="Model"
               options={nic.existing?.model ? NIC_MODELS : [{ value: '', label: 'Default' }, ...NIC_MODELS]}
             />
-            {isNat(nic.network) ? <ForwardsField index={index} /> : <BridgeFields index={index} />}
+            {isOverlay(nic.network) ? <ForwardsField index={index} /> : <BridgeFields index={index} />}
           </div>
           <span className="pt-6.5">
             <IconButton icon={X} label={`Remove NIC ${index + 1}`} onClick={() => remove(index)} />
@@ -180,6 +184,12 @@ const BridgeFields = ({ index }: { readonly index: number }) => {
         placeholder="No limit"
         inputMode="numeric"
       />
+      <FormCheckbox control={control} name={`nics.${index}.securityGroups`}>
+        Apply security groups
+      </FormCheckbox>
+      <FormCheckbox control={control} name={`nics.${index}.antiSpoofing`}>
+        Block spoofed addresses
+      </FormCheckbox>
     </>
   );
 };

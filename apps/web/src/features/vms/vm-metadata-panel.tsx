@@ -6,6 +6,7 @@ import { Pencil, Save } from 'lucide-react';
 import { useState } from 'react';
 import { FormTextArea } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
+import { toLabelChanges, toLabelText, validateLabelText } from '../../components/form/label-draft';
 import { useApiForm } from '../../components/form/use-api-form';
 import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
@@ -13,7 +14,6 @@ import { useComputeMutation } from '../../lib/compute-queries';
 import { Button } from '../../ui/button';
 import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
-import { toLabelChanges, toLabelText, validateLabelText } from './label-draft';
 import { VmLabels } from './vm-labels';
 
 /** Shows a VM's labels and description. An operator can edit both, even while a job is operating on the VM. */

@@ -18,6 +18,7 @@ import { GuestCredentials } from './console-panel';
 import type { CreatedVm } from './create-vm-dialog';
 import { describeFencing } from './describe-vm';
 import { VmMetadataPanel } from './vm-metadata-panel';
+import { VmNetworkPanel } from './vm-network-panel';
 import { VmStateMark } from './vm-state-mark';
 
 const FACT_GRID_CLASSES = 'grid grid-cols-2 gap-4 p-4';
@@ -32,7 +33,8 @@ export const VmSummary = ({ vm, signIn }: { readonly vm: Vm; readonly signIn: Cr
     <Panel title="Configuration" flush>
       <ConfigurationFacts vm={vm} />
     </Panel>
-    <div className="lg:col-span-2">
+    <div className="flex flex-col gap-4 lg:col-span-2">
+      <VmNetworkPanel vm={vm} />
       <Panel title="Settings" flush>
         <SettingFacts vm={vm} />
       </Panel>

@@ -11,6 +11,7 @@ import { ColumnHeads, LINK_CLASSES } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { EVENT_STYLES } from '../../components/event-styles';
 import { ListState } from '../../components/list-state';
+import { networkPath } from '../../components/network-display';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
 import { TextWithTimes } from '../../components/text-with-times';
@@ -45,12 +46,14 @@ const NicsPanel = ({ vm: { nics, node } }: { readonly vm: Vm }) => (
         {nics.map(({ network, mac, forwards, ...nic }) => (
           <tr key={mac}>
             <RowHead>
-              <PageLink href="/networks" className={LINK_CLASSES}>
+              <PageLink href={networkPath(network)} className={LINK_CLASSES}>
                 {network}
               </PageLink>
               {nic.vlan !== undefined && (
                 <span className="block text-xs whitespace-nowrap text-soft">VLAN {nic.vlan}</span>
               )}
+              {nic.securityGroups && <span className="block text-xs text-soft">security groups enabled</span>}
+              {nic.antiSpoofing && <span className="block text-xs text-soft">anti-spoofing enabled</span>}
             </RowHead>
             <Cell>
               {listNicAddresses(nic).length === 0 && <span className="text-soft">assigned by external DHCP</span>}

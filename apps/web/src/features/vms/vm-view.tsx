@@ -79,9 +79,7 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
       {vm && (
         <>
           <Notices vm={vm} actions={actions} />
-          {vm.ssh && (tab === 'summary' || createdVm !== null) && (
-            <CopyBlock label="SSH command" text={vm.ssh.command} hint="Works when the guest has booted" />
-          )}
+          {vm.nics.length > 0 && (tab === 'summary' || createdVm !== null) && <SshCommands vm={vm} />}
           <PageTabs
             label="VM sections"
             tabs={TABS.map(([tabId, label]) => ({ href: vmPagePath(name, tabId), label, isCurrent: tabId === tab }))}
@@ -123,6 +121,13 @@ const Heading = ({ name, vm }: { readonly name: string; readonly vm: Vm | undefi
       </span>
       {vm && <span className="text-soft">on {vm.node}</span>}
     </div>
+  </div>
+);
+
+const SshCommands = ({ vm: { name, ssh } }: { readonly vm: Vm }) => (
+  <div className="grid gap-4 lg:auto-cols-fr lg:grid-flow-col">
+    <CopyBlock label="SSH through the API" text={`quorate ssh ${name}`} hint="Works when the guest has booted" />
+    {ssh && <CopyBlock label="Direct SSH command" text={ssh.command} />}
   </div>
 );
 

@@ -18,6 +18,9 @@ const parseLines = (text: string): readonly (readonly [key: string, value: strin
       return [key.trim(), rest.join('=').trim()];
     });
 
+/** Converts the lines to labels. */
+export const toLabels = (text: string): Labels => Object.fromEntries(parseLines(text));
+
 /** Returns a message about the first invalid line, or null if all lines are valid. */
 export const validateLabelText = (text: string): string | null => {
   const keys = new Set<string>();
@@ -29,7 +32,7 @@ export const validateLabelText = (text: string): string | null => {
     if (keys.has(key)) return `The key “${key}” appears more than once.`;
     keys.add(key);
   }
-  return keys.size > MAX_LABELS ? `A VM can have at most ${MAX_LABELS} labels.` : null;
+  return keys.size > MAX_LABELS ? `A resource can have at most ${MAX_LABELS} labels.` : null;
 };
 
 /**

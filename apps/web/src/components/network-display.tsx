@@ -1,0 +1,33 @@
+// Links to the tabs of the Networks page, and the labels of a node's network modes.
+
+import type { NetworkReport } from '@quorate/core/compute/network-report';
+import type { Tone } from '../ui/tone';
+import { LINK_CLASSES } from './compute-components';
+import { PageLink } from './page-link';
+
+/** How each network mode of a node is displayed. */
+export const NETWORK_MODES = {
+  kernel: { label: 'overlay', tone: 'ok', detail: 'Kernel WireGuard' },
+  'wireguard-go': { label: 'overlay', tone: 'info', detail: 'wireguard-go (slower)' },
+  user: { label: 'restricted', tone: 'warning', detail: 'Port forwarding only' },
+} as const satisfies Record<NetworkReport['mode'], { label: string; tone: Tone; detail: string }>;
+
+/** Returns the path of a network's diagram. */
+export const networkPath = (name: string): string => `/networks?name=${name}`;
+
+/** Returns the path of a load balancer's details. */
+export const loadBalancerPath = (name: string): string => `/networks?tab=load-balancers&name=${name}`;
+
+/** Returns the path of the list of security groups, filtered by a name. */
+export const securityGroupPath = (name: string): string => `/networks?tab=security-groups&search=${name}`;
+
+/** Returns the path of the connection check, with some of its fields filled in. */
+export const connectionCheckPath = (fields: Partial<Record<'from' | 'to' | 'port', string>>): string =>
+  `/networks?${new URLSearchParams({ tab: 'check', ...fields })}`;
+
+/** Links to a security group. */
+export const SecurityGroupLink = ({ name }: { readonly name: string }) => (
+  <PageLink href={securityGroupPath(name)} className={LINK_CLASSES}>
+    {name}
+  </PageLink>
+);

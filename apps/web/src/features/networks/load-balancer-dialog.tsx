@@ -1,0 +1,163 @@
+'use client';
+
+import {
+  type CreateLoadBalancerInput,
+  CreateLoadBalancerInputSchema,
+  type LoadBalancer,
+} from '@quorate/core/api/load-balancers';
+import { Split } from 'lucide-react';
+import { useFormContext } from 'react-hook-form';
+import { AdvancedOptions } from '../../components/form/advanced-options';
+import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields';
+import { FormDialog, NameField } from '../../components/form/form-dialog';
+import { toList, toNumber, toOptional } from '../../components/form/form-rules';
+import { toLabels, toLabelText, validateLabelText } from '../../components/form/label-draft';
+import { useApiForm } from '../../components/form/use-api-form';
+import { useApi } from '../../lib/api-context';
+import { useComputeMutation, useNetworks } from '../../lib/compute-queries';
+import { MetadataFields, SelectorPreview } from './network-components';
+
+const PORT_MESSAGE = 'Enter a port from 1 to 65535.';
+
+/** The form values have the same paths as the request, so that each validation error appears under its field. */
+const toDraft = ({ name = '', labels = {}, description = '', spec }: Partial<LoadBalancer>) => ({
+  name,
+  labels: toLabelText(labels),
+  description,
+  isPublished: Boolean(spec?.published),
+  spec: {
+    network: spec?.network ?? 'default',
+    address: spec?.address ?? '',
+    selector: spec?.selector ?? '',
+    port: String(spec?.port ?? 80),
+    targetPort: String(spec?.targetPort ?? ''),
+    healthCheck: {
+      httpPath: spec?.healthCheck.httpPath ?? '',
+      intervalSeconds: String(spec?.healthCheck.intervalSeconds ?? 2),
+    },
+    published: {
+      port: String(spec?.published?.port ?? ''),
+      allowedSources: spec?.published?.allowedSources.join(', ') ?? '',
+    },
+  },
+});
+type Draft = ReturnType<typeof toDraft>;
+
+const toInput = ({ name, labels, description, isPublished, spec }: Draft): CreateLoadBalancerInput => ({
+  name,
+  labels: toLabels(labels),
+  description,
+  spec: {
+    network: spec.network,
+    address: toOptional(spec.address),
+    selector: spec.selector.trim(),
+    port: toNumber(spec.port),
+    targetPort: spec.targetPort.trim() === '' ? undefined : toNumber(spec.targetPort),
+    healthCheck: {
+      httpPath: toOptional(spec.healthCheck.httpPath),
+      intervalSeconds: toNumber(spec.healthCheck.intervalSeconds),
+    },
+    published: isPublished
+      ? { port: toNumber(spec.published.port), allowedSources: toList(spec.published.allowedSources) }
+      : null,
+  },
+});
+
+type LoadBalancerDialogProps = { readonly balancer: LoadBalancer | null; readonly onClose: () => void };
+
+/** Creates a load balancer if `balancer` is null, and otherwise edits it. An edit fails if it has changed. */
+export const LoadBalancerDialog = ({ balancer, onClose }: LoadBalancerDialogProps) => {
+  const api = useApi();
+  const { form, control, values } = useApiForm({
+    schema: CreateLoadBalancerInputSchema,
+    defaultValues: toDraft(balancer ?? {}),
+    toInput,
+    check: ({ labels }) => ({ labels: validateLabelText(labels) }),
+    messages: { 'spec.port': PORT_MESSAGE, 'spec.targetPort': PORT_MESSAGE, 'spec.published.port': PORT_MESSAGE },
+  });
+  const networkOptions = (useNetworks().data?.networks ?? [])
+    .filter(({ type }) => type === 'overlay')
+    .map(({ name }) => ({ value: name, label: name }));
+  const save = useComputeMutation({
+    run: (input: CreateLoadBalancerInput, idempotency) =>
+      balancer
+        ? api.loadBalancers.update.mutate({ ...input, resourceVersion: balancer.resourceVersion }, idempotency)
+        : api.loadBalancers.create.mutate(input, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <FormDialog
+      form={form}
+      title={balancer ? `Edit load balancer ${balancer.name}` : 'Create load balancer'}
+      description="Distributes TCP connections among the healthy VMs in its network that match the selector."
+      verb={balancer ? 'Save' : 'Create'}
+      icon={Split}
+      mutation={save}
+      errorTitle="Failed to save the load balancer"
+      onSubmit={(input) => save.mutate(input)}
+      onClose={onClose}
+    >
+      {balancer === null && (
+        <>
+          <NameField control={control} name="name" />
+          <FormSelect control={control} name="spec.network" label="Network" options={networkOptions} />
+        </>
+      )}
+      <FormText control={control} name="spec.selector" label="Backend selector" placeholder="app=web" required mono />
+      <SelectorPreview selector={values.spec.selector.trim() || null} />
+      <PortFields />
+      <AdvancedOptions>
+        <FormText
+          control={control}
+          name="spec.healthCheck.httpPath"
+          label="HTTP health check path"
+          placeholder="/healthz"
+          hint="Leave empty to check only that the backend accepts TCP connections."
+          mono
+        />
+        <FormText
+          control={control}
+          name="spec.healthCheck.intervalSeconds"
+          label="Health check interval (seconds)"
+          inputMode="numeric"
+          required
+        />
+        <FormText control={control} name="spec.address" label="IP address" placeholder="Automatic" mono />
+        <MetadataFields />
+      </AdvancedOptions>
+    </FormDialog>
+  );
+};
+
+const PortFields = () => {
+  const { control, watch } = useFormContext<Draft>();
+  return (
+    <>
+      <div className="grid grid-cols-2 items-start gap-3">
+        <FormText control={control} name="spec.port" label="Port" inputMode="numeric" required />
+        <FormText
+          control={control}
+          name="spec.targetPort"
+          label="Backend port"
+          inputMode="numeric"
+          placeholder={watch('spec.port')}
+        />
+      </div>
+      <FormCheckbox control={control} name="isPublished">
+        Publish a port on every node and on the virtual IP
+      </FormCheckbox>
+      {watch('isPublished') && (
+        <div className="grid items-start gap-3 sm:grid-cols-2">
+          <FormText control={control} name="spec.published.port" label="Published port" inputMode="numeric" required />
+          <FormText
+            control={control}
+            name="spec.published.allowedSources"
+            label="Allowed sources"
+            hint="Enter CIDR blocks, such as 192.0.2.0/24. Leave empty to allow all clients."
+            mono
+          />
+        </div>
+      )}
+    </>
+  );
+};

@@ -1,0 +1,218 @@
+'use client';
+
+// The list of load balancers, and the drawer with the addresses and backends of one load balancer.
+
+import type { LoadBalancer } from '@quorate/core/api/load-balancers';
+import { PROXY_SOURCE } from '@quorate/core/api/security-groups';
+import { getNetworkDomain } from '@quorate/core/compute/overlay';
+import { Monitor, Split } from 'lucide-react';
+import { ColumnHeads, LINK_CLASSES, VmLink } from '../../components/compute-components';
+import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
+import { ListState } from '../../components/list-state';
+import { connectionCheckPath, networkPath } from '../../components/network-display';
+import { PageLink } from '../../components/page-link';
+import { useLoadBalancers } from '../../lib/compute-queries';
+import { capitalizeSentence } from '../../lib/format';
+import { useOpenDialog, useQueryParams } from '../../lib/use-query-params';
+import { CopyButton } from '../../ui/copy-button';
+import { Drawer } from '../../ui/drawer';
+import { Empty } from '../../ui/empty';
+import { Fact } from '../../ui/fact';
+import { Panel } from '../../ui/panel';
+import { StatusLabel } from '../../ui/status-label';
+import { Cell, RowHead, Table } from '../../ui/table';
+import { LoadBalancerDialog } from './load-balancer-dialog';
+import {
+  CreateButton,
+  DeleteDialog,
+  DescriptionAndLabels,
+  EditMenu,
+  matchesResource,
+  type OpenDialog,
+  SelectorLink,
+  useShowMore,
+} from './network-components';
+
+const STATE_TONES = { pending: 'neutral', healthy: 'ok', degraded: 'warning', unavailable: 'critical' } as const;
+const HEALTH_TONES = { up: 'ok', down: 'critical', unknown: 'neutral' } as const;
+const VISIBLE_BACKENDS = 25;
+const VISIBLE_ENDPOINTS = 4;
+
+/** Shows the state of a load balancer. */
+export const BalancerState = ({ state }: Pick<LoadBalancer, 'state'>) => (
+  <StatusLabel tone={STATE_TONES[state]}>{state}</StatusLabel>
+);
+
+/** Lists the load balancers. `?name=` opens the details of one. */
+export const LoadBalancersPanel = () => {
+  const query = useLoadBalancers();
+  const search = useSearch();
+  const [params, updateQuery] = useQueryParams();
+  const [dialog, setDialog] = useOpenDialog<OpenDialog<LoadBalancer>>({ action: 'create' });
+  const onClose = (): void => setDialog(null);
+  const all = query.data?.loadBalancers ?? [];
+  const balancers = all.filter(({ spec, address, backends, ...resource }) =>
+    matchesResource(search, resource, [spec.network, spec.selector, address, ...backends.map(({ vm }) => vm)]),
+  );
+  const selected = all.find(({ name }) => name === params.get('name'));
+  const empty = (
+    <Empty icon={Split} title="No load balancers">
+      <p>Give your VMs a label such as app=web. Then create a load balancer to reach them under one name and port.</p>
+    </Empty>
+  );
+  return (
+    <Panel
+      title="Load balancers"
+      actions={<CreateButton kind="loadBalancers" onClick={() => setDialog({ action: 'create' })} />}
+      flush
+    >
+      <ListSearch itemsName="load balancers" placeholder="Name, label, network, address or VM" />
+      <ListState
+        query={query}
+        subject="The load balancers"
+        isEmpty={balancers.length === 0}
+        empty={search === '' ? empty : <NothingFound search={search} />}
+      >
+        <Table
+          label="Load balancers"
+          head={<ColumnHeads names={['Name', 'State', 'Backends', 'Network', 'Address', 'Published port']} actions />}
+        >
+          {balancers.map((balancer) => (
+            <tr key={balancer.name}>
+              <RowHead>
+                <button
+                  type="button"
+                  className={`text-left ${LINK_CLASSES}`}
+                  onClick={() => updateQuery({ name: balancer.name })}
+                >
+                  {balancer.name}
+                </button>
+                <DescriptionAndLabels resource={balancer} />
+              </RowHead>
+              <BalancerCells balancer={balancer} />
+              <EditMenu item={balancer} onOpen={setDialog} />
+            </tr>
+          ))}
+        </Table>
+      </ListState>
+      {selected && (
+        <Drawer
+          open
+          title={`Load balancer ${selected.name}`}
+          description={<BalancerState state={selected.state} />}
+          onClose={() => updateQuery({ name: null })}
+        >
+          {selected.message && <p className="wrap-anywhere">{capitalizeSentence(selected.message)}</p>}
+          <BalancerFacts balancer={selected} />
+          <BackendsPanel backends={selected.backends} />
+        </Drawer>
+      )}
+      {dialog?.action === 'create' && <LoadBalancerDialog balancer={null} onClose={onClose} />}
+      {dialog?.action === 'edit' && <LoadBalancerDialog balancer={dialog.item} onClose={onClose} />}
+      {dialog?.action === 'delete' && (
+        <DeleteDialog kind="loadBalancers" name={dialog.item.name} onClose={onClose}>
+          Clients can no longer connect to the load balancer's name, address or published port. The backend VMs keep
+          running.
+        </DeleteDialog>
+      )}
+    </Panel>
+  );
+};
+
+const BalancerCells = ({
+  balancer: { state, message, backends, spec, address },
+}: {
+  readonly balancer: LoadBalancer;
+}) => (
+  <>
+    <Cell>
+      <BalancerState state={state} />
+      <span className="block max-w-64 text-xs text-soft">{capitalizeSentence(message)}</span>
+    </Cell>
+    <Cell>
+      {backends.filter(({ health }) => health === 'up').length} of {backends.length} up
+    </Cell>
+    <Cell>
+      <PageLink href={networkPath(spec.network)} className={LINK_CLASSES}>
+        {spec.network}
+      </PageLink>
+    </Cell>
+    <Cell>
+      {address}:{spec.port}
+    </Cell>
+    <Cell>{spec.published?.port ?? <span className="text-faint">none</span>}</Cell>
+  </>
+);
+
+const BalancerFacts = ({ balancer: { name, spec, address, node, endpoints } }: { readonly balancer: LoadBalancer }) => {
+  const { visible, moreButton } = useShowMore(endpoints, VISIBLE_ENDPOINTS, 'addresses');
+  const { httpPath, intervalSeconds } = spec.healthCheck;
+  return (
+    <dl className="grid grid-cols-2 gap-4 wrap-anywhere">
+      <Fact name={`Addresses in network ${spec.network}`} wide>
+        <Endpoint text={`${name}.${getNetworkDomain(spec.network)}:${spec.port}`} />
+        <Endpoint text={`${address}:${spec.port}`} />
+      </Fact>
+      <Fact name="Published addresses" wide>
+        {endpoints.length === 0 && 'None'}
+        {visible.map((endpoint) => (
+          <Endpoint key={endpoint} text={endpoint} />
+        ))}
+        {moreButton}
+      </Fact>
+      {spec.published && (
+        <Fact name="Allowed sources">{spec.published.allowedSources.join(', ') || 'All clients'}</Fact>
+      )}
+      <Fact name="Node of the internal address">{node ?? 'None'}</Fact>
+      <Fact name="Backend selector">
+        <SelectorLink selector={spec.selector} />
+      </Fact>
+      <Fact name="Health check">
+        {httpPath ? `HTTP ${httpPath}` : 'TCP connection'} every {intervalSeconds} s
+      </Fact>
+    </dl>
+  );
+};
+
+const Endpoint = ({ text }: { readonly text: string }) => (
+  <span className="flex items-center gap-1 font-mono text-xs">
+    {text}
+    <CopyButton text={text} description={text} />
+  </span>
+);
+
+const BackendsPanel = ({ backends }: Pick<LoadBalancer, 'backends'>) => {
+  const failedFirst = backends.toSorted((a, b) => Number(a.health === 'up') - Number(b.health === 'up'));
+  const { visible, moreButton } = useShowMore(failedFirst, VISIBLE_BACKENDS, 'backends');
+  if (backends.length === 0) return <Empty icon={Monitor} title="No VM in the network matches the selector" />;
+  return (
+    <Panel title="Backends" flush>
+      <Table label="Backends" head={<ColumnHeads names={['VM', 'Health', 'Address']} />}>
+        {visible.map(({ vm, node, address, port, health, detail }) => (
+          <tr key={vm}>
+            <RowHead>
+              <VmLink name={vm} />
+              <span className="block text-xs text-soft">on {node}</span>
+            </RowHead>
+            <Cell>
+              <StatusLabel tone={HEALTH_TONES[health]}>{health}</StatusLabel>
+              <span className="block text-xs text-soft">{detail}</span>
+              {health === 'down' && (
+                <PageLink
+                  href={connectionCheckPath({ from: PROXY_SOURCE, to: vm, port: String(port) })}
+                  className={`text-xs ${LINK_CLASSES}`}
+                >
+                  Check the firewall rules
+                </PageLink>
+              )}
+            </Cell>
+            <Cell>
+              {address}:{port}
+            </Cell>
+          </tr>
+        ))}
+      </Table>
+      {moreButton}
+    </Panel>
+  );
+};

@@ -1,0 +1,167 @@
+'use client';
+
+// Components that the lists and dialogs of networks, security groups and load balancers share.
+
+import { LabelSelectorSchema } from '@quorate/core/resources/label-selector';
+import type { Labels } from '@quorate/core/resources/metadata';
+import { useQuery } from '@tanstack/react-query';
+import { Plus, Trash2 } from 'lucide-react';
+import { type ReactNode, useState } from 'react';
+import { useFormContext } from 'react-hook-form';
+import { Code, LINK_CLASSES } from '../../components/compute-components';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { FormTextArea } from '../../components/form/fields';
+import { toLabelText } from '../../components/form/label-draft';
+import { usePageContext } from '../../components/page-context';
+import { PageLink } from '../../components/page-link';
+import { useApi, useTRPC } from '../../lib/api-context';
+import { useComputeMutation } from '../../lib/compute-queries';
+import { formatList } from '../../lib/format';
+import { ActionMenu } from '../../ui/action-menu';
+import { Button } from '../../ui/button';
+import { ActionsCell } from '../../ui/table';
+import { containsText } from './plan-drawing';
+
+const KINDS = {
+  networks: { noun: 'network', role: 'admin' },
+  securityGroups: { noun: 'security group', role: 'operator' },
+  loadBalancers: { noun: 'load balancer', role: 'operator' },
+} as const;
+const PREVIEW_LIMIT = 5;
+
+type Kind = keyof typeof KINDS;
+type Described = { readonly name: string; readonly labels: Labels; readonly description: string };
+
+/** The open dialog of a list. `item` is the row as it was when the dialog opened. */
+export type OpenDialog<Item> =
+  | { readonly action: 'create' }
+  | { readonly action: 'edit' | 'delete'; readonly item: Item };
+
+/** Returns whether the name, the description, a label or one of `texts` contains the search text. */
+export const matchesResource = (
+  search: string,
+  { name, labels, description }: Described,
+  texts: readonly string[],
+): boolean => containsText(search, [name, description, toLabelText(labels), ...texts]);
+
+/** Shows a resource's description and labels below its name. */
+export const DescriptionAndLabels = ({ resource }: { readonly resource: Described }) => (
+  <span className="flex max-w-64 flex-wrap gap-1 text-xs text-soft wrap-anywhere">
+    {resource.description && <span className="w-full">{resource.description}</span>}
+    {Object.entries(resource.labels).map(([key, value]) => (
+      <Code key={key}>{`${key}=${value}`}</Code>
+    ))}
+  </span>
+);
+
+/** Links to the list of the VMs that a label selector matches. */
+export const SelectorLink = ({ selector }: { readonly selector: string }) => (
+  <PageLink href={`/vms?selector=${encodeURIComponent(selector)}`} className={LINK_CLASSES}>
+    {selector.trim() || 'All VMs'}
+  </PageLink>
+);
+
+/** Shows which VMs a selector matches while the user types it. Null or an invalid selector shows nothing. */
+export const SelectorPreview = ({ selector }: { readonly selector: string | null }) => {
+  const enabled = LabelSelectorSchema.safeParse(selector).success;
+  const { data } = useQuery(
+    useTRPC().vms.list.queryOptions({ selector: selector ?? '', limit: PREVIEW_LIMIT }, { enabled }),
+  );
+  const names = data?.vms.map(({ name }) => name) ?? [];
+  if (data && data.total > names.length) names.push(`${data.total - names.length} more`);
+  return (
+    <p role="status" className="min-h-4 text-xs text-soft">
+      {enabled && data && (names.length === 0 ? 'No VM matches yet.' : `Matching VMs: ${formatList(names)}.`)}
+    </p>
+  );
+};
+
+/** The fields `description` and `labels` of the enclosing form. */
+export const MetadataFields = () => {
+  const { control } = useFormContext<{ labels: string; description: string }>();
+  return (
+    <>
+      <FormTextArea control={control} name="description" label="Description" rows={2} />
+      <FormTextArea control={control} name="labels" label="Labels" rows={2} hint="Enter one key=value pair per line." />
+    </>
+  );
+};
+
+/** The button above a list that opens its create dialog. */
+export const CreateButton = ({ kind, onClick }: { readonly kind: Kind; readonly onClick: () => void }) => (
+  <Button
+    size="small"
+    variant="primary"
+    icon={Plus}
+    disabledReason={usePageContext().disabledReasonFor(KINDS[kind].role)}
+    onClick={onClick}
+  >
+    Create {KINDS[kind].noun}
+  </Button>
+);
+
+type EditMenuProps<Item> = { readonly item: Item; readonly onOpen: (dialog: OpenDialog<Item>) => void };
+
+/** The actions cell of a security group or a load balancer. */
+export const EditMenu = <Item extends Described>({ item, onOpen }: EditMenuProps<Item>) => {
+  const disabledReason = usePageContext().disabledReasonFor('operator');
+  return (
+    <ActionsCell>
+      <ActionMenu
+        name={item.name}
+        actions={[
+          { label: 'Edit…', disabledReason, onSelect: () => onOpen({ action: 'edit', item }) },
+          { label: 'Delete…', disabledReason, isDanger: true, onSelect: () => onOpen({ action: 'delete', item }) },
+        ]}
+      />
+    </ActionsCell>
+  );
+};
+
+type DeleteDialogProps = {
+  readonly kind: Kind;
+  readonly name: string;
+  readonly onClose: () => void;
+  /** Describes the effect of the deletion. */
+  readonly children: ReactNode;
+};
+
+/** Deletes a resource after the user has typed its name. */
+export const DeleteDialog = ({ kind, name, onClose, children }: DeleteDialogProps) => {
+  const api = useApi();
+  const { noun, role } = KINDS[kind];
+  const remove = useComputeMutation({
+    run: (_input: undefined, idempotency): Promise<unknown> => api[kind].delete.mutate({ name }, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <ConfirmDialog
+      title={`Delete ${noun} ${name}?`}
+      name={name}
+      verb={`Delete ${noun}`}
+      icon={Trash2}
+      disabledReason={usePageContext().disabledReasonFor(role)}
+      busy={remove.isPending}
+      failure={remove.failure}
+      errorTitle={`Failed to delete the ${noun}`}
+      onConfirm={() => remove.mutate(undefined)}
+      onClose={onClose}
+    >
+      <p>{children}</p>
+    </ConfirmDialog>
+  );
+};
+
+/** Limits a long list to `step` items. `moreButton` shows further items, and is false if all items are visible. */
+export const useShowMore = <Item,>(items: readonly Item[], step: number, noun: string) => {
+  const [limit, setLimit] = useState(step);
+  const moreButton = items.length > limit && (
+    <div className="flex flex-wrap items-center justify-center gap-x-2 p-2 text-xs text-soft">
+      {limit} of {items.length}
+      <Button size="small" onClick={() => setLimit(limit * 4)}>
+        Show more {noun}
+      </Button>
+    </div>
+  );
+  return { visible: items.slice(0, limit), moreButton };
+};

@@ -1,0 +1,182 @@
+'use client';
+
+// The dialogs that create a network and edit its traffic rules.
+
+import { CreateNetworkInputSchema, type Network, SetNetworkRulesInputSchema } from '@quorate/core/api/networks';
+import { OVERLAY_MTU } from '@quorate/core/compute/network-state';
+import { Network as NetworkIcon, Shield } from 'lucide-react';
+import { FormSelect, FormText, FormTextArea } from '../../components/form/fields';
+import { FormDialog, NameField } from '../../components/form/form-dialog';
+import { toList, toNumber, toOptional } from '../../components/form/form-rules';
+import { useApiForm } from '../../components/form/use-api-form';
+import { useApi } from '../../lib/api-context';
+import { useComputeMutation } from '../../lib/compute-queries';
+
+const TYPES = [
+  { value: 'overlay', label: 'Overlay (private, no setup required)' },
+  { value: 'bridge', label: 'Bridge (an existing Linux bridge on the nodes)' },
+] as const;
+export const NETWORK_TYPE_DESCRIPTIONS = {
+  overlay:
+    'VMs on all nodes reach each other by name, and external networks through NAT. Traffic between nodes is encrypted.',
+  bridge: "VMs connect directly to the bridge's network, like physical hosts, regardless of which node they run on.",
+} as const;
+
+/** Edits the outside destinations that the VMs of an overlay network may reach. */
+export const RulesDialog = ({
+  network: { name, rules },
+  onClose,
+}: {
+  readonly network: Network;
+  readonly onClose: () => void;
+}) => {
+  const api = useApi();
+  const { form, control } = useApiForm({
+    schema: SetNetworkRulesInputSchema,
+    defaultValues: { allow: rules.allow.join('\n'), deny: rules.deny.join('\n') },
+    toInput: ({ allow, deny }) => ({ name, allow: toList(allow), deny: toList(deny) }),
+  });
+  const save = useComputeMutation({
+    run: (edited: Network['rules'], idempotency) => api.networks.setRules.mutate({ name, ...edited }, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <FormDialog
+      form={form}
+      title={`Traffic rules for network ${name}`}
+      description="Enter one destination per line, such as 10.0.0.5, 10.0.0.0/24:443 or 10.0.0.5:8000-8099. The most specific rule applies."
+      verb="Save rules"
+      icon={Shield}
+      rule="admin"
+      mutation={save}
+      errorTitle="Failed to save the rules"
+      onSubmit={(input) => save.mutate(input)}
+      onClose={onClose}
+    >
+      <FormTextArea
+        control={control}
+        name="allow"
+        label="Allow"
+        hint='Enter "api" for the Quorate API, or "object-store" for the backup object store.'
+      />
+      <FormTextArea
+        control={control}
+        name="deny"
+        label="Deny"
+        hint="Enter 0.0.0.0/0 to deny everything that is not allowed above."
+      />
+    </FormDialog>
+  );
+};
+
+const NEW_NETWORK = {
+  name: '',
+  type: 'overlay' as Network['type'],
+  bridge: 'br0',
+  cidr: '',
+  gateway: '',
+  dns: '',
+  first: '',
+  last: '',
+  searchDomains: '',
+  mtu: '',
+  vlan: '',
+};
+
+/** Whether Quorate assigns the addresses on a bridge, in place of an external DHCP server. */
+const isManagedBridge = ({ type, cidr }: typeof NEW_NETWORK): boolean => type === 'bridge' && cidr.trim() !== '';
+
+const toNetworkInput = (values: typeof NEW_NETWORK) => {
+  const { name, type, bridge, cidr, gateway, dns, first, last, searchDomains, mtu, vlan } = values;
+  return {
+    name,
+    type,
+    cidr: toOptional(cidr),
+    searchDomains: searchDomains.trim() === '' ? undefined : toList(searchDomains),
+    mtu: mtu.trim() === '' ? undefined : toNumber(mtu),
+    ...(type === 'bridge' ? { bridge, vlan: vlan.trim() === '' ? undefined : toNumber(vlan) } : { dns: toList(dns) }),
+    ...(isManagedBridge(values) ? { range: { first, last }, dns: toList(dns), gateway: toOptional(gateway) } : {}),
+  };
+};
+
+/** Creates an overlay network or a bridge network. */
+export const CreateNetworkDialog = ({ onClose }: { readonly onClose: () => void }) => {
+  const api = useApi();
+  const { form, control, values } = useApiForm({
+    schema: CreateNetworkInputSchema,
+    defaultValues: NEW_NETWORK,
+    toInput: toNetworkInput,
+    fields: { 'range.first': 'first', 'range.last': 'last' },
+  });
+  const { type } = values;
+  const create = useComputeMutation({
+    run: (input: ReturnType<typeof toNetworkInput>, idempotency) => api.networks.create.mutate(input, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <FormDialog
+      form={form}
+      title="Create network"
+      verb="Create"
+      icon={NetworkIcon}
+      rule="admin"
+      mutation={create}
+      errorTitle="Failed to create the network"
+      onSubmit={(input) => create.mutate(input)}
+      onClose={onClose}
+    >
+      <NameField control={control} name="name" />
+      <FormSelect control={control} name="type" label="Type" options={TYPES} />
+      <p className="text-xs text-soft">{NETWORK_TYPE_DESCRIPTIONS[type]}</p>
+      {type === 'bridge' && (
+        <FormText
+          control={control}
+          name="bridge"
+          label="Bridge"
+          required
+          hint="The name of the Linux bridge on each node."
+          mono
+        />
+      )}
+      <FormText
+        control={control}
+        name="cidr"
+        label="Subnet (CIDR)"
+        placeholder="10.93.0.0/24"
+        hint={
+          type === 'overlay'
+            ? 'Leave empty to choose an unused subnet automatically.'
+            : "Leave empty to use the network's own DHCP server."
+        }
+        mono
+      />
+      {isManagedBridge(values) && (
+        <div className="grid grid-cols-2 gap-3">
+          <FormText control={control} name="first" label="First VM address" required mono />
+          <FormText control={control} name="last" label="Last VM address" required mono />
+          <FormText control={control} name="gateway" label="Gateway" mono />
+        </div>
+      )}
+      <div className="grid grid-cols-2 gap-3">
+        {(type === 'overlay' || isManagedBridge(values)) && (
+          <FormText
+            control={control}
+            name="dns"
+            label="DNS servers"
+            placeholder={type === 'overlay' ? 'Same as the host' : ''}
+            mono
+          />
+        )}
+        <FormText control={control} name="searchDomains" label="Search domains" mono />
+        <FormText
+          control={control}
+          name="mtu"
+          label="MTU"
+          placeholder={type === 'overlay' ? String(OVERLAY_MTU) : '1500'}
+          mono
+        />
+        {type === 'bridge' && <FormText control={control} name="vlan" label="VLAN tag" placeholder="None" mono />}
+      </div>
+    </FormDialog>
+  );
+};

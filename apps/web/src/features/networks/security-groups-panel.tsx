@@ -1,0 +1,142 @@
+'use client';
+
+import type { SecurityGroup } from '@quorate/core/api/security-groups';
+import {
+  DIRECTIONS,
+  type Direction,
+  formatSecurityRule,
+  type SecurityRule,
+} from '@quorate/core/compute/security-rules';
+import { Shield } from 'lucide-react';
+import { ColumnHeads, VmLinks } from '../../components/compute-components';
+import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
+import { ListState } from '../../components/list-state';
+import { useSecurityGroups } from '../../lib/compute-queries';
+import { formatPlural } from '../../lib/format';
+import { useOpenDialog } from '../../lib/use-query-params';
+import { Empty } from '../../ui/empty';
+import { Panel } from '../../ui/panel';
+import { Cell, RowHead, Table } from '../../ui/table';
+import { WarningText } from '../../ui/warning-text';
+import {
+  CreateButton,
+  DeleteDialog,
+  DescriptionAndLabels,
+  EditMenu,
+  matchesResource,
+  type OpenDialog,
+  SelectorLink,
+  useShowMore,
+} from './network-components';
+import { SecurityGroupDialog } from './security-group-dialog';
+
+const VISIBLE_WARNINGS = 3;
+
+/** Lists the security groups with their rules and the VMs that they apply to. */
+export const SecurityGroupsPanel = () => {
+  const query = useSecurityGroups();
+  const search = useSearch();
+  const [dialog, setDialog] = useOpenDialog<OpenDialog<SecurityGroup>>({ action: 'create' });
+  const onClose = (): void => setDialog(null);
+  const groups = (query.data?.groups ?? []).filter((group) =>
+    matchesResource(search, group, [group.spec.selector, ...group.vms.map(({ name }) => name)]),
+  );
+  const empty = (
+    <Empty icon={Shield} title="No security groups">
+      <p>
+        A VM without a security group accepts all traffic from its own network. Create a group to allow only specific
+        connections.
+      </p>
+    </Empty>
+  );
+  return (
+    <Panel
+      title="Security groups"
+      note="The rules of all groups of a VM are combined. Replies are always allowed."
+      actions={<CreateButton kind="securityGroups" onClick={() => setDialog({ action: 'create' })} />}
+      flush
+    >
+      <ListSearch itemsName="security groups" placeholder="Name, label, selector or VM" />
+      <ListState
+        query={query}
+        subject="The security groups"
+        isEmpty={groups.length === 0}
+        empty={search === '' ? empty : <NothingFound search={search} />}
+      >
+        <Table
+          label="Security groups"
+          head={<ColumnHeads names={['Name', 'Applies to', 'Inbound', 'Outbound', 'VMs']} actions />}
+        >
+          {groups.map((group) => (
+            <tr key={group.name}>
+              <RowHead>
+                <span className="font-semibold">{group.name}</span>
+                <DescriptionAndLabels resource={group} />
+              </RowHead>
+              <Cell>
+                <SelectorLink selector={group.spec.selector} />
+              </Cell>
+              {DIRECTIONS.map((direction) => (
+                <Cell key={direction}>
+                  <RuleList rules={group.spec[direction]} direction={direction} />
+                </Cell>
+              ))}
+              <Cell>
+                <MatchedVms vms={group.vms} />
+              </Cell>
+              <EditMenu item={group} onOpen={setDialog} />
+            </tr>
+          ))}
+        </Table>
+      </ListState>
+      {dialog?.action === 'create' && <SecurityGroupDialog group={null} onClose={onClose} />}
+      {dialog?.action === 'edit' && <SecurityGroupDialog group={dialog.item} onClose={onClose} />}
+      {dialog?.action === 'delete' && (
+        <DeleteDialog kind="securityGroups" name={dialog.item.name} onClose={onClose}>
+          The group applies to {formatPlural(dialog.item.vms.length, 'VM')}. A VM that has no other group will accept
+          all traffic from its network. A VM that has other groups can lose the connections that only this group allows.
+        </DeleteDialog>
+      )}
+    </Panel>
+  );
+};
+
+const RuleList = ({
+  rules,
+  direction,
+}: {
+  readonly rules: readonly SecurityRule[] | null;
+  readonly direction: Direction;
+}) => {
+  if (rules === null) return <span className="text-soft">Not restricted</span>;
+  if (rules.length === 0) return 'Nothing allowed';
+  const descriptions = new Map(rules.map((rule) => [formatSecurityRule(rule, direction), rule.description]));
+  return (
+    <ul className="text-xs leading-5 max-sm:wrap-anywhere">
+      {[...descriptions].map(([text, description]) => (
+        <li key={text}>
+          <span className="font-mono">{text}</span> {description && <span className="text-soft">({description})</span>}
+        </li>
+      ))}
+    </ul>
+  );
+};
+
+const MatchedVms = ({ vms }: Pick<SecurityGroup, 'vms'>) => {
+  const { visible, moreButton } = useShowMore(
+    vms.filter(({ warning }) => warning !== null),
+    VISIBLE_WARNINGS,
+    'warnings',
+  );
+  return (
+    <div className="flex max-w-64 flex-col gap-1">
+      <VmLinks names={vms.map(({ name }) => name)} />
+      {visible.map(({ name, warning }) => (
+        <WarningText key={name}>
+          {name}: {warning}
+        </WarningText>
+      ))}
+      {moreButton}
+    </div>
+  );
+};
