@@ -98,7 +98,7 @@ describe('paginated lists', () => {
     expect(pages).toEqual([{ limit: 200 }, { limit: 200, cursor: 'c1' }, { limit: 200, cursor: 'c2' }]);
   });
 
-  it('print one JSON line per change with --watch', async () => {
+  it('print one JSON line per change with --watch', { tags: ['extended'] }, async () => {
     const stop = new AbortController();
     let listCalls = 0;
     const list: FakeServices['users']['list'] = async () => {

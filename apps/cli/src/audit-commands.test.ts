@@ -104,7 +104,7 @@ describe('quorate audit export', () => {
     ]);
   });
 
-  it('prints characters that are split across chunks of the download', async () => {
+  it('prints characters that are split across chunks of the download', { tags: ['extended'] }, async () => {
     const entries = createChain(2_000, '€'.repeat(900));
     await serve(entries);
     const { status, out } = await quorate('audit', 'export', '--to', '-');

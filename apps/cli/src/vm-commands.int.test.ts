@@ -243,7 +243,9 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
     }
   });
 
-  it('boots from an ISO if the disk is empty, and prevents deleting the attached image', async () => {
+  it('boots from an ISO if the disk is empty, and prevents deleting the attached image', {
+    tags: ['extended'],
+  }, async () => {
     const file = join(quorated.directory, 'boot.iso');
     await writeFile(file, bootableIso());
     await outputOf(`image create boot --file ${file}`);

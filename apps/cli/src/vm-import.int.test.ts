@@ -91,7 +91,9 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
     expect(await readState()).toEqual(before);
   });
 
-  it('imports a descriptor with a raw disk next to it, and corrects the declared size', async () => {
+  it('imports a descriptor with a raw disk next to it, and corrects the declared size', {
+    tags: ['extended'],
+  }, async () => {
     const disks = [{ file: 'boot.raw', capacityBytes: MIB }];
     writeFileSync(join(dir, 'office.ovf'), buildOvf({ name: 'office', osType: 'windows9_64Guest', disks }));
     expect(await importVm('office.ovf')).toMatchObject({ status: 0, out: expect.stringContaining('no checksum') });

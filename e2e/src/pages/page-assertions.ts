@@ -1,6 +1,6 @@
 /** Assertions that apply to every dashboard page: accessibility, responsive layout and keyboard order. */
 import type { Page } from '@playwright/test';
-import { expect } from 'vitest';
+import { expect, TestRunner } from 'vitest';
 import { saveScreenshot } from '../harness/browser';
 import { expectAccessible } from './expect-accessible';
 
@@ -31,12 +31,14 @@ export const expectLoaded = async (page: Page): Promise<void> => {
  * Asserts that the page is accessible in both color schemes, and does not scroll horizontally in a narrow or a wide
  * viewport. Takes a screenshot of each variant, and then restores the light scheme and the default viewport.
  *
- * If a dialog is open, the wide viewport is skipped, because it does not change the dialog's width.
+ * If a dialog is open, the wide viewport is skipped, because it does not change the dialog's width. A run without
+ * the `extended` tests checks only the light scheme in the default viewport.
  *
  * @param name - The name of the page in screenshot file names and failure messages.
  */
 export const expectAccessibleAndResponsive = async (page: Page, name: string): Promise<void> => {
   await expectLoaded(page);
+  if (!TestRunner.matchesTags(['extended'])) return expectAccessible(page);
   for (const colorScheme of ['light', 'dark'] as const) {
     await page.emulateMedia({ colorScheme });
     await saveScreenshot(page, `page-${name}-${colorScheme}`);

@@ -146,6 +146,13 @@ const DIALOGS: readonly DialogSpec[] = [
   { name: 'ca-rotation', path: '/certificates', button: /^Rotate CA/, expectedText: /Type/ },
 ];
 
+const getPagePath = ({ path }: DialogSpec) => path.split('?')[0];
+/** The first dialog of each page, and the restore dialogs. Only the extended tests open the others. */
+const MAIN_DIALOGS = DIALOGS.filter(
+  (dialog) =>
+    dialog.name.startsWith('restore') || dialog === DIALOGS.find((other) => getPagePath(other) === getPagePath(dialog)),
+);
+
 describe.runIf(hasBrowser)('dialogs and drawers', () => {
   const fake = useFakeReplica({ services: ({ vms }) => ({ vms: withSampleHardware(vms) }) });
   let page: Page;
@@ -173,7 +180,7 @@ describe.runIf(hasBrowser)('dialogs and drawers', () => {
     await expectPage(page.getByText(expectedText).first()).toBeVisible();
   };
 
-  it.each(DIALOGS)('$name: opens without errors', async (dialog) => {
+  it.each(MAIN_DIALOGS)('$name: opens without errors', async (dialog) => {
     const problemCount = problems.length;
     await openDialog(dialog);
     expect(problems.slice(problemCount)).toEqual([]);

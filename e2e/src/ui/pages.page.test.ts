@@ -15,6 +15,7 @@ import { hasBrowser, useFakeReplica } from './testing/use-fake-replica';
 /** A time zone whose offset from UTC is not a whole number of hours. */
 const TIME_ZONE = 'Asia/Kathmandu';
 const NEW_PASSWORD = 'seven ferries at midnight';
+const MAIN_PAGES = ALL_PAGES.filter(({ path }) => ['/', '/vms', '/jobs'].includes(path));
 
 describe.runIf(hasBrowser)('every page of the dashboard', () => {
   const fake = useFakeReplica();
@@ -28,7 +29,7 @@ describe.runIf(hasBrowser)('every page of the dashboard', () => {
   const expectHeading = (targetPage: Page, { heading }: PageSpec): Promise<void> =>
     expectPage(targetPage.getByRole('heading', { level: 1, name: heading })).toBeVisible();
 
-  it.each(ALL_PAGES)('$name: opens without errors and passes the accessibility scan', async (spec) => {
+  it.each(ALL_PAGES)('$name: opens without errors', async (spec) => {
     const problemCount = problems.length;
     await resetAndGoTo(page, spec.path);
     await expectHeading(page, spec);
@@ -37,7 +38,8 @@ describe.runIf(hasBrowser)('every page of the dashboard', () => {
     if (spec.writeAction)
       await expectPage(page.getByRole('button', { name: spec.writeAction.button }).first()).toBeEnabled();
     await expectLoaded(page);
-    await expectAccessible(page);
+    // The extended test below scans every page.
+    if (MAIN_PAGES.includes(spec)) await expectAccessible(page);
     expect(problems.slice(problemCount)).toEqual([]);
   });
 
@@ -73,7 +75,7 @@ describe.runIf(hasBrowser)('every page of the dashboard', () => {
     await page.keyboard.press('Escape');
   });
 
-  it("shows times in the browser's time zone or in UTC, as the user chooses", async () => {
+  it("shows times in the browser's time zone or in UTC, as the user chooses", { tags: ['extended'] }, async () => {
     await page.goto(`${fake.replica().url}/events`);
     const time = page.locator('main time').first();
     const formatTime = async (timeZone: string) =>
@@ -106,13 +108,13 @@ describe.runIf(hasBrowser)('every page of the dashboard', () => {
     expect(session.problems.slice(problemCount)).toEqual([]);
   });
 
-  it('is read-only without a quorum, explains why, and recovers when the quorum returns', async () => {
+  const expectReadOnlyWithoutQuorum = async (specs: readonly PageSpec[]): Promise<void> => {
     const banner = page.getByRole('alert').filter({ hasText: 'Quorum lost: the cluster is read-only' });
     await page.goto(fake.replica().url);
     await expectPage(createDashboardPage(page).streamStatus).toContainText('Live');
     fake.replica().setUnreachable('quorate-1', 'quorate-2');
     await expectPage(banner).toBeVisible();
-    for (const spec of ALL_PAGES) {
+    for (const spec of specs) {
       await goTo(page, spec.path);
       await expectHeading(page, spec);
       await expectPage(banner).toBeVisible();
@@ -124,9 +126,16 @@ describe.runIf(hasBrowser)('every page of the dashboard', () => {
     await expectPage(banner).toHaveCount(0);
     await expectPage(createDashboardPage(page).tolerance).toContainText('Survives 1 more failure');
     await expectPage(page.getByRole('button', { name: 'Add replica' }).first()).toBeEnabled();
-  });
+  };
 
-  it('shows accessible sign-in and "not found" pages', async () => {
+  it('is read-only without a quorum, explains why, and recovers when the quorum returns', () =>
+    expectReadOnlyWithoutQuorum(MAIN_PAGES));
+
+  it('is read-only on every page without a quorum', { tags: ['extended'] }, () =>
+    expectReadOnlyWithoutQuorum(ALL_PAGES),
+  );
+
+  it('shows accessible sign-in and "not found" pages', { tags: ['extended'] }, async () => {
     const session = await fake.browser().openPage();
     await session.page.goto(`${fake.replica().url}/sign-in`);
     await expectPage(createSignInPage(session.page).heading).toBeVisible();

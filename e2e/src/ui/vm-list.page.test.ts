@@ -77,7 +77,7 @@ describe.runIf(hasBrowser)('a cluster with 10,000 VMs', () => {
     expect(problems).toEqual([]);
   });
 
-  it('shows usage and the last known state of a VM as the stream reports them', async () => {
+  it('shows usage and the last known state of a VM as the stream reports them', { tags: ['extended'] }, async () => {
     await resetAndGoTo(page, '/vms?selector=app%3Ddb');
     await expectPage(rows()).toHaveCount(10);
     // `list` never returns these changes, so they can reach the page only through the stream.

@@ -89,7 +89,7 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
   };
   const expectText = (text: string | RegExp) => expectPage(page.getByText(text).first()).toBeVisible();
 
-  it('explains how to add a node, and reports when QEMU is not installed', async () => {
+  it('explains how to add a node, and reports when QEMU is not installed', { tags: ['extended'] }, async () => {
     await showPage('/vms', { isEmpty: true, nodes: () => [] });
     await expectText('This cluster has no nodes to run VMs on');
     await expectPage(page.getByRole('button', { name: 'Create your first VM' })).toHaveAccessibleDescription(
@@ -500,7 +500,9 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
     expect(keys.size).toBe(1);
   });
 
-  it('reports the result in a banner when the dialog is closed while the result is unknown', async () => {
+  it('reports the result in a banner when the dialog is closed while the result is unknown', {
+    tags: ['extended'],
+  }, async () => {
     await showPage('/vms', { isEmpty: true });
     const { release } = await loseResponses();
     await vmsPage.press('Create your first VM');

@@ -19,7 +19,7 @@ afterAll(() => etcd?.stop());
 const write = (key: string) => client.txn({ compares: [], then: [{ kind: 'put', key, value: bytes(key) }] });
 
 describe('client calls', () => {
-  it('times out when etcd is frozen', async () => {
+  it('times out when etcd is frozen', { tags: ['extended'], timeout: 20_000 }, async () => {
     await freeze(etcd.pid());
     try {
       const startedAt = performance.now();
@@ -42,7 +42,7 @@ describe('client calls', () => {
         { timeout: 10_000 },
       )
       .toBe(true);
-  }, 20_000);
+  });
 
   it('fails immediately with the abort reason when the signal aborts', async () => {
     await freeze(etcd.pid());

@@ -116,7 +116,7 @@ describe('the NOSPACE alarm', () => {
     await expect(fill(1)).resolves.toBeGreaterThan(revision);
   }, 60_000);
 
-  it('is raised again if it is disarmed without freeing space', async () => {
+  it('is raised again if it is disarmed without freeing space', { tags: ['extended'], timeout: 60_000 }, async () => {
     await fillToQuota();
     const { memberId } = await client.status();
     await client.disarm({ memberId, kind: 'NOSPACE' });
@@ -125,7 +125,7 @@ describe('the NOSPACE alarm', () => {
     await client.compact((await client.status()).revision);
     await client.defragment({ timeoutMs: 60_000 });
     await client.disarm({ memberId, kind: 'NOSPACE' });
-  }, 60_000);
+  });
 });
 
 describe('hashKv', () => {

@@ -51,7 +51,9 @@ describe('Retry-After from an object store', { timeout: 60_000 }, () => {
     await expect(store.putText('a', 'b', signal)).resolves.toBeUndefined();
   });
 
-  it('is passed to the caller without another request if it is longer than a minute', async () => {
+  it('is passed to the caller without another request if it is longer than a minute', {
+    tags: ['extended'],
+  }, async () => {
     let requests = 0;
     const store = await connectToStubStore(() => {
       requests += 1;

@@ -57,7 +57,7 @@ describe.skipIf(installedQemu === null)('hardware version 2', () => {
     await untilStatus({ state: 'panicked', detail: expect.stringContaining('not restarted again') });
   });
 
-  it('treats an expired watchdog like a panic', async () => {
+  it('treats an expired watchdog like a panic', { tags: ['extended'] }, async () => {
     const node = await openTestNode();
     const vm = await node.boot({ ...VERSION_2, onPanic: 'restart' });
     const { monitor } = await openSpareMonitor(vm.dir);

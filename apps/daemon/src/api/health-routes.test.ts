@@ -118,7 +118,7 @@ describe('health routes', () => {
     }
   });
 
-  it('time out if the check hangs', { timeout: 20_000 }, async () => {
+  it('time out if the check hangs', { tags: ['extended'], timeout: 20_000 }, async () => {
     const server = await servePublic({ fake: fakeServices({ health: { check: () => new Promise(() => undefined) } }) });
     try {
       const response = await fetch(`${server.url}/readyz`);

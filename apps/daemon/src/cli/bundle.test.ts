@@ -96,7 +96,7 @@ describe('quorated with a closed standard output', { timeout: TIMEOUT_MS }, () =
     expect(await runWithClosedStdout('join', '--help')).toEqual({ status: 0, stderr: '' });
   });
 
-  it('keeps the exit status of a command that fails', async () => {
+  it('keeps the exit status of a command that fails', { tags: ['extended'] }, async () => {
     const { status, stderr } = await runWithClosedStdout('config', 'check', '--json', '--set', 'no.such.key=1');
     expect(status).toBe(78);
     expect(stderr).not.toContain('EPIPE');

@@ -142,7 +142,9 @@ describe('any schedule', () => {
     )
     .map(([day, offset]) => parseTime(`${day}T00:00:00Z`) + offset);
 
-  it('has increasing ticks, and searching backward finds the same ticks as searching forward', () => {
+  it('has increasing ticks, and searching backward finds the same ticks as searching forward', {
+    tags: ['extended'],
+  }, () => {
     fc.assert(
       fc.property(timings, moments, fc.integer({ min: 0, max: 2 * 86_400_000 }), (timing, afterMs, lengthMs) => {
         const ticks = createTicks(timing, parseTime('2026-01-01T00:00:00Z'));

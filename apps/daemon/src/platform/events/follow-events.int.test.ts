@@ -113,7 +113,10 @@ describe('followEvents', () => {
     await second.stop();
   });
 
-  it('sends a reset to a reader that is too many revisions behind, and the key-value store applies the same limit', async () => {
+  it('sends a reset to a reader that is too many revisions behind, and the key-value store applies the same limit', {
+    tags: ['extended'],
+    timeout: 120_000,
+  }, async () => {
     const { revision } = await store.page({ limit: 1 });
     await write('long ago');
     const put = () =>
@@ -125,7 +128,7 @@ describe('followEvents', () => {
     await follower.stop();
     const changes = createKvStore(server.client).changes({ prefix: '', after: revision }, AbortSignal.timeout(10_000));
     await expect(changes.next()).rejects.toMatchObject({ data: { etcd: 'compacted' } });
-  }, 120_000);
+  });
 
   it('sends a reset to a reader whose revision is in the future', async () => {
     const follower = startReader('999999999');

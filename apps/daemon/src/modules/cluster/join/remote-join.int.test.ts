@@ -167,7 +167,7 @@ describe('when the host accepts', () => {
     await expect.poll(tokenStates).toEqual(['revoked']);
   });
 
-  it('times out if the host never reports on this join', async () => {
+  it('times out if the host never reports on this join', { tags: ['extended'] }, async () => {
     host.state = () => ({ ...NO_JOIN, phase: 'failed', tokenId: 'another', error: ERROR });
     const remoteJoins = makeRemoteJoins();
     const { tokenId } = await remoteJoins.start(makeInput(), makeMutationContext());

@@ -260,7 +260,9 @@ describe('failover', () => {
     await expect(replica.hold('n1', firstRun(spec, true))).rejects.toMatchObject({ code: 'VM_BUSY' });
   });
 
-  it('restarts the 20 VMs of a lost node in one transaction, and fills no node beyond its memory', async () => {
+  it('restarts the 20 VMs of a lost node in one transaction, and fills no node beyond its memory', {
+    tags: ['extended'],
+  }, async () => {
     const specs = await Promise.all(
       Array.from({ length: 20 }, (_, index) => recordVm({}, { name: `vm-${index}`, memoryBytes: 2 ** 28 })),
     );

@@ -34,23 +34,30 @@ const untilIdle = (name: string) =>
   expect.poll(() => readRecord(name), { timeout: 45_000 }).toMatchObject({ task: { isDone: true } });
 
 describe('creating VMs', () => {
-  it('fills the nodes exactly when 100 requests reach two replicas concurrently', { timeout: 180_000 }, async () => {
-    // Each node has 3,584 MiB for VMs, which is enough for 25 VMs of 140 MiB.
+  const expectNodesFilledExactly = async (vmsPerNode: number): Promise<void> => {
     const nodes = ['n1', 'n2', 'n3', 'n4'].map(fakeNode);
     const first = startReplica(server.client, { nodes });
     const second = startReplica(server.client, { nodes });
-    const memoryBytes = 140 * MIB;
+    // Each node has 3,584 MiB for VMs.
+    const memoryBytes = (3_500 / vmsPerNode) * MIB;
+    const requestCount = vmsPerNode * nodes.length;
     await Promise.all(
-      Array.from({ length: 100 }, (_, index) =>
+      Array.from({ length: requestCount }, (_, index) =>
         create(index % 2 === 0 ? first : second, { name: `vm${index}`, memoryBytes, ha: true }),
       ),
     );
     const cache = await store().read(signal);
-    expect(nodes.map(({ name }) => cache.find('node', name).length)).toEqual([25, 25, 25, 25]);
+    expect(nodes.map(({ name }) => cache.find('node', name).length)).toEqual(nodes.map(() => vmsPerNode));
     await expect(create(first, { name: 'extra', memoryBytes })).rejects.toMatchObject({ code: 'NODE_UNSCHEDULABLE' });
-    // Without the queue, each of the 100 requests would compete with all the others.
-    expect(first.commitAttempts() + second.commitAttempts()).toBeLessThan(500);
-  });
+    // Without the queue, each request would compete with all the others.
+    expect(first.commitAttempts() + second.commitAttempts()).toBeLessThan(5 * requestCount);
+  };
+
+  it('fills the nodes exactly when 20 requests reach two replicas concurrently', () => expectNodesFilledExactly(5));
+
+  it('fills the nodes exactly with 100 concurrent requests', { tags: ['extended'], timeout: 180_000 }, () =>
+    expectNodesFilledExactly(25),
+  );
 
   it('rejects a stopped VM that is too large for every node, also in an edit', async () => {
     const large = { ...fakeNode('large'), memoryBytes: 8_192 * MIB, isAlive: false };

@@ -73,7 +73,7 @@ describe('the status of a VM', { timeout: 60_000 }, () => {
     expect(await replica.vms.get('web', signal)).toMatchObject({ state: 'panicked', isStale: false });
   });
 
-  it('is announced again after a failed attempt to store it', async () => {
+  it('is announced again after a failed attempt to store it', { tags: ['extended'] }, async () => {
     const { node, changeState } = await setUp();
     node.afterList = async () => {
       node.afterList = undefined;

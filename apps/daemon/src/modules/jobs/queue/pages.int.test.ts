@@ -149,6 +149,7 @@ describe('jobs in pages', () => {
   });
 
   it('start by priority and then by age, even with more entries than the cache holds', {
+    tags: ['extended'],
     timeout: 120_000,
   }, async () => {
     const idle = start('n1', null);

@@ -174,7 +174,7 @@ describe('jobs that are claimed immediately', () => {
     expect((await findJob(server.client, id, NEVER))?.over).toMatchObject({ attempts: 1, fence: String(before + 1n) });
   });
 
-  it('run once each when three replicas enqueue 2,000 jobs, some of them delayed', async () => {
+  it('run once each when three replicas enqueue 2,000 jobs, some of them delayed', { tags: ['extended'] }, async () => {
     const seen: number[] = [];
     const replicas = ['n1', 'n2', 'n3'].map((name) => start(name, async ({ n }) => void (n >= 0 && seen.push(n)), 50));
     await waitForWorkers(server, 3);
