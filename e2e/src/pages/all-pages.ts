@@ -139,6 +139,26 @@ export const ALL_PAGES: readonly PageSpec[] = [
     writeAction: { button: /^Create network/, role: 'admin' },
   },
   {
+    name: 'security-groups',
+    path: '/networks?tab=security-groups',
+    heading: /^Networks$/,
+    title: /^Networks · /,
+    writeAction: { button: /^Create security group/, role: 'operator' },
+  },
+  {
+    name: 'load-balancers',
+    path: '/networks?tab=load-balancers',
+    heading: /^Networks$/,
+    title: /^Networks · /,
+    writeAction: { button: /^Create load balancer/, role: 'operator' },
+  },
+  {
+    name: 'connection-check',
+    path: '/networks?tab=check&from=web1&to=db1&port=5432',
+    heading: /^Networks$/,
+    title: /^Networks · /,
+  },
+  {
     name: 'jobs',
     path: '/jobs',
     heading: /^Jobs$/,

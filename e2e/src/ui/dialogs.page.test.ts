@@ -65,7 +65,12 @@ const DIALOGS: readonly DialogSpec[] = [
   { name: 'key', path: '/keys', button: 'Edit app/settings…', expectedText: 'Do not store secrets here' },
   { name: 'file-upload', path: '/files', button: 'Upload file', expectedText: 'Do not upload secrets' },
   { name: 'network-add', path: '/networks', button: 'Create network', expectedText: 'Search domains' },
-  { name: 'network-rules', path: '/networks', button: /^Edit rules/, expectedText: 'The most specific rule applies.' },
+  {
+    name: 'network-rules',
+    path: '/networks',
+    menu: ['default', 'Edit rules…'],
+    expectedText: 'The most specific rule applies.',
+  },
   { name: 'machine-edit', path: '/vms?name=db1&tab=snapshots', button: 'Edit…', expectedText: 'Port forwarding' },
   { name: 'machine-figures', path: '/vms?name=db1&tab=metrics', expectedText: "Total for all of the VM's NICs." },
   { name: 'vm-shutdown', path: '/vms?name=db1', button: 'Shut down…', expectedText: 'ACPI shutdown request' },

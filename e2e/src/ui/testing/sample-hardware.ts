@@ -28,7 +28,14 @@ const addHardware = (vm: Vm): Vm => {
     disks: [buildDisk(vm.name, 0), { ...buildDisk(vm.name, 2), limits: { bytesPerSecond: 50 * 2 ** 20, iops: 500 } }],
     unusedDisks: [buildDisk(vm.name, 1)],
     nics: [
-      { ...nic, network: 'default', mac: '52:54:00:00:01:01', address: '10.0.2.16' },
+      {
+        ...nic,
+        network: 'default',
+        mac: '52:54:00:00:01:01',
+        address: '10.0.2.16',
+        ipv6Address: 'fd12:3456:789a:1:5054:ff:fe00:101',
+        dnsName: `${vm.name}.default.internal`,
+      },
       { ...nic, network: 'office', mac: '52:54:00:00:01:02', vlan: 20, rateLimitMbps: 100, guestAddresses },
     ],
   };
@@ -36,7 +43,7 @@ const addHardware = (vm: Vm): Vm => {
 
 /**
  * Wraps the fake VM service. The running VM `db1` and the stopped VM `old` always have disks 0 and 2, an unused disk 1,
- * a NIC on a NAT network and a NIC on a bridge.
+ * a NIC on an overlay network and a NIC on a bridge.
  */
 export const withSampleHardware = (vms: VmService): VmService => ({
   ...vms,

@@ -14,7 +14,11 @@ export const GuestAgentReportSchema = z.object({
 });
 export type GuestAgentReport = z.infer<typeof GuestAgentReportSchema>;
 
-type AddressedNic = { readonly address: string | null; readonly ipv6Address?: string | undefined; readonly guestAddresses?: readonly string[] | undefined };
+type AddressedNic = {
+  readonly address: string | null;
+  readonly ipv6Address?: string | undefined;
+  readonly guestAddresses?: readonly string[] | undefined;
+};
 
 /** Returns all addresses of a NIC: those that Quorate assigned, followed by those that the guest reports. */
 export const listNicAddresses = ({ address, ipv6Address, guestAddresses = [] }: AddressedNic): string[] => [

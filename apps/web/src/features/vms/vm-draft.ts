@@ -176,7 +176,7 @@ export const toNicRequests = (nics: readonly NicDraft[]): NicRequest[] =>
       vlan: vlan.trim() === '' ? none : toNumber(vlan),
       rateLimitMbps: rateLimitMbps.trim() === '' ? none : toNumber(rateLimitMbps),
       securityGroups: securityGroups === Boolean(existing?.securityGroups) ? undefined : securityGroups,
-antiSpoofing: antiSpoofing === Boolean(existing?.antiSpoofing) ? undefined : antiSpoofing,
+      antiSpoofing: antiSpoofing === Boolean(existing?.antiSpoofing) ? undefined : antiSpoofing,
     };
   });
 
