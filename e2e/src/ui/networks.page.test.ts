@@ -156,6 +156,7 @@ describe.runIf(hasBrowser)('networking in the dashboard', () => {
     await submit('Create');
     await page.getByRole('link', { name: 'backend', exact: true }).click();
     await expectText(/No VMs are attached.*backend\.internal/);
+    await resetAndGoTo(page, '/networks');
     await remove('network', 'backend');
   });
 
@@ -245,7 +246,7 @@ describe.runIf(hasBrowser)('networking in the dashboard', () => {
     await resetAndGoTo(page, '/nodes');
     await page.keyboard.press('Control+k');
     await page.getByRole('combobox', { name: /^Search pages/ }).fill('db');
-    await page.getByRole('option', { name: /^db\b/ }).first().click();
+    await page.getByRole('option', { name: 'db Security groups' }).click();
     await expectText('tcp:5432 from app=web');
   });
 

@@ -128,7 +128,7 @@ const NodeCard = ({ node }: { readonly node: DrawnNode }) => {
           {mode !== null && (
             <p className="text-xs text-soft">
               {NETWORK_MODES[mode].detail}
-              {endpoint !== null && `, UDP ${endpoint}`}
+              {endpoint !== null && <span className="block">UDP {endpoint}</span>}
               {missing.length > 0 && <span className="block">Missing: {missing.join(', ')}</span>}
             </p>
           )}

@@ -18,8 +18,8 @@ export const containsText = (search: string, texts: readonly (string | null | un
   texts.some((text) => text?.toLowerCase().includes(search.toLowerCase()));
 
 /**
- * Filters the NICs of a network and groups them by node. Nodes with warnings come first, because the drawing of a large
- * network initially shows only the first nodes.
+ * Filters the NICs of a network and groups them by node. Nodes with warnings come first and nodes without VMs last,
+ * because the drawing of a large network initially shows only the first nodes.
  */
 export const planDrawing = (
   { network, nodes, loadBalancers }: NetworkTopology,
@@ -35,7 +35,11 @@ export const planDrawing = (
   const drawnNodes = nodes
     .map((node): DrawnNode => ({ ...node, vms: vmsByNode.get(node.name) ?? [], warnings: listWarnings(node) }))
     .filter((node) => node.vms.length > 0 || (!selected && containsText(search, [node.name])))
-    .sort((a, b) => Math.sign(b.warnings.length) - Math.sign(a.warnings.length));
+    .sort(
+      (a, b) =>
+        Math.sign(b.warnings.length) - Math.sign(a.warnings.length) ||
+        Math.sign(b.vms.length) - Math.sign(a.vms.length),
+    );
   return { vms, nodes: drawnNodes };
 };
 

@@ -193,7 +193,7 @@ const Virtualization = ({ accel, qemuVersion }: Pick<Node, 'accel' | 'qemuVersio
     <StatusLabel tone={accel === 'kvm' ? 'ok' : accel === 'tcg' ? 'info' : 'warning'}>
       {accel === 'kvm' ? 'KVM' : accel === 'tcg' ? 'emulation' : 'QEMU not installed'}
     </StatusLabel>
-    <span className="block min-w-32 text-xs text-soft">
+    <span className="block min-w-24 text-xs text-soft">
       {qemuVersion === null ? (
         <Code>{ENABLE_NODE_COMMAND}</Code>
       ) : (
@@ -214,9 +214,16 @@ const Networking = ({ network }: Pick<Node, 'network'>) => {
       {network.missing.length > 0 && (
         <span className="block text-xs text-soft">Missing: {network.missing.join(', ')}</span>
       )}
-      {network.problems.map((problem) => (
-        <WarningText key={problem}>{capitalizeSentence(problem)}</WarningText>
-      ))}
+      {network.problems.length > 0 && (
+        <details className="sm:open:w-56">
+          <summary className="rounded-sm py-1 text-xs text-warning">
+            {formatPlural(network.problems.length, 'problem')}
+          </summary>
+          {network.problems.map((problem) => (
+            <WarningText key={problem}>{capitalizeSentence(problem)}</WarningText>
+          ))}
+        </details>
+      )}
     </div>
   );
 };
