@@ -69,6 +69,7 @@ const validateMention = ({ words: [name = '', ...args] }: ShellCommand): string 
   let current = program;
   let isAbbreviated = false;
   for (const word of args) {
+    if (word === '--') break;
     if (word === '--help' || word === '--version') continue;
     if (word.startsWith('--')) {
       const optionExists = (isAbbreviated ? flattenCommands(program) : [current, program]).some(({ options }) =>
