@@ -13,8 +13,8 @@ const options = {
   outdir: 'dist',
   outExtension: { '.js': '.mjs' },
   bundle: true,
-  // Playwright locates files relative to its own package, so it cannot be bundled.
-  external: ['@playwright/test'],
+  // Playwright and esbuild locate files relative to their own packages, so they cannot be bundled.
+  external: ['@playwright/test', 'esbuild'],
   platform: 'node',
   target: 'node20',
   format: 'esm',

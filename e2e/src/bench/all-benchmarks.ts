@@ -18,6 +18,7 @@ import { joinBenchmark } from './join-time';
 import { labBenchmark } from './lab-startup';
 import { lighthouseBenchmark } from './lighthouse';
 import { migrationBenchmark } from './migration';
+import { networkCpuBenchmark } from './network-cpu';
 import { pageLoadBenchmark, scriptSizeBenchmark } from './page-load';
 import { peersBenchmark } from './peers';
 import { readyBenchmark } from './ready-after-start';
@@ -64,6 +65,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   vmOperationsBenchmark,
   imagesBenchmark,
   migrationBenchmark,
+  networkCpuBenchmark,
   largeDatabaseBenchmark,
   setupBenchmark,
   npmStartBenchmark,

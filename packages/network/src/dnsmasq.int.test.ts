@@ -1,0 +1,50 @@
+import { spawnSync } from 'node:child_process';
+import { expect, it, onTestFinished } from 'vitest';
+import { findSkipReason } from './testing/namespaces';
+import { startTestNetwork, type TestGuest } from './testing/test-network';
+
+/** With `slaac private`, the client generates random IPv6 addresses, as Windows and NetworkManager do. */
+const CONFIG = `slaac private
+noarp
+nodelay
+option domain_name_servers, domain_search, host_name, classless_static_routes, interface_mtu`;
+
+/** Replaces the guest's static addresses with a real DHCP client. Returns a function that reads the client's log. */
+const startClient = async (guest: TestGuest) => {
+  await guest.sh(`mount -t tmpfs leases /var/lib/dhcpcd; mount -t sysfs sys /sys; ip address flush eth0; echo '${CONFIG}' >/run/config
+    printf '#!/bin/sh\nenv >>/run/log' >/run/hook; chmod +x /run/hook; : >/run/log`);
+  await guest.start('dhcpcd --nobackground --config /run/config --script /run/hook eth0 >>/run/log 2>&1');
+  return () => guest.sh('cat /run/log');
+};
+
+it('configures a guest by DHCP and DHCPv6, and gives its address to the next guest', { tags: ['extended'] }, async ({ skip }) => {
+  const hasClient = process.getuid?.() === 0 && spawnSync('dhcpcd', ['--version']).status === 0;
+  const reason = hasClient ? findSkipReason() : 'this test requires root and dhcpcd';
+  skip(reason !== null, reason ?? '');
+  const network = await startTestNetwork({ hostCount: 1 });
+  onTestFinished(network.stop);
+  const peer = await network.addGuest('peer', 1);
+  const guest = await network.addGuest('old', 1);
+  await network.apply();
+  const readLog = await startClient(guest);
+  for (const line of [`ip_address=${guest.address}`, 'host_name=old', 'interface_mtu=1370', 'domain_name_servers=10.92.0.2', 'domain_search=default.internal', `ia_addr1=${guest.ipv6}`])
+    await expect.poll(readLog).toContain(line);
+  expect(await guest.sh('ip route')).toMatch(/^default via 10.92.0.1 .*^198.18.4.0\/22 via 10.92.0.1 /ms);
+  expect(await guest.sh('ip -6 route show default')).toBe('');
+  expect(await guest.sh('ip -6 address show deprecated')).toContain('inet6 fd92:');
+  await guest.sh('ping -6 -c 1 -w 10 peer');
+  await peer.sh('ping -6 -c 1 -w 10 old');
+  const host = network.host(1);
+  expect(await host.sh(`grep Uid /proc/${await host.getPid('dnsmasq-network-1')}/status`)).not.toMatch(/\s0\s/);
+
+  const next = await network.addGuest('next', 1);
+  network.overlay.members = [];
+  host.state.ports = [];
+  await network.apply();
+  network.overlay.members = [{ vm: next.name, mac: next.mac, address: guest.address }];
+  host.state.ports = [{ ...next.port, address: guest.address }];
+  await network.apply();
+  await expect.poll(await startClient(next)).toContain(`ip_address=${guest.address}`);
+  await expect.poll(() => next.sh('getent ahostsv4 next')).toContain(guest.address);
+  await expect(next.sh('getent ahostsv4 old.default.internal')).rejects.toThrow();
+});
