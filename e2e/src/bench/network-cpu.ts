@@ -7,7 +7,6 @@
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { ipv4ToNumber, parseCidr } from '@quorate/core/compute/network';
-import { median } from './stats';
 import { findSkipReason, type TestNamespace } from '@quorate/network/testing/namespaces';
 import { ROUTER_ADDRESS, startTestNetwork, type TestNetwork } from '@quorate/network/testing/test-network';
 import { z } from 'zod';
@@ -16,6 +15,7 @@ import { repoRoot } from '../harness/paths';
 import { expectSuccess, runCommand } from '../harness/run-command';
 import { type Benchmark, notMeasured, rowWithLimit } from './benchmark';
 import { git } from './builds';
+import { median } from './stats';
 
 type Guest = TestNamespace & { readonly address: string; readonly mac: string };
 
@@ -56,7 +56,8 @@ export const networkCpuBenchmark: Benchmark = {
       const oldClient = await addSwitchGuest(network, dir, 11);
       const oldLocal = await addSwitchGuest(network, dir, 12);
       await startSwitch(network, dir);
-      for (const server of [local, remote, oldLocal, network.lan]) await server.start('iperf3 --server --forceflush', 'listening');
+      for (const server of [local, remote, oldLocal, network.lan])
+        await server.start('iperf3 --server --forceflush', 'listening');
       const download = `${ROUTER_ADDRESS} --reverse`;
       const comparisons = [
         ['VM to VM on one node, relative to 0.3.2', 1 / 8, local.address, oldClient, oldLocal.address],
@@ -76,7 +77,13 @@ export const networkCpuBenchmark: Benchmark = {
         const seconds = median(samples);
         const baselineSeconds = median(baselineSamples);
         const note = `${seconds.toFixed(2)} s and ${baselineSeconds.toFixed(2)} s`;
-        rows.push(rowWithLimit(`CPU time per GiB, ${label}`, seconds / baselineSeconds, { limit, note, format: (ratio) => `${ratio.toFixed(3)} ×` }));
+        rows.push(
+          rowWithLimit(`CPU time per GiB, ${label}`, seconds / baselineSeconds, {
+            limit,
+            note,
+            format: (ratio) => `${ratio.toFixed(3)} ×`,
+          }),
+        );
       }
       return rows;
     } finally {
@@ -94,7 +101,9 @@ const measure = async (client: Guest, target: string): Promise<number> => {
 };
 
 const configureGuest = ({ sh, address, mac }: Guest, mtu: number) =>
-  sh(`ip link set eth0 address ${mac} mtu ${mtu} up; ip address add ${address}/16 dev eth0; ip route add default via 10.92.0.1`);
+  sh(
+    `ip link set eth0 address ${mac} mtu ${mtu} up; ip address add ${address}/16 dev eth0; ip route add default via 10.92.0.1`,
+  );
 
 const addOverlayGuest = async (network: TestNetwork, name: string, hostIndex: number): Promise<Guest> => {
   const guest = await network.addGuest(name, hostIndex);
@@ -115,10 +124,14 @@ const addSwitchGuest = async (network: TestNetwork, dir: string, number: number)
     'tap,id=nic,ifname=nic,script=no,downscript=no,vnet_hdr=off',
     `user,id=user,ipv6=off,net=${cidr},host=10.92.0.1,dns=10.92.0.2,dhcpstart=${guest.address}`,
     ...Object.entries(sockets).map(([id, file]) => `stream,id=${id},server=on,addr.type=unix,addr.path=${file}`),
-    ...Object.entries({ nic: 0, guest: 0, translator: 1, user: 1 }).map(([id, hub]) => `hubport,id=hub-${id},hubid=${hub},netdev=${id}`),
+    ...Object.entries({ nic: 0, guest: 0, translator: 1, user: 1 }).map(
+      ([id, hub]) => `hubport,id=hub-${id},hubid=${hub},netdev=${id}`,
+    ),
   ];
   const args = netdevs.map((netdev) => `-netdev ${netdev}`).join(' ');
-  await network.host(1).start(`cd '${dir}'; qemu-system-x86_64 -M none -nodefaults -display none -monitor stdio ${args}`, '(qemu)');
+  await network
+    .host(1)
+    .start(`cd '${dir}'; qemu-system-x86_64 -M none -nodefaults -display none -monitor stdio ${args}`, '(qemu)');
   await network.host(1).sh(`until ip link set nic netns ${guest.pid}; do sleep 0.1; done`);
   await guest.sh('ip link set nic name eth0');
   await configureGuest(guest, 1_500);
@@ -130,14 +143,20 @@ const addSwitchGuest = async (network: TestNetwork, dir: string, number: number)
 };
 
 const startSwitch = async (network: TestNetwork, dir: string): Promise<void> => {
-  const source = `${EARLIER_RELEASE.commit}:apps/daemon/src/agent/networks`;
-  for (const file of ['frames.ts', 'switch.ts', 'switch-program.ts'])
-    await writeFile(path.join(dir, file), await git('-C', repoRoot(), 'show', `${source}/${file}`));
-  await bundle(path.join(dir, 'switch-program.ts'), path.join(dir, 'switch.cjs'));
+  const source = `${EARLIER_RELEASE.commit}:apps/daemon/src`;
+  await git('-C', repoRoot(), 'archive', '--output', path.join(dir, 'source.tar'), source, 'agent/networks', 'kit');
+  await network.lan.sh(`cd '${dir}'; tar --no-same-owner -xf source.tar`);
+  await bundle(path.join(dir, 'agent/networks/switch-program.ts'), path.join(dir, 'switch.cjs'));
   await network.host(1).start(`cd '${dir}'; '${process.execPath}' --max-semi-space-size=2 switch.cjs`);
 };
 
 const bundle = async (entry: string, outfile: string): Promise<void> => {
-  const command = [path.join(repoRoot(), 'node_modules/.bin/esbuild'), entry, '--bundle', '--platform=node', `--outfile=${outfile}`];
+  const command = [
+    path.join(repoRoot(), 'node_modules/.bin/esbuild'),
+    entry,
+    '--bundle',
+    '--platform=node',
+    `--outfile=${outfile}`,
+  ];
   expectSuccess('esbuild', await runCommand(command, { env: process.env }));
 };

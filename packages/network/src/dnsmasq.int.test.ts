@@ -17,7 +17,9 @@ const startClient = async (guest: TestGuest) => {
   return () => guest.sh('cat /run/log');
 };
 
-it('configures a guest by DHCP and DHCPv6, and gives its address to the next guest', { tags: ['extended'] }, async ({ skip }) => {
+it('configures a guest by DHCP and DHCPv6, and gives its address to the next guest', { tags: ['extended'] }, async ({
+  skip,
+}) => {
   const hasClient = process.getuid?.() === 0 && spawnSync('dhcpcd', ['--version']).status === 0;
   const reason = hasClient ? findSkipReason() : 'this test requires root and dhcpcd';
   skip(reason !== null, reason ?? '');
@@ -27,7 +29,14 @@ it('configures a guest by DHCP and DHCPv6, and gives its address to the next gue
   const guest = await network.addGuest('old', 1);
   await network.apply();
   const readLog = await startClient(guest);
-  for (const line of [`ip_address=${guest.address}`, 'host_name=old', 'interface_mtu=1370', 'domain_name_servers=10.92.0.2', 'domain_search=default.internal', `ia_addr1=${guest.ipv6}`])
+  for (const line of [
+    `ip_address=${guest.address}`,
+    'host_name=old',
+    'interface_mtu=1370',
+    'domain_name_servers=10.92.0.2',
+    'domain_search=default.internal',
+    `ia_addr1=${guest.ipv6}`,
+  ])
     await expect.poll(readLog).toContain(line);
   expect(await guest.sh('ip route')).toMatch(/^default via 10.92.0.1 .*^198.18.4.0\/22 via 10.92.0.1 /ms);
   expect(await guest.sh('ip -6 route show default')).toBe('');

@@ -4,7 +4,6 @@ import { getEui64Address } from '@quorate/core/compute/ip-ranges';
 import { getNatAddresses, numberToIpv4, parseCidr } from '@quorate/core/compute/network';
 import type { Overlay } from '@quorate/core/compute/network-state';
 import { getProxyAddress } from '@quorate/core/compute/overlay-addresses';
-import { filterHook, formatSet, type Table } from './firewall/syntax';
 import type { Host } from './host';
 import {
   DEVICES,
@@ -17,7 +16,6 @@ import {
   VXLAN_PORT,
 } from './layout';
 import { configureLinks, deleteDevice, ensureVeth, readDevices, runIp, setParameters } from './links';
-import { NAT_TABLE, UPLINK_NAT } from './uplink';
 
 type Layout = Pick<Overlay, 'vni' | 'cidr' | 'ipv6Cidr' | 'mtu'> & { readonly nodeIndex: number };
 
@@ -86,15 +84,17 @@ export const applyOverlayLinks = async (host: Host, { vni, cidr, ipv6Cidr, mtu, 
 };
 
 /**
- * Returns a network's tables for address translation. A guest sends its packets for a proxy address to the gateway.
- * They get the proxy's MAC address and are bridged, because the gateway's own frames must not enter the tunnel.
+ * Routes the guests' packets to the proxy addresses. The routes use the bridge's ports directly, because the gateway's
+ * MAC address must not enter the tunnel. A port cannot receive ARP replies, so its neighbors are static.
  */
-export const renderOverlayNat = ({ vni, nodeIndexes }: Overlay, nodeIndex: number): Table[] => {
-  const proxies = [nodeIndex, ...nodeIndexes].map((index) => `${getProxyAddress(vni, index)} : ${getProxyMac(index)}`);
-  const rules = [`ether daddr ${GATEWAY_MAC} ether daddr set ip daddr map ${formatSet(proxies)}`];
-  const chains = [{ name: 'to_proxy', hook: filterHook('prerouting', -250), rules }];
-  return [UPLINK_NAT, { family: 'bridge', name: NAT_TABLE, chains }];
-};
+export const applyProxyRoutes = (host: Host, { vni, nodeIndexes }: Overlay, nodeIndex: number): Promise<void> =>
+  runIp(host, `network-${vni}`, [
+    ...[DEVICES.vxlan, DEVICES.proxyPort].map((device) => `link set dev ${device} arp off`),
+    ...[...new Set([nodeIndex, ...nodeIndexes])].flatMap((index) => {
+      const target = `${getProxyAddress(vni, index)} dev ${index === nodeIndex ? DEVICES.proxyPort : DEVICES.vxlan}`;
+      return [`neighbor replace ${target} lladdr ${getProxyMac(index)} nud permanent`, `route replace ${target}`];
+    }),
+  ]);
 
 /** Sets the nodes that receive broadcasts. MAC addresses are learned, because a static entry would not follow a VM. */
 export const applyFloodList = async (host: Host, vni: number, nodeIndexes: readonly number[]): Promise<void> => {

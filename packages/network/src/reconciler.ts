@@ -10,10 +10,10 @@ import { deleteDevice } from './links';
 import {
   applyFloodList,
   applyOverlayLinks,
+  applyProxyRoutes,
   attachTaps,
   deleteObsoleteTaps,
   moveTaps,
-  renderOverlayNat,
   returnTapsToHost,
 } from './overlay';
 import type { DesiredState, Failure } from './protocol';
@@ -151,8 +151,9 @@ const applyOverlay = async (pass: Pass, overlay: Overlay, nodeIndex: number): Pr
   if (!(await runStep(pass, { subject, input: layout, taps }, () => applyOverlayLinks(host, layout)))) return;
   const others = overlay.nodeIndexes.filter((index) => index !== nodeIndex);
   await runStep(pass, { subject: `the forwarding of ${subject}`, input: [nodeIndex, others], taps }, async () => {
-    await pass.getNat(`network-${vni}`).apply(renderOverlayNat(overlay, nodeIndex));
+    await pass.getNat(`network-${vni}`).apply([UPLINK_NAT]);
     await repairNat(pass, `network-${vni}`);
+    await applyProxyRoutes(host, overlay, nodeIndex);
     await applyFloodList(host, vni, others);
   });
   const dnsmasq = { subject: `DHCP and DNS of ${subject}`, input: { ...overlay, groups: [] }, taps };

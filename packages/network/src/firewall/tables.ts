@@ -109,6 +109,8 @@ export const renderNetworkTables = (
       // If br_netfilter is loaded, bridged traffic passes this hook too. The bridge table filters that traffic.
       `iifname "${bridge}" oifname "${bridge}" accept`,
       ACCEPT_UDP_FORWARDS,
+      // Only proxy addresses are routed to these ports.
+      `iifname "${bridge}" oifname { "${vxlan}", "${proxyPort}" } accept`,
       `iifname "${bridge}" oifname "${uplink}" goto egress`,
       `iifname "${uplink}" ${ACCEPT_REPLIES}`,
     ],
