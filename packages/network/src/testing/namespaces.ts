@@ -15,7 +15,8 @@ export type TestNamespace = {
 };
 
 const IS_ROOT = process.getuid?.() === 0;
-const ENV = { PATH: `${process.env['PATH']}:/usr/sbin:/sbin`, LC_ALL: 'C' };
+/** Without SHLVL, bash runs the user's ~/.bashrc if its input is a socket, which can take seconds. */
+const ENV = { PATH: `${process.env['PATH']}:/usr/sbin:/sbin`, LC_ALL: 'C', SHLVL: '1' };
 const SPAWN_OPTIONS = { env: ENV as Record<string, string> as NodeJS.ProcessEnv };
 const UNSHARE = [...(IS_ROOT ? [] : ['--map-root-user']), '--net', '--pid', '--fork', '--mount-proc'];
 
