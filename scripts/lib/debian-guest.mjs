@@ -15,14 +15,15 @@ const image = join(toolsDir, 'debian-guest.qcow2');
 const stampFile = join(toolsDir, 'debian-guest.sha256');
 
 /**
- * The Debian package of each required program. The drill uses dnsmasq as the DHCP server of its bridge, and ssh to log
- * in.
+ * The Debian package of each required program. The drill uses dnsmasq as the DHCP server of its bridge, and ssh and
+ * Ansible to log in.
  */
 const packageByProgram = {
   mmdebstrap: 'mmdebstrap',
   mke2fs: 'e2fsprogs',
   dnsmasq: 'dnsmasq-base',
   ssh: 'openssh-client',
+  ansible: 'ansible-core',
 };
 
 /**
