@@ -27,6 +27,8 @@ export const sshCommand: CommandFactory = (run) =>
         const vm = await client.request(VmSchema, (api, callOptions) => api.vms.get.query({ name }, callOptions));
         // OpenSSH uses the first value of an option, so the default user must not precede the user's own choice.
         const options = getVmSshOptions(vm).filter(([key]) => key !== 'User' || !setsUser(args));
+        // ControlMaster shares connections by host name, and another cluster can have a VM with the same name.
+        options.push(['HostName', `${name}.${SSH_DOMAIN}-${vm.id.slice(-8)}`]);
         options.push(['ProxyCommand', await buildProxyCommand(session, getRunningProgram())]);
         const sshArgs = [
           ...(separator > 0 ? ['-l', destination.slice(0, separator)] : []),
