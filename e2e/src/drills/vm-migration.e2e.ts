@@ -102,7 +102,7 @@ describe.skipIf(!hasQemu())('VM migration', () => {
   });
 
   it('migrates a running VM right after a NIC was added', async () => {
-    await runCli('network create backstage --mtu 1400 --dns 192.0.2.53 --search-domains corp.example');
+    await runCli('network create backstage --mtu 1300 --dns 192.0.2.53 --search-domains corp.example');
     expect(await runCli('vm nic add web backstage --model e1000e')).toMatch(/^1 +backstage +10\.93\.0\.3 .* e1000e/m);
     await runCli('vm migrate web --node quorate-1 --live-only');
     await expectVmIntact('quorate-1');

@@ -1,6 +1,6 @@
 /**
  * Defines which destinations the guests of an overlay network may reach. Replicas send the cluster's protected endpoints and
- * the administrator's rules to each agent, which compiles them into a filter for the node's switch.
+ * the administrator's rules to each node, whose network service compiles them into a filter.
  */
 import { z } from 'zod';
 import { CLOUD_METADATA_ADDRESSES } from './cloud-metadata';
@@ -32,7 +32,7 @@ export type AddressRange = { readonly first: number; readonly last: number };
 type Destination = AddressRange & { readonly firstPort: number; readonly lastPort: number };
 export type FilterRule = Destination & { readonly isAllowed: boolean };
 
-/** What the switch of a node enforces. The rules of a network are sorted so that the first match decides. */
+/** What a node enforces. The rules of a network are sorted so that the first match decides. */
 export type GuestFilter = {
   readonly blocked: readonly { readonly ports: readonly number[]; readonly ranges: readonly AddressRange[] }[];
   readonly networks: readonly { readonly network: string; readonly rules: readonly FilterRule[] }[];
@@ -106,7 +106,7 @@ export const RuleSetSchema = z.object({
 export type RuleSet = z.infer<typeof RuleSetSchema>;
 
 /**
- * Builds the filter for a node's switch.
+ * Builds a node's filter.
  *
  * @param endpoints - DNS names must already be resolved; they are skipped here.
  */

@@ -170,7 +170,7 @@ const memberMessages = {
   NODE_SHARED_USER: ({ name }) => ({
     severity: 'warning',
     title: `VMs on node ${name} run as the same user as the daemon.`,
-    why: "A guest that exploits a flaw in QEMU or in the network switch could read the daemon's keys and use its admin socket.",
+    why: "A guest that exploits a flaw in QEMU could read the daemon's keys and use its admin socket.",
     evidence: 'the daemon is not running as root, or is not allowed to start processes as another user',
     remedy:
       'Run the daemon as root (the default for package installations) and restart the VMs. If you trust all guests, set "node.allow_shared_user: true" on that host.',

@@ -238,7 +238,7 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'site.restore': '{"lostNodes":["node-1"],"confirm":"restore-site"}',
   'sshKeys.create': `{"name":"laptop","publicKey":"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)}"}`,
   'networks.setRules': '{"allow":["api"],"deny":["192.168.0.0/16"]}',
-  'networks.create': '{"name":"office","type":"nat","cidr":"10.20.0.0/24"}',
+  'networks.create': '{"name":"office","type":"overlay","cidr":"10.20.0.0/24"}',
   'resources.vms.update': LABELS_BODY,
   'resources.nodes.update': LABELS_BODY,
   'resources.pools.update': LABELS_BODY,
