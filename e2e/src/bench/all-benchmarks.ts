@@ -9,6 +9,7 @@ import { dashboardsBenchmark } from './dashboards';
 import { etcdUpgradeBenchmark } from './etcd-upgrade';
 import { eventLatencyBenchmark } from './event-latency';
 import { failoverBenchmark, failoverByBuildBenchmark } from './failover';
+import { firewallBenchmark } from './firewall';
 import { gracefulShutdownBenchmark } from './graceful-shutdown';
 import { partitionBenchmark } from './heal-after-partition';
 import { leaderCheckBenchmark } from './health-checks';
@@ -66,6 +67,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   imagesBenchmark,
   migrationBenchmark,
   networkCpuBenchmark,
+  firewallBenchmark,
   largeDatabaseBenchmark,
   setupBenchmark,
   npmStartBenchmark,

@@ -150,7 +150,8 @@ const startSwitch = async (network: TestNetwork, dir: string): Promise<void> => 
   await network.host(1).start(`cd '${dir}'; '${process.execPath}' --max-semi-space-size=2 switch.cjs`);
 };
 
-const bundle = async (entry: string, outfile: string): Promise<void> => {
+/** Bundles a TypeScript program into one CommonJS file. */
+export const bundle = async (entry: string, outfile: string): Promise<void> => {
   const command = [
     path.join(repoRoot(), 'node_modules/.bin/esbuild'),
     entry,

@@ -39,6 +39,8 @@ type ServiceOptions = {
   readonly searchPath: string;
   readonly logger: Logger;
   readonly signal: AbortSignal;
+  /** How often drift is repaired and other nodes are probed. Default: 20 seconds. */
+  readonly checkIntervalMs?: number | undefined;
   readonly onListening?: () => void;
   /** Only for the benchmark. No configuration key or flag sets it. See `Tunnel`. */
   readonly isUnencrypted?: boolean;
@@ -71,7 +73,7 @@ export const runNetworkService = (options: ServiceOptions): Promise<void> =>
     await Promise.all([
       runLoop({
         name: 'network-check',
-        everyMs: CHECK_INTERVAL_MS,
+        everyMs: options.checkIntervalMs ?? CHECK_INTERVAL_MS,
         jitter: 0.1,
         signal,
         logger,

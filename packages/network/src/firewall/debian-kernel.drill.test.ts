@@ -3,7 +3,7 @@
  * guest has no disk. It mounts this host's file system read-only, and runs this host's Node.js, nft and dnsmasq.
  */
 import { existsSync } from 'node:fs';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { exec } from '@quorate/kit/exec';
@@ -13,8 +13,12 @@ import { FIREWALL_CHECKS } from './testing/checks';
 
 const KERNEL_DIR = join(import.meta.dirname, '../../../../.quorate/tools/debian-kernel');
 const TIMEOUT_MS = 1_200_000;
-/** Without `no_timer_check`, an emulated kernel on a busy host decides that its timer is broken and halts. */
-const KERNEL_OPTIONS = 'console=ttyS0 quiet panic=-1 no_timer_check cryptomgr.notests mitigations=off';
+/**
+ * Without `no_timer_check`, an emulated kernel on a busy host decides that its timer is broken and halts. `norandmaps`
+ * lets QEMU reuse its translation of a program that starts again.
+ */
+const KERNEL_OPTIONS =
+  'console=ttyS0 quiet panic=-1 no_timer_check cryptomgr.notests mitigations=off init_on_alloc=0 norandmaps';
 
 const canRun = existsSync(KERNEL_DIR);
 if (!canRun) process.stderr.write('skipped: debian-kernel.drill needs the kernel that "npm run test:all" downloads\n');
@@ -31,6 +35,8 @@ it.runIf(canRun)(
       outdir: dir,
       outExtension: { '.js': '.cjs' },
       bundle: true,
+      // Under emulation, the periodic checks would use most of the CPU time.
+      define: { TEST_CHECK_INTERVAL_MS: String(TIMEOUT_MS) },
       external: ['esbuild'],
       platform: 'node',
       logLevel: 'error',
@@ -44,15 +50,16 @@ it.runIf(canRun)(
       `local,path=${path},mount_tag=${tag},security_model=none,readonly=on,multidevs=remap`,
     ];
     const args = [
-      ...'-accel kvm -accel tcg -m 1536 -nodefaults -no-reboot -display none -serial stdio'.split(' '),
+      ...'-accel kvm -accel tcg -m 1536 -nodefaults -no-reboot -display none'.split(' '),
+      ...['-serial', `file:${join(dir, 'console.log')}`],
       ...['-kernel', join(KERNEL_DIR, 'vmlinuz'), '-initrd', join(KERNEL_DIR, 'initrd'), '-append', KERNEL_OPTIONS],
       ...share('host', '/'),
       ...share('test', dir),
     ];
-    const onOutput = (_stream: string, chunk: Buffer) => process.stderr.write(chunk);
-    const { stdout } = await exec('qemu-system-x86_64', args, { signal, timeoutMs: TIMEOUT_MS, onOutput });
-    expect(stdout.match(/^failed: .*/gm)).toBeNull();
-    for (const title of Object.keys(FIREWALL_CHECKS)) expect(stdout).toContain(`passed: ${title}`);
-    expect(stdout).toContain('exit status: 0');
+    const { stderr } = await exec('qemu-system-x86_64', args, { signal, timeoutMs: TIMEOUT_MS });
+    const output = await readFile(join(dir, 'console.log'), 'utf8').catch(() => stderr);
+    expect(output.match(/^failed: .*/gm), output).toBeNull();
+    for (const title of Object.keys(FIREWALL_CHECKS)) expect(output).toContain(`passed: ${title}`);
+    expect(output).toContain('exit status: 0');
   },
 );

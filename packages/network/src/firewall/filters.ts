@@ -17,6 +17,7 @@ import {
 } from './tables';
 import { detectTracking, type Tracking } from './tracking';
 
+const MAX_DELETE_ATTEMPTS = 10;
 const NO_TRACKING = 'security groups require the kernel module nf_conntrack_bridge or br_netfilter';
 
 /** `ports` are the ports that the tables protect, and `groups` are their security groups. */
@@ -45,6 +46,14 @@ const planFilters = (state: DesiredState, tracking: Tracking): Plan[] => {
   ];
 };
 
+/** conntrack stops early if an entry expires during the deletion, with the same exit status as if nothing matched. */
+const deleteConnections = async (host: Host, vni: number, filter: readonly string[]): Promise<void> => {
+  const run = (command: string) => host.run(`network-${vni}`, ['conntrack', command, ...filter]).catch(() => null);
+  for (let attempt = 0; attempt < MAX_DELETE_ATTEMPTS; attempt += 1)
+    if ((await run('--delete')) !== null || (await run('--dump')) === '') return;
+  host.logger.warn({ vni, filter }, 'failed to delete the tracked connections of a reused address');
+};
+
 /**
  * Deletes the tracked connections of addresses that now belong to another NIC. A client of the previous VM could
  * otherwise reuse such a connection to bypass the groups of the new VM.
@@ -54,10 +63,8 @@ const planFilters = (state: DesiredState, tracking: Tracking): Plan[] => {
 const deleteStaleConnections = async (host: Host, { vni, members }: Overlay, owners: Map<string, string>) => {
   for (const [address, mac] of new Map(members.map((member) => [member.address, member.mac]))) {
     const key = `${vni}/${address}`;
-    // conntrack also fails if no entry matches.
     if ((owners.get(key) ?? mac) !== mac)
-      for (const option of ['--orig-src', '--reply-src'])
-        await host.run(`network-${vni}`, ['conntrack', '--delete', option, address]).catch(() => undefined);
+      for (const option of ['--orig-src', '--reply-src']) await deleteConnections(host, vni, [option, address]);
     owners.set(key, mac);
   }
 };

@@ -3,6 +3,9 @@ import { join } from 'node:path';
 import { createLogger } from '@quorate/kit/logger';
 import { runNetworkService } from '../service';
 
+/** A bundle can define this constant. */
+declare const TEST_CHECK_INTERVAL_MS: number | undefined;
+
 const [dir = '', mode] = process.argv.slice(2);
 void runNetworkService({
   stateDir: join(dir, 'state'),
@@ -10,5 +13,6 @@ void runNetworkService({
   searchPath: process.env['PATH'] ?? '',
   logger: createLogger({ level: 'info' }),
   signal: new AbortController().signal,
+  checkIntervalMs: typeof TEST_CHECK_INTERVAL_MS === 'number' ? TEST_CHECK_INTERVAL_MS : undefined,
   isUnencrypted: mode === 'unencrypted',
 });

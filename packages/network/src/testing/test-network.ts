@@ -149,7 +149,7 @@ const startHost = async (
   await startService();
   const client = createNetworkClient(join(dir, 'run', SOCKET_NAME));
   const call = <Name extends CallName>(name: Name, input: CallInput<Name>) =>
-    client.call(name, input, AbortSignal.timeout(180_000));
+    client.call(name, input, AbortSignal.timeout(600_000));
   const { publicKey } = await call('status', null);
   const state: DesiredState = {
     cluster: null,

@@ -135,6 +135,7 @@ const checkExplain = async ({ web, db, remote, proxy, setGroups }: FirewallFixtu
     expectPorts(remote, '192.0.2.1', { 80: true, 8080: false }),
     expectPorts(db, ROUTER_ADDRESS, { 80: false, 81: true }),
   ]);
+  assert.equal(await db.discover(db.mac), db.address);
   assert.ok((await db.sh('getent ahostsv4 web')).includes(web.address));
 };
 
@@ -170,6 +171,23 @@ const checkChanges = async ({ network, web, db, setGroups }: FirewallFixture): P
   await network.apply();
   assert.equal(await listConnections(), '');
   network.overlay.members = members;
+};
+
+const checkMigration = async ({ network, web, db, setGroups }: FirewallFixture): Promise<void> => {
+  await setGroups();
+  assert.ok(await web.useConnection(db.address));
+  await setGroups(defineGroup('app=db', { inbound: [], outbound: ['icmp to any'] }));
+  const nic = { vni: network.overlay.vni, mac: db.mac };
+  for (const [source, target] of [
+    [1, 2],
+    [2, 1],
+  ] as const) {
+    const connections = await network.host(source).call('exportConnections', nic);
+    await network.host(target).call('importConnections', { ...nic, connections });
+    await db.migrate(target);
+    assert.ok(await web.useConnection(db.address));
+    await expectPorts(web, db.address, { 80: false });
+  }
 };
 
 const checkDrift = async ({ network, web, db, setGroups }: FirewallFixture): Promise<void> => {
@@ -221,6 +239,7 @@ export const FIREWALL_CHECKS: Readonly<Record<string, (fixture: FirewallFixture)
   'cannot be bypassed with routes': checkRoutes,
   'changes rules without dropping allowed packets, blocks unknown NICs, and forgets the connections of a reused address':
     checkChanges,
+  'keeps established connections when a guest migrates and returns': checkMigration,
   'restores rules that another program has changed': checkDrift,
   'filters only the selected NICs on a host bridge': checkHostBridge,
 };

@@ -8,6 +8,7 @@ import { FIREWALL_CHECKS, setUpFirewall } from './checks';
 
 const main = async (): Promise<void> => {
   const network = await startTestNetwork({ hostCount: 2, serviceFile: '/mnt/service.cjs' });
+  process.stdout.write('the network services are running\n');
   const fixture = await setUpFirewall(network);
   assert.match(await network.host(1).shIn('transit', `ip -details link show ${DEVICES.tunnel}`), /^\s+wireguard /m);
   assert.match(await network.host(1).shIn('network-1', 'nft list table bridge quorate_filter'), /ct state established/);

@@ -62,6 +62,25 @@ def probe(probes):
     if not all(results): time.sleep(GRACE)
     return results
 
+def use_connection(address):
+    if address not in state: state[address] = connect("tcp", address, 80)
+    return exchange(state[address], 1)
+def wait_until_open(address, port):
+    client = connect("udp", address, port)
+    client.settimeout(0.01)
+    for _ in range(100 * TIMEOUT):
+        with contextlib.suppress(TimeoutError): return exchange(client, 1)
+    return False
+def discover(mac):
+    # The fields of a DHCPDISCOVER with the broadcast flag are defined in RFC 2131, section 2.
+    request = bytes.fromhex("01010600 00000001 0000 8000" + "00" * 16 + mac).ljust(236, bytes(1))
+    client = socket(AF_INET, SOCK_DGRAM)
+    client.setsockopt(SOL_SOCKET, SO_BROADCAST, 1)
+    client.settimeout(TIMEOUT)
+    client.bind(("", 68))
+    client.sendto(request + bytes.fromhex("63825363 350101 ff"), ("255.255.255.255", 67))
+    return inet_ntoa(client.recv(9000)[16:20])
+
 def start_load(address):
     held, denied = connect("tcp", address, 80), connect("udp", address, 81)
     denied.settimeout(None)
@@ -113,6 +132,12 @@ export const startTraffic = async (namespace: TestNamespace, addresses: readonly
   return {
     /** Opens the connections concurrently, and returns for each whether a response arrived. */
     probe: (probes: readonly Probe[]) => call<boolean[]>('probe', probes),
+    /** Sends to a UDP port every 10 ms. Returns true at the first response, or false after 15 seconds. */
+    waitUntilOpen: (address: string, port: number) => call<boolean>('wait_until_open', address, port),
+    /** Exchanges data with TCP port 80. All calls for an address use the same connection. */
+    useConnection: (address: string) => call<boolean>('use_connection', address),
+    /** Returns the address that the DHCP server offers. */
+    discover: (mac: string) => call<string>('discover', mac.replaceAll(':', '')),
     /** Keeps using one TCP connection to port 80, and keeps sending new UDP flows to the ports 80 and 81. */
     startLoad: (address: string) => call('start_load', address),
     stopLoad: () => call<LoadResult>('stop_load'),
