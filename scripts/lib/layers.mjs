@@ -14,7 +14,7 @@ const WORKSPACES = {
   'packages/qemu': { imports: ['core', 'kit'] },
   'packages/host': { imports: ['core', 'kit'] },
   'packages/restic': { imports: ['core', 'kit'] },
-  'packages/network': { imports: ['core', 'kit'] },
+  'packages/network': { imports: ['core', 'kit', 'host', 'qemu'] },
   'apps/agent': { imports: ['core', 'kit', 'pki', 'qemu', 'host', 'restic', 'network'] },
   'apps/daemon': {
     imports: ['core', 'client', 'kit', 'etcd', 'pki', 'qemu', 'host', 'restic', 'network', 'agent'],
@@ -34,7 +34,7 @@ const WORKSPACES = {
   },
   'apps/cli': { imports: ['core', 'client', 'kit', 'pki'] },
   'apps/web': { imports: ['core', 'client'], layers: ['lib', 'ui', 'components', 'features', 'app'] },
-  e2e: { imports: ['core', 'client', 'qemu'] },
+  e2e: { imports: ['core', 'client', 'qemu', 'network'] },
 };
 
 /** The source directories of all workspaces, relative to the repository. */

@@ -2,9 +2,9 @@
  * Opens TCP connections from a proxy namespace, for tunnels through the API. Node.js cannot create a socket in another
  * namespace, so a child process in the namespace connects and passes the socket back. The child exits when it is idle.
  */
-import { spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { AppError } from '@quorate/core/errors/app-error';
+import { execWithIpc } from '@quorate/kit/exec-ipc';
 import type { Host } from './host';
 import type { CallInput } from './protocol';
 
@@ -24,12 +24,7 @@ const CHILD_SOURCE = `process.on('message', ({ id, address, port }) => {
 export const createDialer = (host: Host, signal: AbortSignal) => {
   const children = new Map<number, (target: Target) => Promise<Socket | string>>();
   const startChild = (key: number, [file, ...args]: readonly [string, ...string[]]) => {
-    const env: Record<string, string> = host.env;
-    const child = spawn(file, args, {
-      env: env as NodeJS.ProcessEnv,
-      stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
-      signal,
-    });
+    const child = execWithIpc(file, args, { env: host.env, signal });
     const pending = new Map<number, (result: Socket | string) => void>();
     let lastId = 0;
     const close = (): void => {

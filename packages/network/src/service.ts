@@ -1,6 +1,6 @@
 /** The network service of a node. It serves the agent on a Unix socket, and repairs drift. See DESIGN.md. */
 import { setMaxListeners } from 'node:events';
-import { mkdir } from 'node:fs/promises';
+import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { addAbortSignal } from 'node:stream';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -29,7 +29,7 @@ import {
   SOCKET_NAME,
 } from './protocol';
 import { createReconciler } from './reconciler';
-import { openStore } from './store';
+import { openStore, STATE_FILE } from './store';
 
 type ServiceOptions = {
   /** Holds the private key and the last desired state. */
@@ -86,12 +86,13 @@ export const runNetworkService = (options: ServiceOptions): Promise<void> =>
   });
 
 /**
- * Removes all namespaces, programs and host rules of a stopped service. Running VMs lose their networks.
+ * Removes the stored state, namespaces, programs and host rules of a stopped service. Running VMs lose their networks.
  *
  * @throws AppError `DATA_DIR_LOCKED` if the service is running.
  */
-export const removeNetworks = (options: Pick<ServiceOptions, 'runDir' | 'searchPath' | 'logger'>): Promise<void> =>
+export const removeNetworks = (options: Omit<ServiceOptions, 'signal'>): Promise<void> =>
   withHost(options, async (host) => {
+    await rm(join(options.stateDir, STATE_FILE), { force: true });
     const failures = await createReconciler(host).apply(EMPTY_STATE, {
       driver: 'kernel',
       privateKey: '',

@@ -8,6 +8,7 @@ import type { Logger } from '@quorate/kit/logger';
 import { z } from 'zod';
 import { type DesiredState, DesiredStateSchema } from './protocol';
 
+export const STATE_FILE = 'state.json';
 const KEY_BYTES = 32;
 const KeySchema = z.base64().length(44);
 const IdentitySchema = z.object({
@@ -32,7 +33,7 @@ export const openStore = async (dir: string, logger: Logger) => {
     }
   };
   const identityFile = join(dir, 'identity.json');
-  const stateFile = join(dir, 'state.json');
+  const stateFile = join(dir, STATE_FILE);
   const host = await readHostFingerprint();
   let identity = await read(identityFile, IdentitySchema);
   if (identity === null || (identity.host !== null && host !== null && isDifferentHost(identity.host, host))) {

@@ -37,7 +37,7 @@ const run = async ({ stateDir, runDir, teardown = false }: Options): Promise<voi
   const env = readEnvironment();
   const logger = createLogger({ level: 'info', forJournal: Boolean(env.JOURNAL_STREAM) && !process.stdout.isTTY });
   const host = { runDir: resolve(runDir), searchPath: `${env.PATH ?? '/usr/bin'}:/usr/sbin:/sbin`, logger };
-  if (teardown) return removeNetworks(host);
+  if (teardown) return removeNetworks({ ...host, stateDir: resolve(stateDir) });
   const onListening = (): void => void notifyUnit(env.NOTIFY_SOCKET, { ready: true, status: 'running' });
   await withInterruptSignal((signal) =>
     runNetworkService({ ...host, stateDir: resolve(stateDir), signal, onListening }),

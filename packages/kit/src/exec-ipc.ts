@@ -1,0 +1,12 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+
+/**
+ * Starts a command with only a Node.js IPC channel, which can carry messages and sockets. `env` is its complete
+ * environment. The command is killed when the signal aborts. The caller must handle the `error` event.
+ */
+export const execWithIpc = (
+  file: string,
+  args: readonly string[],
+  { env, signal }: { readonly env: Readonly<Record<string, string>>; readonly signal: AbortSignal },
+): ChildProcess =>
+  spawn(file, args, { env: env as NodeJS.ProcessEnv, stdio: ['ignore', 'ignore', 'ignore', 'ipc'], signal });
