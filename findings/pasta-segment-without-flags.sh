@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Debian 12's pasta (2023-03-09) relays an ordinary HTTP request. The script uses the installed pasta, nft, curl and
-# Python, and runs in its own namespaces. It needs user namespaces and access to /dev/net/tun.
+# Debian 12's pasta (2023-03-09) relays HTTP requests to apt's mirror. The script needs root, and uses the installed
+# pasta, nft and curl. The behavior did not appear with a server on the same host.
 #
 # Expected: Every TCP segment after the handshake has the ACK flag (RFC 9293, section 3.1).
 # Observed: pasta also sends segments without any flag. Linux considers them invalid, so a NAT router behind pasta does
@@ -9,25 +9,20 @@
 #> segments without flags: yes
 set -euo pipefail
 export PATH=$PATH:/usr/sbin
-[ "${1:-}" = inside ] || exec unshare --map-root-user --net --pid --mount-proc --kill-child bash "$0" inside
-ip -batch - <<END
-link set lo up
-link add eth0 up type veth peer name peer0
-link set peer0 up
-address add 192.0.2.2/24 dev eth0
-address add 203.0.113.1/32 dev lo
-route add default via 192.0.2.1
-END
-python3 -m http.server 8000 >/dev/null 2>&1 &
+url=$(apt-get update --print-uris | sed -n "1s/^'\([^']*\)'.*/\1/p")
+pids=()
+trap 'kill "${pids[@]}"' EXIT
 unshare --net setpriv --bounding-set=-all sleep infinity &
+pids+=($!)
 namespace=/proc/$!/ns/net
 sleep 2
 pasta -f -q -4 --config-net -t none -u none -T none -U none --runas 0 --netns "$namespace" 2>/dev/null &
+pids+=($!)
 sleep 2
 seen=$(nsenter --net="$namespace" sh -ec '
   nft "table ip t { chain c { type filter hook input priority 0; tcp flags == 0 counter; }; }"
-  for _ in 1 2 3 4 5; do curl -fsS --noproxy "*" -m 5 -o /dev/null http://203.0.113.1:8000; done
+  for _ in 1 2 3 4 5; do curl -fsSI -m 5 -o /dev/null "$0"; done
   nft list ruleset | grep -q "packets 0" && found=no || found=yes
-  echo "segments without flags: $found"')
+  echo "segments without flags: $found"' "$url")
 echo "$seen"
 diff <(sed -n 's/^#> //p' "$0") <(echo "$seen")
