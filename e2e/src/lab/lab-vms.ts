@@ -10,11 +10,12 @@ import { ImageTaskSchema, imageFileName, ListImagesOutputSchema } from '@quorate
 import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
 import { ListPoolsOutputSchema } from '@quorate/core/api/pools';
 import type { Cluster } from '../harness/cluster';
+import { listMissingForOverlay } from '../harness/overlay-requirements';
 import { repoRoot } from '../harness/paths';
 import { sendSignal } from '../harness/processes';
 import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
-import { cutPower, findNodeProcesses, sendQmpCommand } from '../harness/vm-processes';
+import { cutPower, findNodeProcesses, hasQemu, sendQmpCommand } from '../harness/vm-processes';
 import { waitFor } from '../harness/wait-for';
 import type { Progress } from './progress';
 
@@ -37,6 +38,25 @@ export const enableNodes = (cluster: Cluster, accel: 'auto' | 'tcg' = 'auto'): v
       `node:\n  enabled: true\n  allow_shared_user: true\n  accel: ${accel}\n  forward_address: "${replica.address.host}"\n  network:\n    allow_fallback: true\n`,
     );
   }
+};
+
+/** Returns true if the lab can run overlay networks. Otherwise, warns about what is missing. */
+export const checkOverlaySupport = (progress: Progress): boolean => {
+  if (!hasQemu()) return false;
+  const missing = listMissingForOverlay();
+  if (missing.length > 0)
+    progress.warn('networks', `VMs get only port forwards, because overlay networks require ${missing.join(' and ')}`);
+  return missing.length === 0;
+};
+
+/** Connects the lab's overlay networks, if it has any, to the outside. Call this before the replicas start. */
+export const prepareNetworks = async (cluster: Cluster, progress: Progress): Promise<void> => {
+  if (cluster.networks === null) return;
+  // The VMs of a lab that was killed are still running, but their networks are gone. They must boot again.
+  await powerOffVms(cluster, progress);
+  await cluster.networks
+    .connectOutside()
+    .catch((error: Error) => progress.warn('networks', `VMs have no outbound access, because ${error.message}`));
 };
 
 /**

@@ -9,7 +9,6 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { hasWholeLoopback } from '../harness/addresses';
 import { type Cluster, createCluster } from '../harness/cluster';
-import { listMissingForOverlay } from '../harness/overlay-requirements';
 import { repoRoot } from '../harness/paths';
 import { describeExit } from '../harness/replica-process';
 import { cutPower, hasQemu } from '../harness/vm-processes';
@@ -18,7 +17,15 @@ import { buildDashboard } from './build-dashboard';
 import { LabError } from './lab-error';
 import { DEFAULT_REPLICAS, evenCountWarning, type LabOptions, MAX_REPLICAS } from './lab-options';
 import { countReplicas, type LabState, lockLab, readLabState, unlockLab, writeLabState } from './lab-state';
-import { buildLinux, enableNodes, powerOffVms, provisionVmResources, SHARED_POOL } from './lab-vms';
+import {
+  buildLinux,
+  checkOverlaySupport,
+  enableNodes,
+  powerOffVms,
+  prepareNetworks,
+  provisionVmResources,
+  SHARED_POOL,
+} from './lab-vms';
 import { findPortsInUse } from './port-holder';
 import { createProgress, type Progress } from './progress';
 import { formatLabSummary } from './summary';
@@ -35,18 +42,12 @@ export const runLab = async (options: LabOptions): Promise<number> => {
   try {
     if (options.fresh) await cutPower(dir);
     const state = planState(options, dir);
-    const missing = hasQemu() ? listMissingForOverlay() : [];
-    if (missing.length > 0)
-      progress.warn(
-        'networks',
-        `VMs get only port forwards, because overlay networks require ${missing.join(' and ')}`,
-      );
     const cluster = await createCluster({
       dir,
       count: state.wanted,
       block: 0,
       wholeLoopback: await hasWholeLoopback(),
-      overlay: hasQemu() && missing.length === 0,
+      overlay: checkOverlaySupport(progress),
       resume: true,
       deathSignal: 'SIGTERM',
       config: { hasAutomaticBackups: true },
@@ -55,8 +56,7 @@ export const runLab = async (options: LabOptions): Promise<number> => {
       await cluster.networks?.close();
       throw error;
     });
-    // The VMs of a lab that was killed are still running, but their networks are gone. They must boot again.
-    if (cluster.networks !== null) await powerOffVms(cluster, progress);
+    await prepareNetworks(cluster, progress);
     return await runUntilStopped({ cluster, state, dir, progress });
   } finally {
     unlockLab(dir);
@@ -155,9 +155,6 @@ const startClusterAndVms = async (
 ): Promise<void> => {
   const linux = hasQemu() ? buildLinux(signal) : null;
   if (linux !== null) enableNodes(cluster);
-  await cluster.networks
-    ?.connectOutside()
-    .catch((error: Error) => progress.warn('networks', `VMs have no outbound access, because ${error.message}`));
   await bringUp({ cluster, progress });
   if (linux === null)
     return progress.warn(

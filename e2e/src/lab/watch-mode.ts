@@ -19,7 +19,7 @@ import { sendSignal } from '../harness/processes';
 import type { Replica } from '../harness/replica';
 import { hasQemu } from '../harness/vm-processes';
 import { labCommandDir, writeLabCommand } from './lab-command';
-import { enableNodes, powerOffVms } from './lab-vms';
+import { checkOverlaySupport, enableNodes, powerOffVms, prepareNetworks } from './lab-vms';
 import { findPortsInUse } from './port-holder';
 import { createProgress, type Progress } from './progress';
 
@@ -35,7 +35,7 @@ const POLL_MS = 300;
  */
 export const runWatchMode = async ({ port }: { readonly port: string }): Promise<void> => {
   const progress = createProgress((text) => process.stdout.write(text), { color: process.stdout.isTTY === true });
-  const cluster = await createDevCluster();
+  const cluster = await createDevCluster(progress);
   const replica = cluster.replica(0);
   const stop = new AbortController();
   const { signal } = stop;
@@ -62,20 +62,25 @@ export const runWatchMode = async ({ port }: { readonly port: string }): Promise
   }
 };
 
-const createDevCluster = async (): Promise<Cluster> => {
+const createDevCluster = async (progress: Progress): Promise<Cluster> => {
   const cluster = await createCluster({
     dir: path.join(repoRoot(), '.quorate/dev'),
     count: 1,
     block: 0,
     first: HOST,
     wholeLoopback: await hasWholeLoopback(),
+    overlay: checkOverlaySupport(progress),
     resume: true,
     deathSignal: 'SIGTERM',
     // The replica must trust the X-Forwarded-Host header from `next dev`, or it rejects changes as cross-site requests.
     config: { hasAutomaticBackups: true, behindProxy: true },
   });
   const [taken] = await findPortsInUse([cluster.replica(0).address]);
-  if (taken) throw new Error(`${taken.address} is in use (${taken.holder}). Stop that process and try again.`);
+  if (taken) {
+    await cluster.networks?.close();
+    throw new Error(`${taken.address} is in use (${taken.holder}). Stop that process and try again.`);
+  }
+  await prepareNetworks(cluster, progress);
   cluster.replica(0).ensureConfig();
   if (hasQemu()) enableNodes(cluster);
   return cluster;
