@@ -18,7 +18,7 @@ import type { AgentContext } from './context';
 import { listFirmwareCapabilities } from './firmware/capabilities';
 import { startHostWatchdog } from './host-watchdog';
 import { startNetworkService } from './networks/service';
-import { locateNetworkService } from './networks/service-location';
+import { locateNetworkService, requestServiceInstallation } from './networks/service-location';
 import { createPoolService } from './pools/service';
 import { createRepositoryService } from './repositories/service';
 import { startSeedService } from './seeds';
@@ -43,6 +43,7 @@ export const startServices = async (
     { searchPath: context.searchPath, accel: config.accel, dir: context.dir },
     context.signal,
   );
+  if (qemu !== null) await requestServiceInstallation(context, config);
   const networkLocation = await locateNetworkService(config);
   const launcher = await chooseLauncher(
     {

@@ -20,16 +20,18 @@ const retry = (host: SystemdHost, command: string): Promise<string> =>
 
 const install = async (hosts: NetworkHosts, step: Step): Promise<void> => {
   const [replica, agent, outside] = hosts;
-  await step('"node enable" and "agent --invite" install the packages and start the unit', async () => {
+  await step('an upgraded node and "agent --invite" install the packages and start the unit', async () => {
     const configure = `echo 'node: { accel: tcg }' >> /etc/quorate/quorate.yaml && echo '${outside.address} outside.example' >> /etc/hosts`;
     await Promise.all(hosts.map((host) => host.runOrThrow(`${INSTALL} && ${configure} && ! command -v haproxy`, WAIT)));
     await outside.runOrThrow(`systemd-run ${SERVER}`);
-    // After a rolling upgrade from 0.3.2, a node is already running and lacks the unit.
+    // After a rolling upgrade from 0.3.2, a node is already enabled and lacks the unit.
     await replica.write('/etc/quorate/quorate.yaml', 'node: { enabled: true, accel: tcg }\n');
     await replica.runOrThrow('rm /usr/lib/systemd/system/quorate-network.service && systemctl daemon-reload');
-    await replica.runOrThrow('systemctl start quorated && quorated node enable', WAIT);
+    await replica.runOrThrow('systemctl start quorated', WAIT);
     const { invitation } = JSON.parse(await replica.runOrThrow('quorate node token create --json'));
     await agent.runOrThrow(`quorated agent --invite ${invitation}`, WAIT);
+    await retry(replica, 'systemctl is-active quorate-network');
+    await replica.runOrThrow('quorated node enable', WAIT);
     for (const host of [replica, agent])
       await host.runOrThrow('systemctl is-active quorate-network && ! systemctl is-active haproxy dnsmasq nftables');
     return retry(replica, 'systemd-analyze security --no-pager quorate-network | grep -o "level for .*: [0-9.]*"');
@@ -71,7 +73,7 @@ export const checkNetworksUnderSystemd = async (hosts: NetworkHosts, step: Step)
     await replica.runOrThrow(`${inGuest} '! nc -w 2 ${replica.address} 8443 -e true'`);
     return responses;
   });
-  await step('the service cannot read keys, and dnsmasq and HAProxy drop root', async () => {
+  await step('the sandbox hides the data directory, and dnsmasq and HAProxy drop root', async () => {
     const pid = '$(systemctl show --value --property MainPID quorate-network)';
     const key = '/var/lib/quorate/ca/cluster-ca.key';
     await replica.runOrThrow(`test -e ${key} && nsenter --target ${pid} --mount test ! -e ${key}`);

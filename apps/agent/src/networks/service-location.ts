@@ -1,8 +1,12 @@
-/** Finds the node's network service. The agent never starts that service, because it lacks the privileges. */
+/** Finds the node's network service. The service is never a child of the agent, which lacks the privileges. */
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { NETWORK_SERVICE_DIRS } from '@quorate/core/config/node-network-schema';
 import type { Config } from '@quorate/core/config/schema';
+import { NETWORK_UNIT } from '@quorate/host/systemd';
+import { exec } from '@quorate/kit/exec';
 import { findOwnUnit } from '@quorate/qemu/unit-launcher';
+import type { AgentContext } from '../context';
 
 export type ServiceLocation = {
   /** Null if the node has no network service. */
@@ -25,4 +29,31 @@ export const locateNetworkService = async ({ network }: Pick<Config['node'], 'ne
     socketPath: dir === null ? null : join(dir, 'service.sock'),
     commandPrefix: network.namespace_pid === 0 ? [] : enter,
   };
+};
+
+/**
+ * Asks systemd to install the service if it has never run on this host, and does not wait for the result. An upgrade
+ * from 0.3.2 installs neither units nor packages, and VMs could otherwise not restart or fail over until an
+ * administrator had logged in to every node. Masking the unit prevents the installation. Never throws.
+ */
+export const requestServiceInstallation = async (
+  { logger, searchPath, signal }: Pick<AgentContext, 'logger' | 'searchPath' | 'signal'>,
+  { network }: Pick<Config['node'], 'network'>,
+): Promise<void> => {
+  if (network.service_dir !== '' || existsSync(NETWORK_SERVICE_DIRS.state)) return;
+  const options = { env: { PATH: searchPath }, signal };
+  try {
+    if ((await findOwnUnit()) === null) return;
+    if ((await exec('systemctl', ['is-enabled', NETWORK_UNIT], options)).stdout.startsWith('masked')) return;
+    const unit = ['--quiet', '--collect', '--no-block', '--unit=quorate-network-setup'];
+    const { code, stderr } = await exec(
+      'systemd-run',
+      [...unit, '/usr/bin/quorated', 'node', 'enable', '--network-only'],
+      options,
+    );
+    if (code === 0) logger.info('installing the network service');
+    else logger.warn({ reason: stderr.trim() }, 'failed to install the network service');
+  } catch (error) {
+    logger.warn({ reason: String(error) }, 'failed to install the network service');
+  }
 };

@@ -32,7 +32,7 @@ const SERVICE_POLL_MS = 250;
 /** After a refresh has timed out, VMs start with the stored state for this long, instead of each waiting in turn. */
 const SKIP_REFRESH_MS = 10_000;
 
-/** What an operator must do about a service that does not respond. An upgrade from 0.3.2 does not install it. */
+/** What an operator must do about a service that does not respond. */
 export const SERVICE_HINT =
   'Run "sudo quorated node enable" on the node to install and start the service, and check "systemctl status quorate-network".';
 

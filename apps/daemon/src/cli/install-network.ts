@@ -21,7 +21,7 @@ const PACKAGES = {
 
 /**
  * Installs the missing programs, and starts the service now and at every boot. Programs that cannot be installed cause
- * only a warning, because VMs also run without overlay networks.
+ * only a warning, because VMs on host bridges do not need them.
  *
  * @throws AppError `UNSUPPORTED` if the unit cannot be enabled or started.
  */
@@ -65,7 +65,7 @@ const installMissing = async (host: QemuHost, packages: Readonly<Record<string, 
   const failed = listMissing();
   if (failed.length > 0)
     host.write(
-      `warning: overlay networks require ${failed.join(', ')}. Until you install these packages, VMs get only port forwards.\n`,
+      `warning: overlay networks require ${failed.join(', ')}. Until you install these packages, VMs in overlay networks cannot start on this node.\n`,
     );
   return missing.filter((name) => !failed.includes(name));
 };

@@ -38,7 +38,13 @@ const print = (line: string): void => void process.stdout.write(`${line}\n`);
  * @throws AppError `FILE_PERMISSION_DENIED`, `CONFIG_INVALID`, `QEMU_MISSING`, `NOT_SAFE`, `TIMEOUT`, `UNSUPPORTED` or
  *   `NODE_UNREACHABLE`.
  */
-export const enableNode = async (options: ConfigOptions): Promise<void> => {
+export const enableNode = async (options: ConfigOptions & { readonly networkOnly?: boolean }): Promise<void> => {
+  const host: QemuHost = {
+    env: readEnvironment(),
+    isRoot: process.getuid?.() === 0,
+    write: (text) => process.stdout.write(text),
+  };
+  if (options.networkOnly === true) return enableNetworkService(host);
   const configPath = getConfigPath(options);
   await requireWritable(configPath);
   const { config, sources } = await loadConfigFromOptions(options);
@@ -48,11 +54,6 @@ export const enableNode = async (options: ConfigOptions): Promise<void> => {
       message: `the environment variable ${source.variable} disables the node and overrides ${configPath}`,
       hint: 'Remove the variable from the environment of quorated, then run this command again.',
     });
-  const host: QemuHost = {
-    env: readEnvironment(),
-    isRoot: process.getuid?.() === 0,
-    write: (text) => process.stdout.write(text),
-  };
   const qemuVersion = await ensureQemu(host);
   print(`QEMU ${qemuVersion} is installed`);
   await ensureRestic(host);

@@ -115,6 +115,7 @@ const nodeCommand = (): Command =>
         'Enable this host to run VMs. Installs QEMU and the network programs, enables the network service, sets node.enabled, restarts the replica when it is safe, and waits until the node is ready.',
       )
       .option('--config <file>', 'configuration file (default: $QUORATE_CONFIG or /etc/quorate/quorate.yaml)')
+      .option('--network-only', 'only install the network programs and enable the network service')
       .addHelpText(
         'after',
         '\nThe command skips the steps that are already done, so it is safe to run again.\n\nExample:\n  sudo quorated node enable',
