@@ -37,7 +37,7 @@ const ALWAYS_ALLOWED = {
 
 const renderRule = ({ protocol, ports, peers }: ResolvedRule, direction: Direction): string[] =>
   (['ip', 'ip6'] as const).flatMap((family) => {
-    const transport = protocol === 'icmp' && family === 'ip6' ? 'ipv6-icmp' : protocol;
+    const transport = protocol === 'icmp' && family === 'ip6' ? 'icmpv6' : protocol;
     const ranges = ports.map(({ first, last }) => formatRange(first, last));
     const action = [
       ...(protocol === 'any' ? [] : [`meta l4proto ${transport}`]),

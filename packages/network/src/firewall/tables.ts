@@ -101,7 +101,7 @@ export const renderNetworkTables = (
     input: [
       `iifname != "${bridge}" drop`,
       `ip daddr != { ${gateway}, ${dns}, 255.255.255.255 } drop`,
-      'meta l4proto { icmp, ipv6-icmp } accept',
+      'meta l4proto { icmp, icmpv6 } accept',
       'udp dport { 53, 67, 547 } accept',
       'tcp dport 53 accept',
     ],
