@@ -21,9 +21,11 @@ const retry = (host: SystemdHost, command: string): Promise<string> =>
 const install = async (hosts: NetworkHosts, step: Step): Promise<void> => {
   const [replica, agent, outside] = hosts;
   await step('an upgraded node and "agent --invite" install the packages and start the unit', async () => {
-    const configure = `echo 'node: { accel: tcg }' >> /etc/quorate/quorate.yaml && echo '${outside.address} outside.example' >> /etc/hosts`;
+    const configure = `echo 'node: { accel: tcg }' >> /etc/quorate/quorate.yaml && echo 'nameserver ${outside.address}' > /etc/resolv.conf`;
     await Promise.all(hosts.map((host) => host.runOrThrow(`${INSTALL} && ${configure} && ! command -v haproxy`, WAIT)));
     await outside.runOrThrow(`systemd-run ${SERVER}`);
+    await outside.runOrThrow('apt-get install --yes --no-install-recommends dnsmasq-base', WAIT);
+    await outside.runOrThrow(`dnsmasq --no-resolv --local=/#/ --host-record=outside.example,${outside.address}`);
     // After a rolling upgrade from 0.3.2, a node is already enabled and lacks the unit.
     await replica.write('/etc/quorate/quorate.yaml', 'node: { enabled: true, accel: tcg }\n');
     await replica.runOrThrow('rm /usr/lib/systemd/system/quorate-network.service && systemctl daemon-reload');
