@@ -7,6 +7,7 @@ import { FIRST_HOST, findFreeBlock, hasWholeLoopback } from '../harness/addresse
 import { ADMINISTRATOR, readPassword } from '../harness/administrator';
 import { chromiumPath, launchBrowser } from '../harness/browser';
 import { type Cluster, createCluster } from '../harness/cluster';
+import { listMissingForOverlay } from '../harness/overlay-requirements';
 import { repoRoot } from '../harness/paths';
 import { createSignInPage } from '../pages/sign-in-page';
 import { capture } from '../screenshots/capture';
@@ -29,6 +30,7 @@ const createTemporaryCluster = async (): Promise<Cluster> => {
   return createCluster({
     ...layout,
     founders: layout.count,
+    overlay: true,
     block: await findFreeBlock({ ...layout, block: 10 }),
     // The dashboard shows data directories, so they must not be below the checkout.
     dir: mkdtempSync(path.join(tmpdir(), 'quorate-')),
@@ -81,6 +83,8 @@ const main = async (): Promise<number> => {
   }
   const chromium = chromiumPath();
   if (chromium === null) throw new Error('Chromium was not found. Install Chromium or set CHROME_PATH.');
+  const missing = listMissingForOverlay();
+  if (missing.length > 0) throw new Error(`Overlay networks require ${missing.join(' and ')}.`);
 
   const selected = SCREENSHOTS.filter(({ name }) => positionals.length === 0 || positionals.includes(name));
   const cluster = await createTemporaryCluster();

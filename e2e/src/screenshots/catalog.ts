@@ -64,7 +64,9 @@ const loseQuorum = async (page: Page, { cluster }: DemoCluster): Promise<void> =
 export const SCREENSHOTS: readonly Screenshot[] = [
   { name: 'images', path: '/images', height: SHORT },
   { name: 'storage', path: '/storage', height: SHORT },
-  { name: 'networks', path: '/networks' },
+  { name: 'networks', path: '/networks', height: 1_100 },
+  { name: 'load-balancer', path: '/networks?tab=load-balancers&name=shop', height: SHORT },
+  { name: 'connection-check', path: '/networks?tab=check&from=ci-runner&to=web-1&port=22' },
   { name: 'nodes', path: '/nodes', height: SHORT },
   { name: 'vm-backups', path: '/vm-backups', height: SHORT },
   { name: 'jobs', path: '/jobs' },

@@ -7,6 +7,7 @@ import type { AddressInfo } from 'node:net';
 import path from 'node:path';
 import type { Cluster } from '../harness/cluster';
 import { expectSuccess } from '../harness/run-command';
+import { waitFor } from '../harness/wait-for';
 import { buildLinux, enableNodes, provisionVmResources, SHARED_POOL } from '../lab/lab-vms';
 
 const COMMAND_TIMEOUT_MS = 180_000;
@@ -41,6 +42,7 @@ export const startDemoCluster = async (cluster: Cluster, log: (line: string) => 
 
   log('Creating VMs');
   await createVms(quorate);
+  await createWebService(quorate);
 
   log('Creating users, jobs and backups');
   await createUsersAndData(quorate, cluster.dir);
@@ -64,13 +66,30 @@ export const startDemoCluster = async (cluster: Cluster, log: (line: string) => 
 const createVms = async (quorate: Quorate): Promise<void> => {
   await quorate('network create backend --cidr 10.20.0.0/24');
   const vms = [
-    `web-1 --node quorate-0 --memory 256M --disk 10G --pool ${SHARED_POOL} --ha --forward 18081:80`,
-    `web-2 --node quorate-1 --memory 256M --disk 10G --pool ${SHARED_POOL} --ha --forward 18082:80`,
+    `web-1 --node quorate-0 --memory 256M --disk 10G --pool ${SHARED_POOL} --ha --forward 18081:80 --label app=web`,
+    `web-2 --node quorate-1 --memory 256M --disk 10G --pool ${SHARED_POOL} --ha --forward 18082:80 --label app=web`,
     'db-1 --node quorate-2 --memory 512M --disk 40G --cpus 2 --network backend',
     'cache-1 --node quorate-2 --memory 256M --disk 5G --network backend',
-    'ci-runner --node quorate-1 --memory 512M --disk 20G --cpus 2 --no-start',
+    'ci-runner --node quorate-1 --memory 512M --disk 20G --cpus 2 --no-start --label app=ci',
   ];
   for (const vm of vms) await quorate(`vm create ${vm} --image tiny-linux --user demo`);
+};
+
+const createWebService = async (quorate: Quorate): Promise<void> => {
+  await quorate(
+    'security-group create web --selector app=web',
+    '--inbound',
+    'tcp:22,80 from proxy',
+    '--inbound',
+    'tcp:22 from app=ci',
+  );
+  for (const vm of ['web-1', 'web-2'])
+    await waitFor(() => quorate(`ssh ${vm} -- -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null start-web`), {
+      description: `SSH on ${vm}`,
+      timeoutMs: COMMAND_TIMEOUT_MS,
+      everyMs: 3_000,
+    });
+  await quorate('load-balancer create shop --selector app=web --port 80 --publish 18080');
 };
 
 const createUsersAndData = async (quorate: Quorate, dir: string): Promise<void> => {
