@@ -46,12 +46,15 @@ const planFilters = (state: DesiredState, tracking: Tracking): Plan[] => {
   ];
 };
 
-/** conntrack stops early if an entry expires during the deletion, with the same exit status as if nothing matched. */
-const deleteConnections = async (host: Host, vni: number, filter: readonly string[]): Promise<void> => {
-  const run = (command: string) => host.run(`network-${vni}`, ['conntrack', command, ...filter]).catch(() => null);
+/**
+ * Deletes tracked connections. conntrack stops early if an entry expires during the deletion, with the same exit status
+ * as if nothing matched.
+ */
+export const deleteConnections = async (host: Host, namespace: Namespace, filter: readonly string[]): Promise<void> => {
+  const run = (command: string) => host.run(namespace, ['conntrack', command, ...filter]).catch(() => null);
   for (let attempt = 0; attempt < MAX_DELETE_ATTEMPTS; attempt += 1)
     if ((await run('--delete')) !== null || (await run('--dump')) === '') return;
-  host.logger.warn({ vni, filter }, 'failed to delete the tracked connections of a reused address');
+  host.logger.warn({ namespace, filter }, 'failed to delete tracked connections');
 };
 
 /**
@@ -64,7 +67,8 @@ const deleteStaleConnections = async (host: Host, { vni, members }: Overlay, own
   for (const [address, mac] of new Map(members.map((member) => [member.address, member.mac]))) {
     const key = `${vni}/${address}`;
     if ((owners.get(key) ?? mac) !== mac)
-      for (const option of ['--orig-src', '--reply-src']) await deleteConnections(host, vni, [option, address]);
+      for (const option of ['--orig-src', '--reply-src'])
+        await deleteConnections(host, `network-${vni}`, [option, address]);
     owners.set(key, mac);
   }
 };

@@ -130,9 +130,19 @@ describe('load balancers', { tags: ['extended'], timeout: 90_000 }, () => {
     await expectAlive();
   });
 
+  it('are not announced by a former owner that still has its first state', async () => {
+    await request(a, ADDRESS, 80);
+    const outdated = structuredClone(network.host(2).state);
+    Object.assign(outdated.cluster?.overlays[0]?.balancers[0] ?? {}, { ownerIndex: 2 });
+    await network.host(2).call('apply', outdated);
+    await a.sh(`ping -c 1 ${b.address}`);
+    expect(await a.sh(`ip neighbour show ${ADDRESS}`)).toContain(getProxyMac(1));
+  });
+
   it('announce their address from the new owner', async () => {
     await request(a, ADDRESS, 80);
     balancer.ownerIndex = 2;
+    Object.assign(network.host(2).state.cluster ?? {}, { revision: '2' });
     await network.apply();
     await expect.poll(() => a.sh(`ip neighbour show ${ADDRESS}`), POLL).toContain(getProxyMac(2));
     expect(await request(a, ADDRESS, 80)).not.toBe('');

@@ -25,6 +25,8 @@ export const createProxy = (host: Host) => {
   const applyUdpForwards = createUdpForwards(host);
   /** The result of the last `apply`. `addresses` describes what was assigned, or is null after a failure. */
   let networks: (NetworkInput & { readonly failures: readonly Failure[]; readonly addresses: string | null })[] = [];
+  /** The first state was restored from disk. After a reboot, its addresses may belong to another node. */
+  let firstRevision: string | undefined;
 
   const applyNetwork = async (input: NetworkInput, isRepair: boolean) => {
     const { overlay, nodeIndex } = input;
@@ -33,7 +35,10 @@ export const createProxy = (host: Host) => {
     const failures = await configureHaproxy(host, input).catch(toFailures);
     try {
       if (isRepair || !networks.some((network) => network.addresses === addresses))
-        await assignAddresses(host, overlay.vni, owned);
+        await assignAddresses(host, overlay.vni, {
+          addresses: owned,
+          announces: input.state.cluster?.revision !== firstRevision,
+        });
       return { ...input, failures, addresses };
     } catch (error) {
       return { ...input, failures: [...failures, ...toFailures(error)], addresses: null };
@@ -44,6 +49,7 @@ export const createProxy = (host: Host) => {
     /** Configures the networks whose namespaces exist. A port that cannot be opened does not affect other ports. */
     apply: async (state: DesiredState, { isRepair }: { readonly isRepair: boolean }): Promise<Failure[]> => {
       const { overlays = [], nodeIndex = 0 } = state.cluster ?? {};
+      firstRevision ??= state.cluster?.revision ?? '';
       const next: typeof networks = [];
       for (const overlay of overlays)
         if (host.listNamespaces().includes(`proxy-${overlay.vni}`))
@@ -51,7 +57,7 @@ export const createProxy = (host: Host) => {
       networks = next;
       return [
         ...next.flatMap(({ failures }) => failures),
-        ...(await applyUdpForwards(state, isRepair).catch(toFailures)),
+        ...(await applyUdpForwards(state, isRepair).catch((error) => toFailures(error, listForwards(state, 'udp')))),
       ];
     },
     /** Returns the errors of the load balancers on this node, and the backend health of those that the node owns. */
@@ -60,7 +66,11 @@ export const createProxy = (host: Host) => {
   };
 };
 
-const toFailures = (error: unknown): Failure[] => [{ message: toAppError(error).message, taps: [] }];
+/** Returns a general failure, and one for each affected forward, so that the request that added the forward fails. */
+const toFailures = (error: unknown, forwards: readonly { readonly hostPort: number }[] = []): Failure[] => {
+  const failure = { message: toAppError(error).message, taps: [] };
+  return [failure, ...forwards.map(({ hostPort }) => ({ ...failure, hostPort }))];
+};
 
 /** HAProxy does not start if it cannot open one of its ports, so such ports are left out and returned as failures. */
 const configureHaproxy = async (host: Host, { state, overlay, nodeIndex }: NetworkInput): Promise<Failure[]> => {
@@ -103,12 +113,17 @@ const configureHaproxy = async (host: Host, { state, overlay, nodeIndex }: Netwo
     balancers,
     forwards,
   });
-  await haproxy.configure(config);
+  const added = forwards.filter(({ hostPort }) => !listensOnHostPort(running, hostPort));
+  await haproxy.configure(config).catch((error) => failures.push(...toFailures(error, added)));
   return failures;
 };
 
-/** Sets the load balancer addresses of a proxy namespace, and announces the new ones. */
-const assignAddresses = async (host: Host, vni: number, addresses: readonly string[]): Promise<void> => {
+/** Sets the load balancer addresses of a proxy namespace. `announces` sends gratuitous ARP for the new ones. */
+const assignAddresses = async (
+  host: Host,
+  vni: number,
+  { addresses, announces }: { readonly addresses: readonly string[]; readonly announces: boolean },
+): Promise<void> => {
   const device = `dev ${DEVICES.proxy}`;
   const listing = await host.run(`proxy-${vni}`, ['ip', '-4', 'address', 'show', 'label', ADDRESS_LABEL]);
   const current: readonly string[] = listing.match(/(?<=inet )[\d.]+/g) ?? [];
@@ -121,8 +136,7 @@ const assignAddresses = async (host: Host, vni: number, addresses: readonly stri
       .flatMap((address) => [
         `address replace ${address}/32 ${device} label ${ADDRESS_LABEL}`,
         // Resolving its own address makes the kernel send three gratuitous ARP requests, one per second.
-        `neighbour flush to ${address} ${device}`,
-        `neighbour replace ${address} ${device} use`,
+        ...(announces ? [`neighbour flush to ${address} ${device}`, `neighbour replace ${address} ${device} use`] : []),
       ]),
   ];
   if (commands.length > 0) await host.run(`proxy-${vni}`, ['ip', '-batch', '-'], `${commands.join('\n')}\n`);

@@ -2,8 +2,10 @@
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
+import { networkInterfaces } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
 import { getProxyAddress } from '@quorate/core/compute/overlay-addresses';
+import { deleteConnections } from '../firewall/filters';
 import { createRuleset, type Ruleset } from '../firewall/ruleset';
 import type { Chain } from '../firewall/syntax';
 import type { Host } from '../host';
@@ -91,21 +93,22 @@ export const createUdpForwards = (host: Host) => {
       const chains = renderChains(namespace, forwards, state.forwardAddress);
       await ruleset.apply(chains.length === 0 ? [] : [{ family: 'ip', name: TABLE, chains }]);
       if (isRepair) await ruleset.repair();
-      // A client that keeps sending would keep its old translation. conntrack fails if no entry matches.
-      for (const { hostPort } of changed) {
-        const filter = [
-          '--proto',
-          'udp',
-          '--dport',
-          String(hostPort),
-          ...(namespace === 'host' ? [] : ['--src', HOST_ADDRESS]),
-        ];
-        await host.run(namespace, ['conntrack', '--delete', ...filter]).catch(() => undefined);
-      }
+      // A client that keeps sending would keep its old translation.
+      for (const { hostPort } of changed)
+        for (const filter of listConnectionFilters(namespace, state.forwardAddress))
+          await deleteConnections(host, namespace, ['--proto', 'udp', '--dport', String(hostPort), ...filter]);
     }
     applied = forwards;
     return failures;
   };
+};
+
+/** The filters exclude outbound connections that have the same destination port as a forward. */
+const listConnectionFilters = (namespace: Namespace, forwardAddress: string): string[][] => {
+  if (namespace !== 'host') return [['--orig-src', HOST_ADDRESS]];
+  if (forwardAddress !== '0.0.0.0') return [['--orig-dst', forwardAddress]];
+  const addresses = Object.values(networkInterfaces()).flatMap((entries = []) => entries);
+  return addresses.filter(({ family }) => family === 'IPv4').map(({ address }) => ['--orig-dst', address]);
 };
 
 const subtract = (forwards: readonly LocalForward[], others: readonly LocalForward[]): LocalForward[] =>

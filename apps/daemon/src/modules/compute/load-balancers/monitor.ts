@@ -47,10 +47,13 @@ export const createMonitor = (context: MonitorContext, links: Pick<NodeLinks, 'c
   const reports: NodeReports = new Map();
   const listOwners = () => store.cache.all().map(({ value }) => value.owner);
   let waitingNodes: string[] = [];
+  let outagesSinceMs = new Map<string, number>();
 
   const replaceOwners = async ({ nodes }: ClusterView, signal: AbortSignal): Promise<void> => {
+    const unable = nodes.filter((node) => !canServe(node));
+    outagesSinceMs = new Map(unable.map(({ name }) => [name, outagesSinceMs.get(name) ?? clock.now()]));
     for (const { name, value, modRevision } of store.cache.all()) {
-      const owner = chooseOwner(value.owner, { nodes, owners: listOwners(), nowMs: clock.now() });
+      const owner = chooseOwner(value.owner, { nodes, owners: listOwners(), nowMs: clock.now(), outagesSinceMs });
       if (owner === value.owner) continue;
       const txn = { compares: [store.unchanged(name, modRevision)], then: [store.put({ ...value, owner })] };
       if ((await commit({ etcd }, txn, { signal })).ok)

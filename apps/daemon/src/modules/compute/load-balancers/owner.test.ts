@@ -16,10 +16,18 @@ it.each([
   ['keeps an owner that may be restarting', { ...down, since: new Date(nowMs - 2_000).toISOString() }, 'a'],
   ['replaces a failed owner with the least used node', down, 'c'],
   ['replaces a drained owner', { state: 'maintenance' }, 'c'],
-  ['replaces an owner without overlay networking', { capabilities: undefined }, 'c'],
+  ['keeps an owner whose network service has just stopped', { capabilities: undefined }, 'a'],
 ] as const)('%s', (_title, change, expected) => {
   const nodes = ['a', 'b', 'c'].map((name) => ({ ...ready, name, ...(name === 'a' && change) }));
   expect(chooseOwner('a', { nodes, owners: ['a', 'a', 'b'], nowMs })).toBe(expected);
+});
+
+it('replaces an owner whose network service stays down', () => {
+  const nodes = [
+    { ...ready, name: 'a', capabilities: [] },
+    { ...ready, name: 'b' },
+  ];
+  expect(chooseOwner('a', { nodes, owners: [], nowMs: 400_000, outagesSinceMs: new Map([['a', 0]]) })).toBe('b');
 });
 
 it('keeps a failed owner if there is no other node, unless the owner was removed', () => {

@@ -15,7 +15,7 @@ import { createVmsStore } from '../vms/store';
 import { planAddress, requireFreeNameAndPort } from './conflicts';
 import { type ClusterView, describeLoadBalancer, renderLoadBalancerMetrics } from './describe';
 import { createMonitor, type MonitorContext } from './monitor';
-import { canServe, chooseOwner } from './owner';
+import { chooseOwner } from './owner';
 import { requirePublishablePort } from './published-port';
 import { createLoadBalancersStore, type LoadBalancerRecord, type LoadBalancersStore } from './store';
 
@@ -60,7 +60,7 @@ export const startLoadBalancersService = (context: Context, deps: Deps) => {
     }
     const balancers = store.cache.all();
     const hasPublishedPort = balancers.some(({ value }) => value.spec.published !== null);
-    const holders = hasPublishedPort ? deps.nodes().filter((node) => node.isReplica && canServe(node)) : [];
+    const holders = hasPublishedPort ? deps.nodes().filter((node) => node.isReplica && node.isAlive) : [];
     deps.preferVirtualIpHolders(holders.map(({ name }) => name));
     deps.publishProblems({ LOAD_BALANCER_UNHEALTHY: findProblems(store.cache) });
     const isLeader = observer.feed.get().members.some((member) => member.isSelf && member.isLeader);
