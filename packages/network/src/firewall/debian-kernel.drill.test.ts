@@ -43,7 +43,8 @@ it.runIf(canRun)(
     });
     await writeFile(
       join(dir, 'run.sh'),
-      `mkdir /dev/shm; TMPDIR=/dev/shm NO_COLOR=1 '${process.execPath}' /mnt/checks.cjs`,
+      `mkdir /dev/shm; ln -s /proc/self/fd/0 /dev/stdin
+      TMPDIR=/dev/shm NO_COLOR=1 '${process.execPath}' /mnt/checks.cjs`,
     );
     const share = (tag: string, path: string) => [
       '-virtfs',

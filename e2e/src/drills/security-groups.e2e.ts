@@ -1,0 +1,92 @@
+/** Tests security groups from the CLI to a real guest, and on a node that cannot enforce them. */
+import { afterAll, describe, expect, it } from 'vitest';
+import { addLinuxImage, hasLinuxImage, LINUX_GUEST, openGuestShell } from '../harness/linux-guests';
+import { createNodeHosts, createVmHelpers } from '../harness/node-host';
+import { canRunOverlay } from '../harness/overlay-requirements';
+import { expectSuccess } from '../harness/run-command';
+import { useCluster } from '../harness/test-cluster';
+import { hasQemu } from '../harness/vm-processes';
+
+const POLL = { timeout: 30_000, interval: 200 };
+const NODE = 'quorate-0';
+const config = { node: { enabled: true, accel: 'tcg' } };
+
+describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('security groups', () => {
+  const getCluster = useCluster('security-groups', {
+    count: 1,
+    founders: 1,
+    block: 93,
+    story: true,
+    overlay: true,
+    config,
+  });
+  const hosts = createNodeHosts();
+  afterAll(() => hosts.close());
+
+  const replica = () => getCluster().replica(0);
+  const vms = () => createVmHelpers(replica());
+  const guest = () => openGuestShell(getCluster().dir, 'web');
+  const runCli = async (line: string, ...more: string[]) =>
+    expectSuccess(line, await replica().quorate([...line.split(' '), ...more], { timeoutMs: 90_000 })).stdout;
+  const expectPing = (target: string, received: number) =>
+    expect.poll(() => guest().run(`ping -c 1 -W 1 ${target}`), POLL).toContain(`${received} packets received`);
+
+  it('follow the labels of a running VM', async () => {
+    await getCluster().bootstrap();
+    await vms().waitForNodeState(NODE, 'ready');
+    await addLinuxImage(replica());
+    await getCluster()
+      .networks?.host(NODE)
+      .run('ip link add office up type bridge; ip address add 10.7.0.1/24 dev office');
+    const range = { first: '10.7.0.2', last: '10.7.0.9' };
+    await replica().mutate('networks.create', {
+      name: 'office',
+      type: 'bridge',
+      bridge: 'office',
+      cidr: '10.7.0.0/24',
+      range,
+    });
+    await runCli('security-group create closed --selector closed=yes --inbound none --outbound none');
+    const nics = [{ network: 'default' }, { network: 'office', antiSpoofing: true }];
+    await vms().task('create', { ...LINUX_GUEST, name: 'web', nics, labels: { closed: 'yes' } });
+    await guest().signIn();
+    await expect.poll(() => guest().run('ip address show eth0'), POLL).toContain('10.92.0.3');
+    const outside = getCluster().networks?.router.address ?? '';
+    await expectPing(outside, 0);
+    expect(await runCli(`network explain web ${outside} --protocol icmp`)).toMatch(/is denied.*\(closed\)/s);
+    await runCli('vm label web closed-');
+    await expectPing(outside, 1);
+    await runCli('vm label web closed=yes');
+    await expectPing(outside, 0);
+  });
+
+  it('apply to a NIC on a bridge only while its options are on', async () => {
+    await guest().run('ip link set eth1 up; for n in 2 99; do ip address add 10.7.0.$n/24 dev eth1; done');
+    await expectPing('10.7.0.1', 1);
+    await expectPing('-I 10.7.0.99 10.7.0.1', 0);
+    expect(await runCli('vm nic set web 1 --security-groups on')).not.toContain('pending changes');
+    await expectPing('10.7.0.1', 0);
+    await runCli('security-group rule add closed --outbound', 'icmp to network');
+    await expectPing('10.7.0.1', 1);
+    await runCli('vm nic set web 1 --security-groups off --anti-spoofing off');
+    await expectPing('-I 10.7.0.99 10.7.0.1', 1);
+    await vms().task('stop', { name: 'web', force: true });
+  });
+
+  it('keep VMs off a node without a network service, and report a VM that already runs there', async () => {
+    await hosts.add({ ...getCluster(), networks: null }, 'plain');
+    await vms().waitForNodeState('plain', 'ready');
+    await vms().task('create', { name: 'small', image: 'tiny', memoryBytes: 2 ** 24, node: 'plain' });
+    await runCli('vm label small closed=yes');
+    const getStatus = async () => JSON.stringify(await replica().query('cluster.status'));
+    await expect.poll(getStatus, POLL).toContain('VM_FIREWALL_NOT_ENFORCED');
+    expect(await runCli('security-group show closed')).toContain('VM small: Node plain cannot enforce');
+    await vms().task('stop', { name: 'small', force: true });
+    const reason = 'plain cannot enforce security groups';
+    await expect(replica().mutate('vms.start', { name: 'small' })).rejects.toThrow(reason);
+    await vms().task('migrate', { name: 'small', node: NODE });
+    await vms().task('start', { name: 'small' });
+    await expect(replica().mutate('vms.migrate', { name: 'small', node: 'plain' })).rejects.toThrow(reason);
+    await expect.poll(getStatus, POLL).not.toContain('VM_FIREWALL_NOT_ENFORCED');
+  });
+});
