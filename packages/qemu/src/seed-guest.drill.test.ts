@@ -96,7 +96,8 @@ describe.runIf(canRun)('real cloud-init', { timeout: 600_000 }, () => {
     await guest.boot(changeSeedState(reset, { id: 'b', sshKeys: [createKey('E')] }, edited));
     expect(parse(guest.read('etc/netplan/50-cloud-init.yaml')).network.ethernets.eth0).toMatchObject({
       mtu: 1_400,
-      nameservers: { addresses: ['192.0.2.1'], search: ['example.com'] },
+      addresses: [expect.stringMatching(/^fd.*:5054:ff:fe00:1\/64$/)],
+      nameservers: { search: ['default.internal', 'example.com'] },
     });
     expect(guest.getKeys('ada')).toEqual(['B', 'C', 'E'].map((letter) => createKey(letter)));
     expect(['ada', 'bob'].map(guest.getHash)).toEqual(['$6$own', '$6$own']);

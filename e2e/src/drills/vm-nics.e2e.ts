@@ -1,0 +1,145 @@
+/**
+ * Changes, migrates and restarts the overlay NICs of real Linux guests, while agents and network services are killed.
+ * A guest must keep its connections, and must never run without its network.
+ */
+import { statSync } from 'node:fs';
+import { afterAll, describe, expect, it } from 'vitest';
+import { addLinuxImage, hasLinuxImage, LINUX_GUEST, openGuestShell } from '../harness/linux-guests';
+import { createNodeHosts, createVmHelpers, type NodeHost } from '../harness/node-host';
+import { canRunOverlay } from '../harness/overlay-requirements';
+import { expectSuccess } from '../harness/run-command';
+import { useCluster } from '../harness/test-cluster';
+import { findNodeProcesses, hasQemu, sendQmpCommand } from '../harness/vm-processes';
+
+const POLL = { timeout: 40_000, interval: 200 };
+const FIRST = 'quorate-0';
+const SECOND = 'host-a';
+const MIGRATIONS = 20;
+const config = { node: { enabled: true, accel: 'tcg' } };
+
+describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('overlay NICs', { timeout: 300_000 }, () => {
+  const getCluster = useCluster('vm-nics', { count: 1, founders: 1, block: 172, story: true, overlay: true, config });
+  const hosts = createNodeHosts();
+  let second: NodeHost;
+  afterAll(() => hosts.close());
+
+  const replica = () => getCluster().replica(0);
+  const vms = () => createVmHelpers(replica());
+  const network = (node: string) => getCluster().networks?.host(node);
+  const guest = (name: string) => openGuestShell(getCluster().dir, name);
+  const runCli = async (line: string, ...more: string[]) =>
+    expectSuccess(line, await replica().quorate([...line.split(' '), ...more], { timeoutMs: 90_000 })).stdout;
+  const migrate = (node: string) => vms().task('migrate', { name: 'web', node, liveOnly: true });
+  const fetchPage = async (port: number) => {
+    const options = { headers: { connection: 'close' }, signal: AbortSignal.timeout(5_000) };
+    return (await fetch(`http://${replica().address.clientHost}:${port}/`, options)).text();
+  };
+  /** Lists the TAP devices in all namespaces of a node. */
+  const listTaps = async (node: string) => {
+    const script = 'for file in /proc/[0-9]*/ns/net; do nsenter --net=$file ip -oneline link || true; done';
+    return [...new Set((await network(node)?.run(script))?.match(/ qt\w+:.*? state/g))];
+  };
+
+  it('give guests their MTU, IPv6 and names, and count their traffic', async () => {
+    await getCluster().bootstrap();
+    second = await hosts.add(getCluster(), SECOND);
+    for (const node of [FIRST, SECOND]) await vms().waitForNodeState(node, 'ready');
+    await addLinuxImage(replica());
+    const rules = ['tcp:7,80 from network', 'tcp:80 from proxy'].flatMap((rule) => ['--inbound', rule]);
+    await runCli('security-group create web --selector app=web', ...rules);
+    for (const name of ['web', 'client'])
+      await vms().task('create', { ...LINUX_GUEST, name, node: FIRST, labels: { app: name } });
+    for (const name of ['web', 'client']) await guest(name).signIn();
+    await guest('web').run('start-web; (nc -ll -p 7 -e cat &)');
+    expect(await guest('client').run('cat /sys/class/net/eth0/mtu; wget -qO- web')).toBe('1370\nHello from web');
+    await expect.poll(() => guest('web').run('ping -6 -c 1 -W 2 client'), POLL).toContain('1 packets received');
+    expect(await guest('client').run('ping -4 -c 1 -W 1 web')).toContain('0 packets received');
+    await expect
+      .poll(async () => JSON.stringify(await replica().query('vms.metrics', { name: 'web' })), POLL)
+      .toMatch(/"networkSentBytes":[1-9]/);
+  });
+
+  it('get new port forwards while the VM runs', async () => {
+    await runCli('vm nic set web 0 --forward 18172:80');
+    await expect.poll(() => fetchPage(18_172), POLL).toBe('Hello from web\n');
+    await runCli('vm nic set web 0 --forward 18173:80');
+    await expect.poll(() => fetchPage(18_173), POLL).toBe('Hello from web\n');
+    await expect(fetchPage(18_172)).rejects.toThrow();
+  });
+
+  it('keep an idle connection behind a security group in a migration', async () => {
+    await guest('client').run(
+      'mkfifo /tmp/later; (nc -l -p 10 -e cat /tmp/later &); until netstat -tln | grep -q :10; do :; done',
+    );
+    await guest('web').run(
+      '(sleep 999 | nc client 10 >/tmp/pushed &); until grep -q ":000A 01" /proc/net/tcp*; do :; done',
+    );
+    await migrate(SECOND);
+    await guest('client').run('echo pushed >/tmp/later');
+    await expect.poll(() => guest('web').run('cat /tmp/pushed'), POLL).toBe('pushed');
+  });
+
+  it('work without the agent and the service, and make the node reject VMs while the service is down', async () => {
+    second.agent().signal('SIGKILL');
+    await network(SECOND)?.killService();
+    expect(await guest('client').run('wget -qO- web')).toBe('Hello from web');
+    await network(SECOND)?.startService();
+    second.start();
+    await expect.poll(() => replica().query('vms.consoleLog', { name: 'web' }), POLL).toHaveProperty('text');
+    await migrate(FIRST);
+
+    await vms().task('create', { name: 'small', image: 'tiny', memoryBytes: 2 ** 24, node: SECOND });
+    await network(SECOND)?.killService();
+    await vms().task('stop', { name: 'small' });
+    await replica().mutate('vms.start', { name: 'small' });
+    await expect
+      .poll(async () => JSON.stringify(await vms().vm('small')), POLL)
+      .toContain('network service is not running');
+    expect(findNodeProcesses(second.dir).filter(({ isVm }) => isVm)).toEqual([]);
+    await network(SECOND)?.startService();
+    await expect.poll(() => vms().vm('small'), POLL).toMatchObject({ state: 'running' });
+  });
+
+  it('are connected by the next agent if the agent dies during a start', async () => {
+    await vms().task('stop', { name: 'small' });
+    const findVm = () => findNodeProcesses(second.dir).find(({ isVm }) => isVm);
+    const started = replica().mutate('vms.start', { name: 'small' });
+    await expect.poll(findVm, { ...POLL, interval: 1 }).toBeDefined();
+    second.agent().signal('SIGKILL');
+    await Promise.all([started, second.agent().exited]);
+    second.start();
+    await expect.poll(() => sendQmpCommand(findVm()?.dir ?? ''), POLL).toBe('running');
+    expect(await listTaps(SECOND)).toEqual([expect.stringContaining('master')]);
+    await expect.poll(() => replica().query('vms.consoleLog', { name: 'small' }), POLL).toHaveProperty('text');
+    await vms().task('delete', { name: 'small', confirm: 'small' });
+    expect(await listTaps(SECOND)).toEqual([]);
+  });
+
+  it('are added to and removed from a running VM', async ({ skip }) => {
+    skip((statSync('/dev/net/tun').mode & 0o006) !== 0o006, 'an unprivileged QEMU cannot open /dev/net/tun');
+    await runCli('network create backstage --cidr 10.93.0.0/24 --mtu 1300');
+    expect(await runCli('vm nic add web backstage')).not.toContain('pending changes');
+    await guest('web').run('until ip link set eth1 up; do sleep 1; done');
+    await migrate(SECOND);
+    const lease = await guest('web').run('cat /sys/class/net/eth1/mtu; udhcpc -nqi eth1 -s /bin/true');
+    expect(lease).toMatch(/^1300.*lease of 10\.93\.0\.3/s);
+    await runCli('vm nic delete web 1');
+    await expect.poll(() => vms().vm('web'), POLL).toMatchObject({ isRestartNeeded: false });
+    expect(await listTaps(SECOND)).toHaveLength(1);
+    await migrate(FIRST);
+  });
+
+  it(`lose no connection in ${MIGRATIONS} live migrations under traffic`, async () => {
+    const count = 'i=0; until [ -e /tmp/stop ]; do echo $((i += 1)); usleep 100000; done; echo last; sleep 999';
+    await guest('client').run(`( (${count}) | tee /tmp/sent | nc web 7 >/tmp/echoed &)`);
+    for (let round = 0; round < MIGRATIONS; round += 1) await migrate(round % 2 === 0 ? SECOND : FIRST);
+    const compare = 'touch /tmp/stop; cmp /tmp/sent /tmp/echoed && tail -n 1 /tmp/echoed';
+    await expect.poll(() => guest('client').run(compare), POLL).toBe('last');
+    await expect.poll(() => listTaps(SECOND), POLL).toEqual([]);
+  });
+
+  it('work after a revert to a snapshot with memory', async () => {
+    for (const procedure of ['snapshot', 'revert']) await vms().task(procedure, { name: 'web', snapshot: 'serving' });
+    await expect.poll(() => fetchPage(18_173), POLL).toBe('Hello from web\n');
+  });
+});
