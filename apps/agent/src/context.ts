@@ -45,6 +45,8 @@ export type AgentContext = {
   ) => Promise<z.output<O>>;
   /** Returns the IP address at which other nodes reach this node, if it is known. */
   readonly getHost: () => string | undefined;
+  /** Returns true if the replicas reject this node because it was removed from the cluster. */
+  readonly isRemoved: () => boolean;
   /** Connections to other nodes. */
   readonly channels: {
     /**

@@ -104,12 +104,13 @@ export const createDialer = (
   context: Pick<AgentContext, 'clock' | 'logger' | 'signal'>,
   { membership, dispatch }: DialerOptions,
 ) => {
-  const { clock, logger, signal } = context;
+  const { logger, signal } = context;
   const links = createFeed<readonly Link[]>([]);
   const dialedUrls = new Set<string>();
   const callReplica = createReplicaCaller(context, links);
   const revokedSerials = new Set<string>();
   let newestGeneration = 0;
+  let isRemoved = false;
   const isWanted = (url: string): boolean => isListed(links.get(), url);
 
   /**
@@ -137,6 +138,7 @@ export const createDialer = (
     const stored = await membership.credentials();
     const credentials = { ...stored, endedSerials: [...revokedSerials, ...(stored.endedSerials ?? [])] };
     const { socket, generation, serial } = await connect(url, credentials).catch(async (error: unknown) => {
+      isRemoved ||= isAppError(error, 'CERTIFICATE_REVOKED');
       // Replicas before 0.4.0 do not support the generation request, so its failure is ignored.
       if (isAppError(toAppError(error).cause, 'GENERATION_FENCED'))
         await returnIfUndone(url, credentials).catch(() => undefined);
@@ -168,6 +170,7 @@ export const createDialer = (
         knownUrls: null,
         wire: openWire(socket, { isInitiator: true, serve, toConnectionError }),
       };
+      isRemoved = false;
       links.set([...links.get(), link]);
       logger.info({ url }, 'connected to a replica');
       logger.info({ url, err: (await raceAbort(link.wire.closed, signal)).cause }, 'disconnected from a replica');
@@ -177,40 +180,49 @@ export const createDialer = (
     }
   };
 
-  const keepConnected = async (url: string): Promise<void> => {
-    const backoff = createBackoff(RECONNECT_BACKOFF);
-    const failures = createFailureLog(logger, `connection to ${url}`, clock);
-    for (let failedAttempts = 0; !signal.aborted && (failedAttempts === 0 || isWanted(url)); ) {
-      const startedAtMs = clock.monotonic();
-      try {
-        await runLink(url);
-        failedAttempts = 0;
-        if (clock.monotonic() - startedAtMs > RECONNECT_BACKOFF.maxMs) backoff.reset();
-      } catch (error) {
-        failedAttempts += 1;
-        // The first few failures are normal at startup. A replica that is starting or joining reports that itself.
-        if (failedAttempts > 10 && !signal.aborted && toAppError(error).code !== 'STARTING')
-          failures.failed(error, failedAttempts - 10);
-      }
-      await clock
-        .sleep(failedAttempts < FAST_RECONNECT_ATTEMPTS ? backoff.next() : SLOW_RECONNECT_DELAY_MS, signal)
-        .catch(() => undefined);
-    }
-    dialedUrls.delete(url);
-  };
   const dial = (urls: readonly string[]): void => {
     for (const url of urls) {
       if (dialedUrls.has(url)) continue;
       dialedUrls.add(url);
-      void keepConnected(url);
+      void keepConnected(context, url, { runLink, isWanted }).then(() => dialedUrls.delete(url));
     }
   };
   return {
     callReplica,
     getLocalAddress: () => chooseLocalAddress(links.get()),
+    isRemoved: () => isRemoved && links.get().length === 0,
     dial,
     changes: (): AsyncIterable<unknown> => links.watch(signal),
   };
+};
+
+/** Reconnects to a replica until the agent stops, or the replica is unreachable and no longer wanted. */
+const keepConnected = async (
+  { clock, logger, signal }: Pick<AgentContext, 'clock' | 'logger' | 'signal'>,
+  url: string,
+  {
+    runLink,
+    isWanted,
+  }: { readonly runLink: (url: string) => Promise<void>; readonly isWanted: (url: string) => boolean },
+): Promise<void> => {
+  const backoff = createBackoff(RECONNECT_BACKOFF);
+  const failures = createFailureLog(logger, `connection to ${url}`, clock);
+  for (let failedAttempts = 0; !signal.aborted && (failedAttempts === 0 || isWanted(url)); ) {
+    const startedAtMs = clock.monotonic();
+    try {
+      await runLink(url);
+      failedAttempts = 0;
+      if (clock.monotonic() - startedAtMs > RECONNECT_BACKOFF.maxMs) backoff.reset();
+    } catch (error) {
+      failedAttempts += 1;
+      // The first few failures are normal at startup. A replica that is starting or joining reports that itself.
+      if (failedAttempts > 10 && !signal.aborted && toAppError(error).code !== 'STARTING')
+        failures.failed(error, failedAttempts - 10);
+    }
+    await clock
+      .sleep(failedAttempts < FAST_RECONNECT_ATTEMPTS ? backoff.next() : SLOW_RECONNECT_DELAY_MS, signal)
+      .catch(() => undefined);
+  }
 };
 
 /** Returns TLS options that accept the replicas of this cluster, but no removed member. */

@@ -21,7 +21,7 @@ import { createDispatcher } from './dispatcher';
 import { getForwardingFacts } from './networks/forward-ports';
 import { startServices } from './services';
 
-type BaseContext = Omit<AgentContext, 'callReplica' | 'channels' | 'getHost' | 'handle' | 'serve'>;
+type BaseContext = Omit<AgentContext, 'callReplica' | 'channels' | 'getHost' | 'handle' | 'isRemoved' | 'serve'>;
 
 /** Returns the agent's directory within a data directory. */
 export const getAgentDir = (dataDir: string): string => join(dataDir, 'node');
@@ -68,13 +68,13 @@ export const startAgent = async (
 ): Promise<(urls: readonly string[]) => void> => {
   const { clock, dir, logger, signal } = context;
   const { handle, serve, dispatch } = createDispatcher(context);
-  const { callReplica, dial, changes, getLocalAddress } = createDialer(context, { membership, dispatch });
+  const { callReplica, dial, changes, getLocalAddress, isRemoved } = createDialer(context, { membership, dispatch });
   const getHost = () => config.transfer_address || getLocalAddress();
   const channels = createChannelService({ handle, serve, dispatch }, { getHost, ports: config.transfer_ports });
   handle(nodeCalls.free, async () => ({ diskBytes: await freeBytes(dir), memoryBytes: freemem() }));
   const hostFacts = getHostFacts();
   const getServiceFacts = await startServices(
-    { ...context, handle, serve, callReplica, channels, getHost },
+    { ...context, handle, serve, callReplica, channels, getHost, isRemoved },
     config,
     proxySettings,
   );

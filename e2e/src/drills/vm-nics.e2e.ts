@@ -138,6 +138,13 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('overlay NICs', 
     await expect.poll(() => listTaps(SECOND), POLL).toEqual([]);
   });
 
+  it('leave no network on a node that was deleted', async () => {
+    const listTables = () => network(SECOND)?.run('nft list tables');
+    expect(await listTables()).toContain('quorate');
+    await runCli(`node delete ${SECOND} --yes`);
+    await expect.poll(listTables, POLL).not.toContain('quorate');
+  });
+
   it('work after a revert to a snapshot with memory', async () => {
     for (const procedure of ['snapshot', 'revert']) await vms().task(procedure, { name: 'web', snapshot: 'serving' });
     await expect.poll(() => fetchPage(18_173), POLL).toBe('Hello from web\n');

@@ -5,12 +5,14 @@ import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
 
 const LOOKUP_EVERY_MS = 20_000;
-const LOOKUP_TIMEOUT_MS = 3_000;
+/** Callers wait long only for a new name, so that a name service that is down does not delay every call. */
+const WAIT_MS = { newName: 3_000, knownName: 100 };
 const KEEP_MS = 24 * 3_600_000;
 const MAX_ADDRESSES_PER_NAME = 1_024;
 
 type Entry = {
   readonly seenAtMs: Map<string, number>;
+  readonly createdAtMs: number;
   hasAnswer: boolean;
   lookedUpAtMs: number;
   pending: Promise<void> | null;
@@ -51,15 +53,17 @@ export const createAddressHistory = (
   return async (name: string, signal: AbortSignal): Promise<string[] | null> => {
     const entry = entries.get(name) ?? {
       seenAtMs: new Map(),
+      createdAtMs: clock.monotonic(),
       hasAnswer: false,
       lookedUpAtMs: Number.NEGATIVE_INFINITY,
       pending: null,
     };
     entries.set(name, entry);
     if (clock.monotonic() - entry.lookedUpAtMs >= LOOKUP_EVERY_MS) entry.pending ??= refresh(name, entry);
+    const waitMs = clock.monotonic() - entry.createdAtMs < WAIT_MS.newName ? WAIT_MS.newName : WAIT_MS.knownName;
     // A lookup cannot be aborted. A late answer is used by the next call.
     if (entry.pending !== null)
-      await raceAbort(entry.pending, withTimeout(signal, LOOKUP_TIMEOUT_MS)).catch(() => signal.throwIfAborted());
+      await raceAbort(entry.pending, withTimeout(signal, waitMs)).catch(() => signal.throwIfAborted());
     return entry.hasAnswer ? [...entry.seenAtMs.keys()].sort() : null;
   };
 };

@@ -8,7 +8,7 @@ import { networkCalls, networkRequests } from '@quorate/core/compute/network-cal
 import { type ClusterNetworkState, ClusterNetworkStateSchema } from '@quorate/core/compute/network-state';
 import { applyPatch } from '@quorate/core/compute/state-patch';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
-import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { createMutex } from '@quorate/kit/mutex';
 import type { AgentContext } from '../context';
 
@@ -66,6 +66,11 @@ export const openClusterState = async (context: StateContext, { dir, onChange }:
   return {
     /** Returns the latest state, or null if no replica has ever sent one. */
     get: (): ClusterNetworkState | null => current,
+    /** Deletes the state of a node that has left its cluster. */
+    clear: async (): Promise<void> => {
+      current = null;
+      await withFileLock(() => removeFile(file), context.signal);
+    },
     /**
      * Waits until the state includes every change that the cluster acknowledged before the call. Call this before
      * connecting a NIC. VMs that start together share a request.

@@ -2,6 +2,7 @@
  * Sets up the host's side of NICs: their TAP devices, and their ports in the network service. Each step is recorded in
  * the VM's NIC file before it is performed, so that the next agent can complete or undo it.
  */
+import { isDeepStrictEqual } from 'node:util';
 import type { NetworkBackend } from '@quorate/core/compute/network-backend';
 import type { LocalPort } from '@quorate/core/compute/network-state';
 import type { Forward, VmNic, VmSpec } from '@quorate/core/compute/vm';
@@ -81,13 +82,9 @@ export const createNicAttachments = (deps: AttachmentDeps) => {
     /** Applies the filters, the VLAN and the rate limit of a NIC on a bridge. After a failed VLAN it has no link. */
     update: async (vm: Vm, from: SlottedNic, to: SlottedNic): Promise<void> => {
       const { tap } = plan(vm, to);
-      if (tap === null || tap.bridge === null) return;
-      if (!isFilteredOnBridge(to)) await ports.remove(vm, tap.name);
-      else {
-        await sync.requireService(vm.signal);
-        await sync.refreshState(vm.signal);
-        await ports.put(vm, [{ ...to, address: from.address }]);
-      }
+      if (tap === null) return;
+      await ports.update(vm, from, to);
+      if (tap.bridge === null) return;
       // The file differs from the run's spec after an attempt that failed.
       const earlier = [plan(vm, from).tap, nicFiles.get(vm.spec.id).taps.find(({ name }) => name === tap.name)];
       const hasChanged = (key: keyof Tap): boolean => earlier.some((entry) => entry?.[key] !== tap[key]);
@@ -123,7 +120,7 @@ const createPortOperations = ({ clock, nicFiles, taps, sync }: AttachmentDeps) =
       hint: 'Check that the cluster has quorum and that its replicas run Quorate 0.4.0 or newer, then retry.',
     });
   };
-  return {
+  const operations = {
     /** Adds or replaces the ports of these NICs, and resolves when the service enforces them. */
     put: async (vm: Vm, nics: readonly SlottedNic[]): Promise<void> => {
       // A 0.3.2 replica rejects the request for the current state, which an upgraded replica then sends a little later.
@@ -138,7 +135,20 @@ const createPortOperations = ({ clock, nicFiles, taps, sync }: AttachmentDeps) =
       nicFiles.update(spec.id, { ports: ports.filter((port) => port.tap !== tap) });
       await sync.tryApply();
     },
+    /** Applies changed filters, and undoes a change that failed. An unchanged NIC does not need the service. */
+    update: async (vm: Vm, from: SlottedNic, to: SlottedNic): Promise<void> => {
+      const tap = taps.tapName(vm.spec.id, to.slot);
+      if (!isOnOverlay(vm, to) && !isFilteredOnBridge(to)) return operations.remove(vm, tap);
+      const nic = { ...to, address: from.address, forwards: from.forwards };
+      const recorded = nicFiles.get(vm.spec.id).ports.find((port) => port.tap === tap);
+      const fields = ['forwards', 'securityGroups', 'antiSpoofing'] as const;
+      if (fields.every((key) => [from, recorded].every((entry) => isDeepStrictEqual(entry?.[key], nic[key])))) return;
+      await sync.requireService(vm.signal);
+      await sync.refreshState(vm.signal);
+      await operations.put(vm, [nic]);
+    },
   };
+  return operations;
 };
 
 const requireNoSecurityGroup = (sync: ServiceSync, { spec }: Vm, { mac, network }: VmNic): void => {

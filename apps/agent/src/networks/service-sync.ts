@@ -12,7 +12,7 @@ import type { AgentContext } from '../context';
 import { openClusterState } from './cluster-state';
 import { openFilter } from './filter';
 
-export type SyncContext = Pick<AgentContext, 'callReplica' | 'clock' | 'handle' | 'logger' | 'signal'>;
+export type SyncContext = Pick<AgentContext, 'callReplica' | 'clock' | 'handle' | 'isRemoved' | 'logger' | 'signal'>;
 type SyncOptions = {
   readonly dir: string;
   readonly config: Pick<Config['node'], 'forward_address' | 'forward_ports' | 'network'>;
@@ -50,6 +50,9 @@ export const startServiceSync = async (context: SyncContext, { dir, config, sock
     unsent = null;
     if (socketPath === null) return [];
     const rules = await filter.read(signal);
+    // A removed node closes its published ports and deletes its networks when its last VM has stopped.
+    const stored = state.get();
+    if (context.isRemoved() && stored !== null && listPorts(stored.overlays).length === 0) await state.clear();
     const cluster = state.get();
     const ports = listPorts(cluster?.overlays ?? []);
     // The service keeps its last state, so a corrupt file neither disconnects guests nor removes their rules.
@@ -117,7 +120,7 @@ const toConnectError = (reason: string | undefined): AppError =>
   });
 
 const monitorService = ({ clock, signal }: SyncContext, socketPath: string | null) => {
-  let status: ServiceStatus | null = null;
+  let lastStatus: ServiceStatus | null = null;
   const requireClient = (): NetworkClient => {
     if (socketPath !== null) return createNetworkClient(socketPath);
     throw new AppError('NODE_UNSCHEDULABLE', {
@@ -127,14 +130,16 @@ const monitorService = ({ clock, signal }: SyncContext, socketPath: string | nul
   };
   const call: NetworkClient['call'] = async (name, input, callSignal) => requireClient().call(name, input, callSignal);
   const readStatus = async (): Promise<ServiceStatus | null> => {
-    status = await call('status', null, withTimeout(signal, SHORT_TIMEOUT_MS)).catch(() => null);
+    const status = await call('status', null, withTimeout(signal, SHORT_TIMEOUT_MS)).catch(() => null);
+    lastStatus = status ?? lastStatus;
     return status;
   };
   return {
     call,
     /** Returns the service's status, or null if there is no service that responds. */
     readStatus,
-    getLastStatus: () => status,
+    /** Returns the last response, so that a restart of the service does not change the node's capabilities. */
+    getLastStatus: () => lastStatus,
     /** Waits briefly for the service. Throws `NODE_UNSCHEDULABLE` if it does not respond or lacks a requirement. */
     requireService: async (callSignal: AbortSignal): Promise<void> => {
       requireClient();

@@ -72,6 +72,7 @@ export const linkInMemory = ({
     serve,
     callReplica,
     getHost: () => '127.0.0.1',
+    isRemoved: () => false,
     channels: createChannelService({ handle, serve, dispatch }, { getHost: () => '127.0.0.1', ports: transferPorts }),
   };
   return {
