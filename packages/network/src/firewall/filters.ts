@@ -6,6 +6,7 @@ import type { Host } from '../host';
 import type { Namespace } from '../layout';
 import type { DesiredState, Failure } from '../protocol';
 import { withRestrictedPorts } from '../proxy/host-ports';
+import { detectConnectionLimit } from './connection-limit';
 import { createRuleset, type Ruleset } from './ruleset';
 import type { Table } from './syntax';
 import {
@@ -28,13 +29,13 @@ type Plan = {
   readonly groups?: readonly ResolvedGroup[];
 };
 
-const planFilters = (state: DesiredState, tracking: Tracking): Plan[] => {
+const planFilters = (state: DesiredState, tracking: Tracking, connectionLimit: number | null): Plan[] => {
   const filter = compileFilter(withRestrictedPorts(state), state.outboundRules);
   const groups = state.cluster?.bridgeGroups ?? [];
   const bridged = state.ports.filter(({ vni }) => vni === null);
   return [
     { namespace: 'host', tables: renderHostBridgeTables(groups, { ports: bridged, tracking }), ports: bridged, groups },
-    { namespace: 'transit', tables: renderTransitTables() },
+    { namespace: 'transit', tables: renderTransitTables(connectionLimit) },
     ...(state.cluster?.overlays ?? []).flatMap((overlay): Plan[] => {
       const ports = state.ports.filter(({ vni }) => vni === overlay.vni);
       const tables = renderNetworkTables(overlay, filter, { ports, tracking });
@@ -78,6 +79,7 @@ export const createFilters = (host: Host) => {
   const rulesets = new Map<Namespace, { readonly pid: number; readonly ruleset: Ruleset }>();
   const addressOwners = new Map<string, string>();
   let tracking: Tracking = null;
+  let connectionLimit: number | null = null;
   /** An administrator can load a module at any time, so a negative result is not kept. */
   const getTracking = async (): Promise<Tracking> => {
     tracking ??= await detectTracking((command, input) => host.run('host', command, input));
@@ -121,7 +123,9 @@ export const createFilters = (host: Host) => {
       const existing = new Set<Namespace>(['host', ...host.listNamespaces()]);
       for (const namespace of rulesets.keys()) if (!existing.has(namespace)) rulesets.delete(namespace);
       const failures: Failure[] = [];
-      for (const plan of planFilters(state, await getTracking()))
+      if (existing.has('transit'))
+        connectionLimit ??= await detectConnectionLimit((command, input) => host.run('transit', command, input));
+      for (const plan of planFilters(state, await getTracking(), connectionLimit))
         if (existing.has(plan.namespace)) failures.push(...(await applyPlan(plan, isRepair)));
       for (const overlay of state.cluster?.overlays ?? []) await deleteStaleConnections(host, overlay, addressOwners);
       return failures;

@@ -4,6 +4,7 @@ import type { GuestFilter } from '@quorate/core/compute/network-rules';
 import type { LocalPort, Overlay, ResolvedGroup } from '@quorate/core/compute/network-state';
 import { DEVICES, GATEWAY_MAC, VXLAN_PORT } from '../layout';
 import { BRIDGE_CONTROL_FRAMES, renderAntiSpoofing } from './anti-spoofing';
+import { renderConnectionLimit } from './connection-limit';
 import { renderEgress } from './egress';
 import { renderGroups } from './groups';
 import { type Chain, filterHook, matchAny, quoteTap, type Table } from './syntax';
@@ -123,18 +124,18 @@ export const renderNetworkTables = (
 };
 
 /** Returns the tables for the transit namespace, which routes only between a network and the host. */
-export const renderTransitTables = (): Table[] => {
+export const renderTransitTables = (connectionLimit: number | null): Table[] => {
   const { tunnel, networkPrefix, uplink } = DEVICES;
-  return [
-    renderRouter({
-      input: [`iifname "${tunnel}" udp dport ${VXLAN_PORT} accept`, `iifname "${tunnel}" meta l4proto icmp accept`],
-      forward: [
-        ACCEPT_UDP_FORWARDS,
-        `iifname "${networkPrefix}*" oifname "${uplink}" accept`,
-        `iifname "${uplink}" ${ACCEPT_REPLIES}`,
-      ],
-    }),
-  ];
+  const router = renderRouter({
+    input: [`iifname "${tunnel}" udp dport ${VXLAN_PORT} accept`, `iifname "${tunnel}" meta l4proto icmp accept`],
+    forward: [
+      ACCEPT_UDP_FORWARDS,
+      `iifname "${networkPrefix}*" oifname "${uplink}" accept`,
+      `iifname "${uplink}" ${ACCEPT_REPLIES}`,
+    ],
+  });
+  const limitChains = connectionLimit === null ? [] : renderConnectionLimit(uplink, connectionLimit);
+  return [{ ...router, chains: [...router.chains, ...limitChains] }];
 };
 
 /** Returns the tables for a proxy namespace, in which guests can reach only the load balancers. */
