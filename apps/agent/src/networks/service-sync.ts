@@ -81,7 +81,11 @@ export const startServiceSync = async (context: SyncContext, { dir, config, sock
     run: () => apply().finally(service.readStatus),
   });
   context.handle(networkCalls.filter, async (update, call) => {
-    await filter.update(update, call.signal).finally(tryApply);
+    try {
+      await filter.update(update, call.signal);
+    } finally {
+      await tryApply();
+    }
     return {};
   });
   // The first heartbeat must have the node's capabilities.
