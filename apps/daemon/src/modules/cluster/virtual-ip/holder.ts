@@ -9,6 +9,7 @@ import { withTimeout } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import type { EtcdLock, Fence } from '../../../platform/store/lock';
+import { createPreference } from './preference';
 import type { VirtualIpStore } from './store';
 
 export type HolderDeps = {
@@ -18,6 +19,8 @@ export type HolderDeps = {
   readonly clock: Pick<Clock, 'monotonic'>;
   /** Returns whether this replica may hold the virtual IP. */
   readonly isEligible: () => boolean;
+  /** Returns the eligible replicas that are preferred over this replica. */
+  readonly listPreferredPeers: () => readonly string[];
   /** Resolves when this replica may try to acquire a free virtual IP. The leader uses it to let others go first. */
   readonly waitBeforeAcquire?: (signal: AbortSignal) => Promise<void>;
   readonly onAcquired: () => void;
@@ -39,10 +42,12 @@ export const createVirtualIpHolder = ({
   driver,
   clock,
   isEligible,
+  listPreferredPeers,
   waitBeforeAcquire,
   onAcquired,
   closeConnections,
 }: HolderDeps) => {
+  const preference = createPreference(clock, listPreferredPeers);
   let ownership: {
     readonly lock: EtcdLock & { readonly fence: Fence };
     readonly claim: string;
@@ -85,7 +90,7 @@ export const createVirtualIpHolder = ({
     // assigned here, so the lease can be revoked.
     if (found?.name === name) await store.revokeLease(found, withTimeout(signal, ETCD_TIMEOUT_MS));
     if (problem !== null && clock.monotonic() - problem.atMs < FAILURE_COOLDOWN_MS) return;
-    const isFree = (found === null || found.name === name) && isEligible();
+    const isFree = preference.mayAcquire(found === null || found.name === name) && isEligible();
     if (isFree) await waitBeforeAcquire?.(signal);
     // Also arm the driver once while another replica holds the address, to detect a problem on this host before a
     // failover.
@@ -131,7 +136,7 @@ export const createVirtualIpHolder = ({
      */
     tick: async (signal: AbortSignal): Promise<void> => {
       try {
-        if (ownership !== null && !isEligible()) await releaseGracefully();
+        if (ownership !== null && (preference.shouldRelease() || !isEligible())) await releaseGracefully();
         // The kernel has removed an expired address by now, but a script has not.
         if (ownership === null || (assignedUntilMs !== null && clock.monotonic() >= assignedUntilMs))
           await removeAddress();

@@ -74,7 +74,8 @@ export const createVirtualIpService = (context: VirtualIpContext) => {
       store,
       driver,
       clock: context.clock,
-      isEligible: () => isEligible(context, preferredHolders),
+      isEligible: () => isEligible(context),
+      listPreferredPeers: () => listPreferredPeers(context, preferredHolders),
       waitBeforeAcquire,
       onAcquired,
       closeConnections: () => drainAndClose(connections),
@@ -88,7 +89,7 @@ export const createVirtualIpService = (context: VirtualIpContext) => {
 
   return {
     isActive,
-    /** Reserves the virtual IP for these replicas while at least one of them is eligible. */
+    /** Prefers these replicas as holders. Another replica acquires the virtual IP if none of them does. */
     preferHolders: (replicas: readonly string[]): void => {
       preferredHolders = replicas;
     },
@@ -187,10 +188,10 @@ const drainAndClose = async (connections: ReadonlySet<Socket>): Promise<void> =>
 };
 
 /**
- * Returns whether this replica may hold the virtual IP. A witness never does, and a replica in maintenance mode does
- * only if no other replica can. A suspended cluster must not take the original cluster's address.
+ * Returns the replicas that may hold the virtual IP. A witness never does, and a replica in maintenance mode does only
+ * if no other replica can.
  */
-const isEligible = ({ gate, observer }: VirtualIpContext, preferredHolders: readonly string[]): boolean => {
+const listEligible = ({ observer }: VirtualIpContext) => {
   const candidates = observer.feed
     .get()
     .members.filter(
@@ -198,9 +199,16 @@ const isEligible = ({ gate, observer }: VirtualIpContext, preferredHolders: read
         role === 'voter' && (isSelf || isUp({ phase })) && leadership !== 'never',
     );
   const inService = candidates.filter(({ maintenance }) => maintenance === null);
-  const preferred = inService.filter(({ name }) => preferredHolders.includes(name));
-  const eligible = [preferred, inService].find((group) => group.length > 0) ?? candidates;
-  return gate.isOpen() && eligible.some(({ isSelf }) => isSelf);
+  return inService.length > 0 ? inService : candidates;
+};
+
+/** A suspended cluster must not take the original cluster's address. */
+const isEligible = (context: VirtualIpContext): boolean =>
+  context.gate.isOpen() && listEligible(context).some(({ isSelf }) => isSelf);
+
+const listPreferredPeers = (context: VirtualIpContext, preferredHolders: readonly string[]): string[] => {
+  const preferred = listEligible(context).filter(({ name }) => preferredHolders.includes(name));
+  return preferred.some(({ isSelf }) => isSelf) ? [] : preferred.map(({ name }) => name);
 };
 
 /**
