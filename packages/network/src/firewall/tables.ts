@@ -4,6 +4,7 @@ import type { GuestFilter } from '@quorate/core/compute/network-rules';
 import type { LocalPort, Overlay, ResolvedGroup } from '@quorate/core/compute/network-state';
 import { DEVICES, GATEWAY_MAC, VXLAN_PORT } from '../layout';
 import { BRIDGE_CONTROL_FRAMES, renderAntiSpoofing } from './anti-spoofing';
+import { renderBalancerArp } from './balancer-arp';
 import { renderConnectionLimit } from './connection-limit';
 import { renderEgress } from './egress';
 import { renderGroups } from './groups';
@@ -73,6 +74,7 @@ export const renderNetworkTables = (
   ];
   const bridgeChains: Chain[] = [
     ...renderAntiSpoofing(ports, ipv6Cidr),
+    renderBalancerArp(overlay.balancers),
     {
       name: 'from_port',
       hook: ANTI_SPOOFING_HOOK,

@@ -131,12 +131,26 @@ describe('load balancers', { tags: ['extended'], timeout: 90_000 }, () => {
   });
 
   it('are not announced by a former owner that still has its first state', async () => {
-    await request(a, ADDRESS, 80);
+    await request(b, ADDRESS, 80);
     const outdated = structuredClone(network.host(2).state);
     Object.assign(outdated.cluster?.overlays[0]?.balancers[0] ?? {}, { ownerIndex: 2 });
     await network.host(2).call('apply', outdated);
-    await a.sh(`ping -c 1 ${b.address}`);
-    expect(await a.sh(`ip neighbour show ${ADDRESS}`)).toContain(getProxyMac(1));
+    await b.sh(`ping -c 1 ${a.address}`);
+    expect(await b.sh(`ip neighbour show ${ADDRESS}`)).toContain(getProxyMac(1));
+  });
+
+  it('are not resolved to a former owner that still responds to ARP', async () => {
+    const outdated = structuredClone(network.host(2).state);
+    Object.assign(outdated.cluster?.overlays[0]?.balancers[0] ?? {}, { ownerIndex: 2 });
+    await network.host(2).call('apply', outdated);
+    const resolve = () =>
+      a.sh(`ip neighbour flush to ${ADDRESS}; ping -c 1 -W 1 ${ADDRESS} || true; ip neighbour show ${ADDRESS}`);
+    // The owner is silenced, because its response would otherwise arrive first.
+    const setArpIgnore = (mode: number) =>
+      network.host(1).shIn('proxy-1', `sh -c "echo ${mode} >/proc/sys/net/ipv4/conf/all/arp_ignore"`);
+    await setArpIgnore(8);
+    expect(await resolve().finally(() => setArpIgnore(0))).not.toContain('lladdr');
+    await expect.poll(resolve, POLL).toContain(getProxyMac(1));
   });
 
   it('announce their address from the new owner', async () => {
