@@ -47,7 +47,7 @@ export const networkMessages = {
   NETWORK_SERVICE_FAILED: (nodes) => ({
     severity: 'warning',
     title: `The network configuration is not applied on ${nameNodes(nodes)}.`,
-    why: 'The network service is down or failed to apply a change. The previous configuration stays in effect, so VMs may fail to start and changed rules may not be enforced.',
+    why: 'The network service is down, failed to apply a change, or did not receive the change from a replica. The previous configuration stays in effect, so VMs may fail to start and changed rules may not be enforced.',
     evidence: describeReasons(nodes),
     remedy:
       'On the node, run "systemctl status quorate-network" and "journalctl -u quorate-network", and fix the cause. If the unit is not installed, run "sudo quorated node enable". The node retries automatically.',

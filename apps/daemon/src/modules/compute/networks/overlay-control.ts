@@ -26,9 +26,10 @@ export const startOverlayControl = (context: StateUpdatesContext, { links, publi
   const nodes = createNodesStore(etcd, resources);
   const vms = createVmsStore(resources);
   const reports = startNetworkReports(context, links);
-  startStateUpdates(context, links, reports);
+  const { getSendError } = startStateUpdates(context, links, reports);
   const withReport = (node: NodeRecord): ReportingNode => ({
     ...node,
+    sendError: getSendError(node.name),
     report: node.isAlive ? reports.get(node.name) : undefined,
   });
   const listNodes = (): ReportingNode[] => nodes.cache.all().map(({ value }) => withReport(value));

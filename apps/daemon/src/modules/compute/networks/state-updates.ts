@@ -6,6 +6,7 @@ import { networkCalls, networkRequests } from '@quorate/core/compute/network-cal
 import type { NetworkReport } from '@quorate/core/compute/network-report';
 import type { ClusterNetworkState } from '@quorate/core/compute/network-state';
 import { createDiffer } from '@quorate/core/compute/state-patch';
+import { errorChain } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
 import { coalesce } from '@quorate/kit/coalesce';
@@ -30,13 +31,15 @@ type GetState = (node: string) => ClusterNetworkState | null;
 const BATCH_MS = 200;
 const SEND_TIMEOUT_MS = 15_000;
 const RETRY_MS = 2_000;
+/** A single failure is normal when a node restarts. */
+const FAILURES_BEFORE_WARNING = 3;
 /** The interval when nothing changes. Every change wakes the loop. */
 const IDLE_MS = 3_600_000;
 /** etcd limits the number of comparisons in a transaction. */
 const NODES_PER_TRANSACTION = 60;
 
 /** Starts the updates. They read nothing until a node has reported. */
-export const startStateUpdates = (context: StateUpdatesContext, links: Links, reports: NetworkReports): void => {
+export const startStateUpdates = (context: StateUpdatesContext, links: Links, reports: NetworkReports) => {
   const { etcd, generation, logger, signal } = context;
   const wake = coalesce(() => loop.wake(), { everyMs: BATCH_MS, signal });
   const cache = createStateCache(context, wake);
@@ -105,15 +108,17 @@ export const startStateUpdates = (context: StateUpdatesContext, links: Links, re
     await sender.sendNow(caller.node);
     return {};
   });
+  return { getSendError: sender.getError };
 };
 
 /** Creates the functions that send patches. A slow node does not delay the others, and a failed update is retried. */
-const createStateSender = (context: StateUpdatesContext, links: Links, getState: GetState) => {
+export const createStateSender = (context: StateUpdatesContext, links: Links, getState: GetState) => {
   const { logger, signal } = context;
   const diff = createDiffer();
   const sent = new Map<string, ClusterNetworkState>();
   const locks = new Map<string, ReturnType<typeof createMutex>>();
   const needsRevision = new Set<string>();
+  const failures = new Map<string, { readonly count: number; readonly reason: string }>();
 
   const sendPatch = async (node: string): Promise<void> => {
     const state = getState(node);
@@ -140,16 +145,25 @@ const createStateSender = (context: StateUpdatesContext, links: Links, getState:
   };
   const reconcile = (node: string): Promise<number | undefined> =>
     send(node).then(
-      () => undefined,
+      () => void failures.delete(node),
       (err: unknown) => {
-        logger.debug({ node, err }, 'failed to send the network state to a node');
-        return links.connectedNodes().includes(node) ? RETRY_MS : undefined;
+        if (!links.connectedNodes().includes(node)) return void failures.delete(node);
+        const count = (failures.get(node)?.count ?? 0) + 1;
+        failures.set(node, { count, reason: errorChain(err).join(': ') });
+        const level = count === FAILURES_BEFORE_WARNING ? 'warn' : 'debug';
+        logger[level]({ node, err }, 'failed to send the network state to a node; retrying');
+        return RETRY_MS;
       },
     );
   const request = startReconciler(context, { name: 'network-state', concurrency: 64, reconcile });
   links.onConnected((node) => void sent.delete(node));
 
   return {
+    /** Returns why the updates of a connected node keep failing, or undefined. */
+    getError: (node: string): string | undefined => {
+      const { count = 0, reason } = failures.get(node) ?? {};
+      return count >= FAILURES_BEFORE_WARNING ? reason : undefined;
+    },
     hasSent: (node: string): boolean => sent.has(node),
     sendIfChanged: request,
     /**

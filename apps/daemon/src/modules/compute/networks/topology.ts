@@ -9,6 +9,8 @@ import type { NodeRecord } from '../nodes/store';
 /** A node with its latest network report. A node that is not alive has no report. */
 export type ReportingNode = Pick<NodeRecord, 'name' | 'isAlive' | 'overlay'> & {
   readonly report: NetworkReport | undefined;
+  /** Why this replica repeatedly fails to send the node its network state. */
+  readonly sendError?: string | undefined;
 };
 type TopologyInput = {
   readonly nodes: readonly ReportingNode[];
@@ -24,9 +26,11 @@ export const formatEndpoint = ({ host, port }: Peer['endpoint']): string =>
   `${isIpv6(host) ? `[${host}]` : host}:${port}`;
 
 /** Describes why a node's network service does not enforce the whole desired state. */
-export const listServiceFailures = ({ report, overlay }: ReportingNode): string[] => {
+export const listServiceFailures = ({ report, overlay, sendError }: ReportingNode): string[] => {
   if (report === undefined) return [];
   if (report.serviceError !== null) return [report.serviceError];
+  if (sendError !== undefined)
+    return [`failed to send the network state to the node: ${sendError}`, ...report.failures];
   const isRegistered = report.identity === null || report.identity.publicKey === overlay?.identity?.publicKey;
   return isRegistered
     ? report.failures
