@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { text } from 'node:stream/consumers';
+import { errorChain } from '@quorate/core/errors/app-error';
 import { systemClock } from '@quorate/kit/clock';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createGuestDialer } from './dial';
@@ -36,5 +37,12 @@ describe('a tunnel to a guest on a bridge', () => {
     ['of the node', { assigned: ADDRESS, route: { type: 'local' } }],
   ] as const)('rejects an address %s', async ([, options]) => {
     await expect(dial(options)).rejects.toMatchObject({ code: 'VM_UNREACHABLE' });
+  });
+
+  it('reports the cause of a failure once', async () => {
+    expect(await dial({ assigned: ADDRESS, route: { type: 'local' } }).catch(errorChain)).toEqual([
+      expect.stringMatching(/^cannot connect to port \d+ of VM web$/),
+      `${ADDRESS} is an address of the node`,
+    ]);
   });
 });

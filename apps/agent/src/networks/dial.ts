@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, isIPv4, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { MAX_GUEST_ADDRESSES_PER_NIC } from '@quorate/core/compute/guest-addresses';
-import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
 import { z } from 'zod';
@@ -57,9 +57,9 @@ export const createGuestDialer =
     } catch (cause) {
       signal.throwIfAborted();
       if (isAppError(cause, 'DAEMON_UNREACHABLE'))
-        throw new AppError('VM_UNREACHABLE', { message: cause.message, hint: cause.hint, cause });
+        throw new AppError('VM_UNREACHABLE', { message: `cannot connect to VM ${name}`, hint: cause.hint, cause });
       throw new AppError('VM_UNREACHABLE', {
-        message: `cannot connect to port ${port} of VM ${name}: ${errorChain(cause).at(-1)}`,
+        message: `cannot connect to port ${port} of VM ${name}`,
         hint: `Check that the guest has booted and listens on the port. To check its security groups, run "quorate network explain @proxy ${name}:${port}".`,
         cause,
       });
