@@ -118,6 +118,20 @@ const checkBackends = (query: Query, { name, network, backends }: Balancer): Exp
   return [decisive];
 };
 
+/** Nodes protect a published port that has allowed sources like a management port, on all addresses of the cluster. */
+const checkNetworkRules = ({ filter, balancers, port }: Query, network: string, address: string) => {
+  const destination = { network, address, port };
+  const verdict = checkDestination(filter, destination);
+  const balancer = balancers.find(({ published }) => published?.port === port && published.allowedSources.length > 0);
+  if (!verdict.isAllowed || balancer === undefined) return verdict;
+  const blocked = filter.blocked
+    .filter(({ service }) => service === 'cluster')
+    .map((entry) => ({ ...entry, ports: [port] }));
+  if (checkDestination({ ...filter, blocked }, destination).isAllowed) return verdict;
+  const message = `Guests cannot use the published port of load balancer ${balancer.name}, because it has allowed sources.`;
+  return { isAllowed: false, message, rule: null };
+};
+
 const explainEgress = (query: Query, source: Port, address: string): ExplainStep[] => {
   const { network } = source.nic;
   const outbound = checkGroups(query, 'outbound', { ...source, peer: address });
@@ -130,7 +144,7 @@ const explainEgress = (query: Query, source: Port, address: string): ExplainStep
   if ([network.cidr, getIpv6Cidr(network)].some((cidr) => cidrContains(cidr, address)))
     return noRoute(`No VM or load balancer in network ${network.name} has the address ${address}.`);
   if (isIpv6(address)) return noRoute('IPv6 traffic cannot leave an overlay network.');
-  const verdict = checkDestination(query.filter, { network: network.name, address, port: query.port });
+  const verdict = checkNetworkRules(query, network.name, address);
   return [outbound, { stage: 'network-rules', groups: [], ...verdict }];
 };
 

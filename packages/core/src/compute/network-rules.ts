@@ -34,7 +34,11 @@ export type FilterRule = Destination & { readonly isAllowed: boolean };
 
 /** What a node enforces. The rules of a network are sorted so that the first match decides. */
 export type GuestFilter = {
-  readonly blocked: readonly { readonly ports: readonly number[]; readonly ranges: readonly AddressRange[] }[];
+  readonly blocked: readonly {
+    readonly service: string;
+    readonly ports: readonly number[];
+    readonly ranges: readonly AddressRange[];
+  }[];
   readonly networks: readonly { readonly network: string; readonly rules: readonly FilterRule[] }[];
 };
 

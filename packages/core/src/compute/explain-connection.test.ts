@@ -1,0 +1,24 @@
+import { expect, it } from 'vitest';
+import { explainConnection } from './explain-connection';
+import { DEFAULT_NETWORK } from './network';
+import { compileFilter } from './network-rules';
+
+const NODE = '192.0.2.1';
+
+it.each([
+  { to: NODE, allowedSources: ['192.0.2.0/24'], allow: [], isAllowed: false },
+  { to: NODE, allowedSources: [], allow: [], isAllowed: true },
+  { to: NODE, allowedSources: ['192.0.2.0/24'], allow: [`${NODE}:30080`], isAllowed: true },
+  { to: '192.0.2.9', allowedSources: ['192.0.2.0/24'], allow: [], isAllowed: true },
+])('explains a connection from a guest to a published port: %j', ({ to, allowedSources, allow, isAllowed }) => {
+  const network = DEFAULT_NETWORK.name;
+  const nics = [{ network: DEFAULT_NETWORK, mac: '52:54:00:00:00:01', address: '10.92.0.10', forwards: [] }];
+  const published = { port: 30_080, allowedSources };
+  const cluster = {
+    vms: [{ name: 'web', project: 'default', labels: {}, warning: null, nics }],
+    groups: [],
+    balancers: [{ name: 'shop', network, address: '10.92.0.100', port: 80, backends: [], published }],
+    filter: compileFilter([{ service: 'cluster', hosts: [NODE], ports: [2_379] }], [{ network, allow, deny: [] }]),
+  };
+  expect(explainConnection({ from: 'web', to, protocol: 'tcp', port: 30_080 }, cluster).isAllowed).toBe(isAllowed);
+});
