@@ -156,7 +156,8 @@ describe('load balancers', { tags: ['extended'], timeout: 90_000 }, () => {
   it('announce their address from the new owner', async () => {
     await request(a, ADDRESS, 80);
     balancer.ownerIndex = 2;
-    Object.assign(network.host(2).state.cluster ?? {}, { revision: '2' });
+    // Both hosts get the new revision, so that host 1 also announces the address when it becomes the owner again.
+    for (const index of [1, 2]) Object.assign(network.host(index).state.cluster ?? {}, { revision: '2' });
     await network.apply();
     await expect.poll(() => a.sh(`ip neighbour show ${ADDRESS}`), POLL).toContain(getProxyMac(2));
     expect(await request(a, ADDRESS, 80)).not.toBe('');
