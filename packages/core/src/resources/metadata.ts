@@ -1,7 +1,7 @@
 /** The parts that all resources share: `metadata`, and the conditions in their `status`. */
 import { z } from 'zod';
 
-/** The project of every resource, until projects can be created. */
+/** The project that always exists. A resource belongs to it unless the user selects another project. */
 export const DEFAULT_PROJECT = 'default';
 export const MAX_LABELS = 64;
 
