@@ -84,6 +84,7 @@ export const startServices = async (
   const getQemuCapabilities = watchQemuCapabilities(qemu);
   return () => ({
     capabilities: [
+      'projects',
       ...getQemuCapabilities(),
       ...networks.getCapabilities(),
       ...listFirmwareCapabilities(listUefiFirmware(), context.searchPath),

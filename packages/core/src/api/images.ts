@@ -1,18 +1,20 @@
 /** API schemas for images, which are disk templates or ISO files for VMs. */
 
 import { z } from 'zod';
-import { ComputeNameSchema } from '../compute/vm';
+import { ComputeNameSchema, FullNameSchema } from '../compute/vm';
 import { LABEL_FIELDS } from '../resources/metadata';
+import { PROJECT_PATTERN } from '../resources/names';
 import { FileNameSchema, Sha256Schema } from './files';
 import { JobIdSchema } from './jobs';
 
 /** The name of the built-in test image, whose guest consists of a single boot sector. */
 export const TINY_IMAGE = 'tiny';
 
+/** The name of an image: `NAME` or `NAME@PROJECT`. */
 export const ImageNameSchema = z
   .string()
   .regex(
-    /^[a-z0-9][a-z0-9._-]{0,63}$/,
+    new RegExp(`^[a-z0-9][a-z0-9._-]{0,63}(@${PROJECT_PATTERN})?$`),
     'must be 1 to 64 lowercase letters, digits, ".", "_" or "-", starting with a letter or digit',
   );
 /** The formats in which images are stored. */
@@ -91,7 +93,7 @@ export const AddImageInputSchema = NamedImageSchema.extend({
     .max(2_048)
     .optional()
     .meta({ secret: true, description: 'URL to download the image from. Use one of `url`, `file` and `vm`.' }),
-  vm: ComputeNameSchema.optional().describe('Name of a stopped VM to save as an image.'),
+  vm: FullNameSchema.optional().describe('Name of a stopped VM to save as an image.'),
   disk: z.number().int().min(0).optional().describe('Slot of the disk of `vm`. Required if it has several.'),
   node: z.string().max(64).optional().describe('Preferred node for the import. Default: any ready node.'),
   pool: ComputeNameSchema.optional().describe('Storage pool that gets the first copy. Default: `local`.'),
@@ -118,7 +120,7 @@ export type CopyImageInput = z.output<typeof CopyImageInputSchema>;
 export const DeleteImageInputSchema = NamedImageSchema.extend({
   confirm: z
     .string()
-    .max(64)
+    .max(128)
     .optional()
     .describe('The image name, as confirmation. Copies of the image are deleted from all storage pools.'),
 });

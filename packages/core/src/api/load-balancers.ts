@@ -1,7 +1,7 @@
 /** API schemas for load balancers, shared by the daemon, the CLI and the dashboard. */
 import { z } from 'zod';
 import { BackendHealthSchema, LoadBalancerSpecSchema } from '../compute/load-balancer';
-import { ComputeNameSchema } from '../compute/vm';
+import { FullNameSchema } from '../compute/vm';
 import { DescriptionSchema, LABEL_FIELDS, LabelsSchema } from '../resources/metadata';
 
 export const LoadBalancerSchema = z.object({
@@ -39,7 +39,7 @@ export const LoadBalancerSchema = z.object({
 export type LoadBalancer = z.infer<typeof LoadBalancerSchema>;
 
 export const ListLoadBalancersOutputSchema = z.object({ loadBalancers: z.array(LoadBalancerSchema) });
-export const NamedLoadBalancerSchema = z.object({ name: ComputeNameSchema });
+export const NamedLoadBalancerSchema = z.object({ name: FullNameSchema });
 
 export const CreateLoadBalancerInputSchema = NamedLoadBalancerSchema.extend({
   spec: LoadBalancerSpecSchema,

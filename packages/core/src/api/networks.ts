@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { NetworkModeSchema, ProbeSchema } from '../compute/network-report';
 import { NetworkRulesSchema, NO_RULES } from '../compute/network-rules';
-import { ComputeNameSchema, ForwardSchema, MtuSchema, NetworkConfigSchema, VlanSchema } from '../compute/vm';
+import { ForwardSchema, FullNameSchema, MtuSchema, NetworkConfigSchema, VlanSchema } from '../compute/vm';
 import { LABEL_FIELDS } from '../resources/metadata';
 
 const TypeSchema = z.enum(['overlay', 'bridge']);
@@ -100,7 +100,7 @@ export type NetworkTopology = z.infer<typeof NetworkTopologySchema>;
 export const ListNetworksOutputSchema = z.object({ networks: z.array(NetworkSchema) });
 export type ListNetworksOutput = z.infer<typeof ListNetworksOutputSchema>;
 
-export const NamedNetworkSchema = z.object({ name: ComputeNameSchema });
+export const NamedNetworkSchema = z.object({ name: FullNameSchema });
 
 export const SetNetworkRulesInputSchema = NamedNetworkSchema.extend(NetworkRulesSchema.shape);
 export type SetNetworkRulesInput = z.output<typeof SetNetworkRulesInputSchema>;

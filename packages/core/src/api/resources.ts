@@ -86,7 +86,9 @@ export const filterBySelector = <Row extends { readonly labels: Labels }>(
   return rows.filter(({ labels }) => matches(labels));
 };
 
-const ResourceNameSchema = z.string().regex(/^[\w.-]{1,64}$/, 'must be 1 to 64 letters, digits, ".", "_" or "-"');
+const ResourceNameSchema = z
+  .string()
+  .regex(/^[\w.@-]{1,128}$/, 'must be 1 to 128 letters, digits, ".", "_", "@" or "-"');
 export const NamedResourceSchema = z.object({ name: ResourceNameSchema });
 
 export const ListResourcesInputSchema = z.object({

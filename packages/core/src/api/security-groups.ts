@@ -1,7 +1,7 @@
 /** API schemas for security groups and for `network explain`, shared by the daemon, the CLI and the dashboard. */
 import { z } from 'zod';
 import { SecurityGroupSpecSchema } from '../compute/security-rules';
-import { ComputeNameSchema } from '../compute/vm';
+import { FullNameSchema } from '../compute/vm';
 import { DescriptionSchema, LABEL_FIELDS, LabelsSchema } from '../resources/metadata';
 import { UpdateResourceInputSchema } from './resources';
 
@@ -18,7 +18,7 @@ export const SecurityGroupSchema = z.object({
 export type SecurityGroup = z.infer<typeof SecurityGroupSchema>;
 
 export const ListSecurityGroupsOutputSchema = z.object({ groups: z.array(SecurityGroupSchema) });
-export const NamedSecurityGroupSchema = z.object({ name: ComputeNameSchema });
+export const NamedSecurityGroupSchema = z.object({ name: FullNameSchema });
 
 export const CreateSecurityGroupInputSchema = NamedSecurityGroupSchema.extend({
   spec: SecurityGroupSpecSchema,
@@ -38,16 +38,16 @@ export const PROXY_SOURCE = '@proxy';
 
 export const ExplainConnectionInputSchema = z.object({
   from: z
-    .union([ComputeNameSchema, z.ipv4(), z.ipv6(), z.literal(PROXY_SOURCE)], {
+    .union([FullNameSchema, z.ipv4(), z.ipv6(), z.literal(PROXY_SOURCE)], {
       error: `must be a VM name, an IP address or ${PROXY_SOURCE}`,
     })
     .describe('Source: a VM name, an IP address, or `@proxy` for load balancers, port forwards and tunnels.'),
   to: z
-    .union([ComputeNameSchema, z.ipv4(), z.ipv6()], { error: 'must be a VM name, a load balancer or an IP address' })
+    .union([FullNameSchema, z.ipv4(), z.ipv6()], { error: 'must be a VM name, a load balancer or an IP address' })
     .describe('Destination: a VM name, a load balancer name or an IP address.'),
   protocol: z.enum(['tcp', 'udp', 'icmp']).default('tcp'),
   port: z.number().int().min(1).max(65_535).optional().describe('Destination port. Required for TCP and UDP.'),
-  network: ComputeNameSchema.optional().describe('Network to use if a VM has several NICs.'),
+  network: FullNameSchema.optional().describe('Network to use if a VM has several NICs.'),
 });
 export type ExplainConnectionInput = z.output<typeof ExplainConnectionInputSchema>;
 

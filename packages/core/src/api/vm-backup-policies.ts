@@ -3,7 +3,7 @@
  * cluster backups is in `backup-policy.ts`.
  */
 import { z } from 'zod';
-import { ComputeNameSchema } from '../compute/vm';
+import { FullNameSchema } from '../compute/vm';
 import { LabelSelectorSchema } from '../resources/label-selector';
 import { DescriptionSchema, LabelsSchema, MetadataSchema } from '../resources/metadata';
 import { JobIdSchema } from './jobs';
@@ -63,7 +63,7 @@ export const SavedVmBackupPolicySchema = VmBackupPolicySchema.extend({ warnings:
 export type SavedVmBackupPolicy = z.infer<typeof SavedVmBackupPolicySchema>;
 export const ListVmBackupPoliciesOutputSchema = z.object({ policies: z.array(VmBackupPolicySchema) });
 
-export const NamedVmBackupPolicySchema = z.object({ name: ComputeNameSchema });
+export const NamedVmBackupPolicySchema = z.object({ name: FullNameSchema });
 export const CreateVmBackupPolicyInputSchema = NamedVmBackupPolicySchema.extend({
   labels: LabelsSchema.optional(),
   description: DescriptionSchema.optional(),
@@ -90,7 +90,7 @@ export type UpdateVmBackupPolicyInput = z.output<typeof UpdateVmBackupPolicyInpu
 export const RunVmBackupPolicyOutputSchema = NamedVmBackupPolicySchema.extend({ jobId: JobIdSchema });
 
 export const BackupCoverageInputSchema = ListResourcesInputSchema.extend({
-  vm: ComputeNameSchema.optional().describe('Return only this VM.'),
+  vm: FullNameSchema.optional().describe('Return only this VM.'),
   without: z
     .enum(['backup', 'policy'])
     .optional()

@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { VerificationOutcomeSchema } from '../compute/backup-calls';
-import { ComputeNameSchema } from '../compute/vm';
+import { ComputeNameSchema, FullNameSchema } from '../compute/vm';
 import { JobIdSchema } from './jobs';
 import { NicRequestSchema } from './vms';
 
@@ -72,7 +72,7 @@ export const VmBackupSchema = z.object({
 });
 export type VmBackup = z.infer<typeof VmBackupSchema>;
 
-export const ListVmBackupsInputSchema = z.object({ vm: ComputeNameSchema.optional().describe('Filter by VM name.') });
+export const ListVmBackupsInputSchema = z.object({ vm: FullNameSchema.optional().describe('Filter by VM name.') });
 export type ListVmBackupsInput = z.output<typeof ListVmBackupsInputSchema>;
 /** The VM backups, newest first. */
 export const ListVmBackupsOutputSchema = z.object({
@@ -111,7 +111,7 @@ export const VmBackupRetentionSchema = z.object({
 });
 
 export const TakeVmBackupInputSchema = z.object({
-  vm: ComputeNameSchema,
+  vm: FullNameSchema,
   ...VmBackupDestinationSchema.shape,
   full: z
     .boolean()
@@ -129,7 +129,7 @@ export const VmBackupPayloadSchema = TakeVmBackupInputSchema.extend({
   verify: z.boolean().optional(),
   prove: z.boolean().default(true),
   /** Accepted only in a job that was created by `policy:NAME`. */
-  policy: ComputeNameSchema.optional(),
+  policy: FullNameSchema.optional(),
   /** Accepted only in a job of a policy or a schedule. The default is the retention of cluster backups. */
   retention: VmBackupRetentionSchema.optional(),
 });
@@ -142,7 +142,7 @@ export type VmBackupTask = z.infer<typeof VmBackupTaskSchema>;
 
 /** A request to restore a backup. The response is the same as for creating a VM. */
 export const RestoreVmBackupInputSchema = OneVmBackupSchema.extend({
-  as: ComputeNameSchema.describe(
+  as: FullNameSchema.describe(
     "Name of the restored VM. Under the name of a deleted original, the VM gets the original's ID, MAC and IP addresses, port forwarding rules, storage pool and HA setting.",
   ),
   newIdentity: z.boolean().optional().describe("Create an independent copy even under the original's name."),

@@ -1,6 +1,6 @@
 /** API schemas for the disks of a VM. A disk is identified by its slot, which never changes. */
 import { z } from 'zod';
-import { ComputeNameSchema, DiskBusSchema, DiskLimitsSchema, MAX_DISKS } from '../compute/vm';
+import { ComputeNameSchema, DiskBusSchema, DiskLimitsSchema, FullNameSchema, MAX_DISKS } from '../compute/vm';
 
 const MIB = 2 ** 20;
 
@@ -43,11 +43,11 @@ export const DiskRequestSchema = z.strictObject({
 });
 export type DiskRequest = z.output<typeof DiskRequestSchema>;
 
-export const AddVmDiskInputSchema = z.object({ name: ComputeNameSchema, ...DiskRequestSchema.shape });
+export const AddVmDiskInputSchema = z.object({ name: FullNameSchema, ...DiskRequestSchema.shape });
 export type AddVmDiskInput = z.output<typeof AddVmDiskInputSchema>;
 
 export const VmDiskInputSchema = z.object({
-  name: ComputeNameSchema,
+  name: FullNameSchema,
   disk: z
     .number()
     .int()

@@ -1,13 +1,13 @@
 /** API schemas for importing a VM from an OVA file that was uploaded to the cluster. */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
-import { ComputeNameSchema, MAX_DISKS, MAX_NICS } from '../compute/vm';
+import { ComputeNameSchema, FullNameSchema, MAX_DISKS, MAX_NICS } from '../compute/vm';
 import { VM_SETTING_FIELDS } from '../compute/vm-settings';
 import { FileNameSchema } from './files';
 import { EditVmInputSchema, NicRequestSchema } from './vms';
 
 const SourceNetworkSchema = z.string().max(100);
-const TargetNetworkSchema = ComputeNameSchema.nullable();
+const TargetNetworkSchema = FullNameSchema.nullable();
 
 /** The hardware that an OVF descriptor describes. */
 export const ExportedHardwareSchema = z.object({
@@ -26,7 +26,7 @@ export const ExportedHardwareSchema = z.object({
 export type ExportedHardware = z.infer<typeof ExportedHardwareSchema>;
 
 const ImportOptionsSchema = z.object({
-  name: ComputeNameSchema.describe('Name of the new VM.'),
+  name: FullNameSchema.describe('Name of the new VM.'),
   configuration: z
     .string()
     .max(256)

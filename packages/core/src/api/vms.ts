@@ -11,6 +11,7 @@ import {
   CloudInitSummarySchema,
   ComputeNameSchema,
   ForwardSchema,
+  FullNameSchema,
   MAX_DISKS,
   MAX_NICS,
   NicModelSchema,
@@ -41,7 +42,7 @@ const byteSizeSchema = (minMib: number, maxMib: number) =>
 const Cpus = z.number().int().min(1).max(255);
 const MemoryBytes = byteSizeSchema(16, 4 * 2 ** 20);
 const ImageName = z.string().min(1).max(100);
-const Spread = z.array(ComputeNameSchema).max(MAX_SPREAD_VMS);
+const Spread = z.array(FullNameSchema).max(MAX_SPREAD_VMS);
 
 const VmUsageSchema = z.object({
   /** CPU usage as a percentage of all of the VM's vCPUs, from 0 to 100. Null until there are two samples. */
@@ -140,7 +141,7 @@ export const ListVmsInputSchema = z.object({
   state: VmStateSchema.optional().describe('Return only VMs whose last reported state is this state.'),
   search: SearchSchema,
   limit: z.number().int().min(1).max(200).default(100),
-  cursor: ComputeNameSchema.optional().describe('The `nextCursor` value from the previous page.'),
+  cursor: FullNameSchema.optional().describe('The `nextCursor` value from the previous page.'),
 });
 export type ListVmsInput = z.output<typeof ListVmsInputSchema>;
 const ResourceTotalsSchema = z.object({
@@ -162,7 +163,7 @@ export type ListVmsOutput = z.infer<typeof ListVmsOutputSchema>;
 /** The stream cannot be resumed, so `lastEventId` is accepted and ignored. */
 export const WatchVmsInputSchema = z.object({
   lastEventId: z.string().max(64).nullish(),
-  name: ComputeNameSchema.optional().describe('Stream only the VM with this name. The VM does not need to exist.'),
+  name: FullNameSchema.optional().describe('Stream only the VM with this name. The VM does not need to exist.'),
   changesOnly: z
     .boolean()
     .optional()
@@ -181,7 +182,7 @@ export const VmsMessageSchema = z.object({
 });
 export type VmsMessage = z.infer<typeof VmsMessageSchema>;
 
-export const NamedVmSchema = z.object({ name: ComputeNameSchema });
+export const NamedVmSchema = z.object({ name: FullNameSchema });
 /** The 202 response: the request was recorded, and the job will carry it out. */
 export const VmTaskSchema = z.object({
   name: z.string(),
@@ -224,7 +225,7 @@ export const VmChangeProgressSchema = z.object({
 export type VmChangeProgress = z.infer<typeof VmChangeProgressSchema>;
 
 export const NicRequestSchema = z.strictObject({
-  network: ComputeNameSchema,
+  network: FullNameSchema,
   address: z.ipv4().optional().describe('Static IP address. Default: the next free address in the network.'),
   forwards: z
     .array(ForwardSchema.strict())
@@ -258,7 +259,7 @@ const Nics = z.array(NicRequestSchema).max(MAX_NICS);
 const NicSlot = z.number().int().min(0).lt(MAX_NICS);
 
 export const CreateVmInputSchema = z.object({
-  name: ComputeNameSchema,
+  name: FullNameSchema,
   cpus: Cpus.optional().describe('Number of vCPUs. The default depends on the image.'),
   memoryBytes: MemoryBytes.optional().describe('Memory size in bytes. The default depends on the image.'),
   image: ImageName.optional().describe(
@@ -361,7 +362,7 @@ export type ResizeVmInput = z.output<typeof ResizeVmInputSchema>;
 export const VmSnapshotInputSchema = NamedVmSchema.extend({ snapshot: ComputeNameSchema });
 export type VmSnapshotInput = z.output<typeof VmSnapshotInputSchema>;
 export const CloneVmInputSchema = NamedVmSchema.extend({
-  as: ComputeNameSchema.describe('Name of the new VM.'),
+  as: FullNameSchema.describe('Name of the new VM.'),
   start: z.boolean().default(false),
 });
 export type CloneVmInput = z.output<typeof CloneVmInputSchema>;

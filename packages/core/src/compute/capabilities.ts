@@ -14,6 +14,7 @@ export type Capability =
   | CpuLevel
   | 'firewall'
   | 'overlay'
+  | 'projects'
   | 'restic'
   | 'secure-boot'
   | 'tpm';
@@ -36,6 +37,7 @@ const DESCRIPTIONS: Readonly<Record<Capability, string>> = {
   firewall:
     'cannot enforce security groups or anti-spoofing (this requires Quorate 0.4.0, its network service, and the kernel module nf_conntrack_bridge or br_netfilter)',
   overlay: 'has no working network service (run "sudo quorated node enable" on it)',
+  projects: 'must be upgraded to Quorate 0.4.0 for resources in projects',
   restic: describePackage('the backup program restic', 'restic'),
   'secure-boot': describePackage('UEFI firmware with Secure Boot', 'ovmf'),
   tpm: describePackage('the TPM emulator swtpm', 'swtpm'),

@@ -3,12 +3,12 @@ import { z } from 'zod';
 import { compileSelector, isSatisfiable, LabelSelectorSchema } from '../resources/label-selector';
 import type { Metadata } from '../resources/metadata';
 import { BackendCheckSchema, type ResolvedBalancer } from './network-state';
-import { ComputeNameSchema, type VmNic } from './vm';
+import { FullNameSchema, type VmNic } from './vm';
 
 const PortSchema = z.number().int().min(1).max(65_535);
 
 export const LoadBalancerSpecSchema = z.strictObject({
-  network: ComputeNameSchema.default('default').describe('Overlay network of the load balancer and its backends.'),
+  network: FullNameSchema.default('default').describe('Overlay network of the load balancer and its backends.'),
   address: z.ipv4().optional().describe('Address inside the network. By default, a free address is assigned.'),
   port: PortSchema.describe('TCP port inside the network.'),
   selector: LabelSelectorSchema.refine((text) => text.trim() !== '', 'must not be empty, for example app=web')

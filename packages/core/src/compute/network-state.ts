@@ -4,7 +4,7 @@
  * kernel, dnsmasq and HAProxy. Every value ends up in a configuration file, so every field has a strict format.
  */
 import { z } from 'zod';
-import { ComputeNameSchema, ForwardSchema, MtuSchema, SearchDomainSchema, VmIdSchema } from './vm';
+import { ForwardSchema, FullNameSchema, MtuSchema, SearchDomainSchema, VmIdSchema } from './vm';
 
 /** 1500 bytes, minus 80 for WireGuard over IPv6 and 50 for VXLAN. */
 export const OVERLAY_MTU = 1_370;
@@ -61,12 +61,12 @@ export const BackendCheckSchema = z.strictObject({
 /** A load balancer whose label selector has been resolved to backends. */
 export const ResolvedBalancerSchema = z.object({
   id: IdSchema,
-  name: ComputeNameSchema,
+  name: FullNameSchema,
   /** The address inside the network. Only the node `ownerIndex` serves it, so that a client VM can migrate. */
   address: z.ipv4(),
   port: PortSchema,
   ownerIndex: NodeIndexSchema.nullable(),
-  backends: z.array(z.object({ vm: ComputeNameSchema, address: z.ipv4(), port: PortSchema })),
+  backends: z.array(z.object({ vm: FullNameSchema, address: z.ipv4(), port: PortSchema })),
   /** Default: a TCP check. */
   healthCheck: BackendCheckSchema.optional(),
   /** The port on every node. An empty `allowedSources` admits all clients. */
@@ -92,7 +92,7 @@ export const OverlaySchema = z.object({
   /** The nodes that have this network, and therefore receive its broadcasts. */
   nodeIndexes: z.array(NodeIndexSchema),
   /** The NICs of all VMs in the network, on any node. */
-  members: z.array(z.object({ vm: ComputeNameSchema, mac: MacSchema, address: z.ipv4() })),
+  members: z.array(z.object({ vm: FullNameSchema, mac: MacSchema, address: z.ipv4() })),
   groups: z.array(ResolvedGroupSchema),
   balancers: z.array(ResolvedBalancerSchema),
 });

@@ -6,6 +6,7 @@ import { compareNatural } from '../cluster/natural-order';
 import { AppError } from '../errors/app-error';
 import type { ErrorCode } from '../errors/codes';
 import { DEFAULT_PROJECT, type Labels } from '../resources/metadata';
+import { getProjectOf, isSameProject } from '../resources/names';
 import { type CapableNode, findMissingCapabilities, hasCapability } from './capabilities';
 import type { ClusterLoad, NodeLoad, PlacementVm } from './cluster-load';
 import { findForwardConflict } from './network';
@@ -72,7 +73,7 @@ const NO_NODES_HINT =
   'Run "sudo quorated node enable" on a replica, or add a host with "quorate node token create". A node that has just started needs a few seconds to register.';
 
 const findFirewallProblem = (vm: PlacementVm, node: PlacementNode, { securityGroups = [] }: PlacementCluster) =>
-  !hasCapability(node, 'firewall') && requiresFirewall(securityGroups, { ...vm, project: DEFAULT_PROJECT })
+  !hasCapability(node, 'firewall') && requiresFirewall(securityGroups, { ...vm, project: getProjectOf(vm.name) })
     ? findMissingCapabilities(node, ['firewall'])
     : null;
 
@@ -93,6 +94,7 @@ export const evaluateNode = (vm: PlacementVm, node: PlacementNode, cluster: Plac
   if (node.state === 'cordoned' && existing === undefined) reject(`${name} is cordoned`);
   if (node.qemuVersion === null) reject(`${name} does not have QEMU installed`, 'QEMU_MISSING');
   else reject(findMissingCapabilities(node, vm.capabilities ?? []));
+  if (getProjectOf(vm.name) !== DEFAULT_PROJECT) reject(findMissingCapabilities(node, ['projects']));
   // A stopped VM can stay on a node that cannot filter its traffic.
   if (vm.memoryBytes > 0 || existing === undefined) reject(findFirewallProblem(vm, node, cluster));
   for (const pool of new Set(vm.pools))
@@ -162,7 +164,7 @@ export const findRuleViolations = (
       violations.push({ isRequired, message: `${node.name} does not match the node selector "${text}"` });
   // Anti-affinity holds in both directions, so the rules of the node's VMs also apply to this VM.
   for (const other of (hasAntiAffinity(vm.rules) ? load.vms : load.vmsWithAntiAffinity).values()) {
-    if (other.name === vm.name) continue;
+    if (other.name === vm.name || !isSameProject(other.name, vm.name)) continue;
     const own = findAntiAffinity(vm, other);
     const theirs = findAntiAffinity(other, vm);
     const conflict = theirs?.isRequired && !own?.isRequired ? theirs : (own ?? theirs);

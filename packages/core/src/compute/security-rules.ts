@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { AppError } from '../errors/app-error';
 import { LabelSelectorSchema } from '../resources/label-selector';
 import { isNetworkCidr, toHostCidr } from './ip-ranges';
-import { ComputeNameSchema } from './vm';
+import { FullNameSchema } from './vm';
 
 const MAX_RULES = 64;
 const MAX_PORT_RANGES = 16;
@@ -26,7 +26,7 @@ const PeerSchema = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('any') }),
   z.strictObject({ type: z.literal('network') }).describe("The VM's own network."),
   z.strictObject({ type: z.literal('proxy') }).describe('Load balancers, port forwards and tunnels. Inbound only.'),
-  z.strictObject({ type: z.literal('load-balancer'), name: ComputeNameSchema }).describe('Outbound only.'),
+  z.strictObject({ type: z.literal('load-balancer'), name: FullNameSchema }).describe('Outbound only.'),
   z.strictObject({
     type: z.literal('cidr'),
     cidr: z.union([z.cidrv4(), z.cidrv6()], { error: CIDR_MESSAGE }).refine(isNetworkCidr, CIDR_MESSAGE),

@@ -4,18 +4,19 @@
  */
 
 import { z } from 'zod';
+import { PROJECT_PATTERN } from '../resources/names';
 import { GuestAgentReportSchema } from './guest-addresses';
 import { NetworkBackendSchema } from './network-backend';
 import { PlacementRulesSchema } from './placement-rules';
 import { VM_SETTING_FIELDS } from './vm-settings';
 
-/** The name of a VM, pool, network or snapshot. It is valid as a hostname and as part of a file name. */
-export const ComputeNameSchema = z
-  .string()
-  .regex(
-    /^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$/,
-    'the name must be 1 to 40 lowercase letters, digits or "-", must start with a letter and must not end with "-"',
-  );
+const NAME_PATTERN = '[a-z]([a-z0-9-]{0,38}[a-z0-9])?';
+const NAME_RULE =
+  'the name must be 1 to 40 lowercase letters, digits or "-", must start with a letter and must not end with "-"';
+/** A name without a project, such as that of a pool. It is valid as a hostname and as part of a file name. */
+export const ComputeNameSchema = z.string().regex(new RegExp(`^${NAME_PATTERN}$`), NAME_RULE);
+/** The name of a VM, network, security group, load balancer or backup policy: `NAME` or `NAME.PROJECT`. */
+export const FullNameSchema = z.string().regex(new RegExp(`^${NAME_PATTERN}(\\.${PROJECT_PATTERN})?$`), NAME_RULE);
 /**
  * The ID of a VM, which is never reused. Nodes identify a VM by its ID, and the guest sees the ID as its system UUID.
  */
@@ -111,7 +112,7 @@ export const SearchDomainSchema = z
  * addresses.
  */
 export const NetworkConfigSchema = z.object({
-  name: ComputeNameSchema,
+  name: FullNameSchema,
   type: z.enum(['nat', 'bridge']),
   bridge: z
     .string()
@@ -193,7 +194,7 @@ export const CloudInitSummarySchema = z.object({
  */
 export const VmSpecSchema = z.object({
   id: VmIdSchema,
-  name: ComputeNameSchema,
+  name: FullNameSchema,
   cpus: z.number().int().positive(),
   memoryBytes: z.number().int().positive(),
   disks: z.array(VmDiskSchema).max(MAX_DISKS),

@@ -11,3 +11,10 @@ it.each([
   expect(getProjectOf(fullName)).toBe(owner);
   expect(getLocalName(fullName)).toBe('web');
 });
+
+it('does not take a dot in the name of an image or a node for a project', () => {
+  expect(getProjectOf('debian.shop', 'image')).toBe('default');
+  expect(getProjectOf('host.shop', 'nodes')).toBe('default');
+  expect(toFullName('debian-12.5', 'shop', 'image')).toBe('debian-12.5@shop');
+  expect(toFullName('debian-12.5@default', 'shop', 'images')).toBe('debian-12.5');
+});

@@ -68,6 +68,8 @@ export const features = {
    * a VM or assigns an address, and cannot read a status with their codes.
    */
   'overlay-networks': '0.4.0',
+  /** Projects: an older replica cannot read names that contain a project, and would not enforce roles or quotas. */
+  projects: '0.4.0',
 } as const satisfies Record<string, string>;
 export type Feature = keyof typeof features;
 

@@ -13,7 +13,8 @@ import {
 } from '@quorate/core/api/resources';
 import { AppError } from '@quorate/core/errors/app-error';
 import { compileSelector } from '@quorate/core/resources/label-selector';
-import { DEFAULT_PROJECT, type Labels, MAX_LABELS, type Metadata } from '@quorate/core/resources/metadata';
+import { type Labels, MAX_LABELS, type Metadata } from '@quorate/core/resources/metadata';
+import { getProjectOf } from '@quorate/core/resources/names';
 import { raceAbort } from '@quorate/kit/abort';
 import { type AuditedMutationContext, commit } from '../store/txn';
 import { findPosition } from './indexed-copy';
@@ -150,7 +151,7 @@ const toApiResource = (kind: ApiResourceKind, metadata: Metadata, { spec, status
 
 const getBuiltInMetadata = (name: string): Metadata => ({
   name,
-  project: DEFAULT_PROJECT,
+  project: getProjectOf(name),
   labels: {},
   description: '',
   generation: 1,

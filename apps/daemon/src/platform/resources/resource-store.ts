@@ -4,7 +4,8 @@
  */
 import { createHash } from 'node:crypto';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
-import { DEFAULT_PROJECT, type Metadata } from '@quorate/core/resources/metadata';
+import type { Metadata } from '@quorate/core/resources/metadata';
+import { getProjectOf } from '@quorate/core/resources/names';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { z } from 'zod';
@@ -18,7 +19,6 @@ import { createSharedWatch, type SharedWatch, type SharedWatchDeps } from './sha
 /** The `metadata` field of a resource's record. Records of 0.3.2 do not have it. */
 export const StoredMetadataSchema = z
   .object({
-    project: z.string(),
     labels: z.record(z.string(), z.string()),
     description: z.string(),
     generation: z.number().int().positive(),
@@ -66,9 +66,9 @@ type StoreDeps = { readonly etcd: ResourcesEtcd; readonly clock: Pick<Clock, 'no
  */
 const getCurrentMetadata = ({ metadata = {} }: ResourceRecord, spec: unknown) => {
   const specDigest = createHash('sha256').update(canonicalJson(spec)).digest('hex').slice(0, 16);
-  const { project = DEFAULT_PROJECT, labels = {}, description = '', generation: stored = 1 } = metadata;
+  const { labels = {}, description = '', generation: stored = 1 } = metadata;
   const generation = (metadata.specDigest ?? specDigest) === specDigest ? stored : stored + 1;
-  return { ...metadata, project, labels, description, generation, specDigest };
+  return { ...metadata, labels, description, generation, specDigest };
 };
 
 const createResourceStore = <R extends ResourceRecord, Report, Index extends string>(
@@ -83,7 +83,8 @@ const createResourceStore = <R extends ResourceRecord, Report, Index extends str
   };
   const toResource = (record: R, { modRevision, createRevision }: KeyValue, name: string): Resource<R> => {
     const stored = getCurrentMetadata(record, definition.getSpec(record));
-    const { project, labels, description, generation } = stored;
+    const { labels, description, generation } = stored;
+    const project = getProjectOf(name, definition.kind);
     const metadata = { name, project, labels, description, generation, resourceVersion: String(modRevision) };
     // The record carries its digest, so that the next write notices a change of the spec.
     return { name, value: { ...record, metadata: stored }, metadata, modRevision, createRevision };

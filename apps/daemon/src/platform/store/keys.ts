@@ -4,7 +4,6 @@
  */
 import type { StoredKind } from '@quorate/core/browse/kinds';
 import { encodeTime, getJobQueueId, getJobRank, newestFirst, parseJobId } from '@quorate/core/jobs/job-id';
-import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 
 const ROOT = '/quorate/v1';
 const JOBS = `${ROOT}/jobs`;
@@ -27,18 +26,15 @@ export type ResourceKind =
   | 'security-groups'
   | 'vm-backup-policies';
 
-/**
- * Returns the keys of a project's resources of one kind. The default project has no segment of its own, so that its
- * records stay where 0.3.2 reads and writes them during an upgrade and after a rollback.
- */
-export const keysForResource = (kind: ResourceKind, project: string = DEFAULT_PROJECT) => {
-  const prefix = `${ROOT}/compute/${project === DEFAULT_PROJECT ? '' : `projects/${project}/`}${kind}/`;
+/** Returns the keys of the resources of one kind, by full name. */
+export const keysForResource = (kind: ResourceKind) => {
+  const prefix = `${ROOT}/compute/${kind}/`;
   return { prefix, getKey: (name: string): string => `${prefix}${name}` };
 };
 
-/** Returns the keys of the statuses of a project's resources of one kind. */
-export const keysForStatus = (kind: ResourceKind, project: string = DEFAULT_PROJECT) => {
-  const prefix = `${ROOT}/compute/status/${project}/${kind}/`;
+/** Returns the keys of the statuses of the resources of one kind. */
+export const keysForStatus = (kind: ResourceKind) => {
+  const prefix = `${ROOT}/compute/status/${kind}/`;
   return { prefix, getKey: (name: string): string => `${prefix}${name}` };
 };
 

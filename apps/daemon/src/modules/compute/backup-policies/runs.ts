@@ -2,7 +2,7 @@
 import type { Job } from '@quorate/core/api/jobs';
 import { VM_BACKUP_KIND } from '@quorate/core/api/vm-backups';
 import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
-import { ComputeNameSchema } from '@quorate/core/compute/vm';
+import { FullNameSchema } from '@quorate/core/compute/vm';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { compileSelector } from '@quorate/core/resources/label-selector';
@@ -16,7 +16,7 @@ import type { PoliciesDeps } from './deps';
 import type { PolicyResource, RunReport } from './store';
 
 export const POLICY_RUN_KIND = 'vm.backup-policy';
-export const PolicyRunPayloadSchema = z.object({ policy: ComputeNameSchema, isManual: z.boolean().default(false) });
+export const PolicyRunPayloadSchema = z.object({ policy: FullNameSchema, isManual: z.boolean().default(false) });
 
 const JOBS_PER_BATCH = 50;
 const MAX_FAILURES = 20;

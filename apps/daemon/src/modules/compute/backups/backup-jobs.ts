@@ -8,7 +8,8 @@ import { repositoryCalls } from '@quorate/core/compute/repository-calls';
 import { getSlot } from '@quorate/core/compute/vm';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
+import { getLabelFields } from '@quorate/core/resources/metadata';
+import { getProjectOf } from '@quorate/core/resources/names';
 import { requireFeature } from '@quorate/core/versions/features';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
@@ -180,7 +181,7 @@ const createBackup = async (
   const { signal, progress: onProgress } = run;
   const { vm, place } = await planBackup(deps, request, signal);
   const { node, spec } = vm;
-  const project = vm.metadata?.project ?? DEFAULT_PROJECT;
+  const project = getProjectOf(vm.spec.name);
   const repository = await prepareRepository(deps, { project, place, preferredNode: node }, signal);
   const { policy, retention, takenBy } = request;
   const description = { vm: describeVm(vm), takenAtMs: Math.round(deps.clock.now()), takenBy, policy };

@@ -8,7 +8,7 @@ import { BackupRepositorySchema } from '@quorate/core/api/vm-backups';
 import { BackupFileSchema, VerificationOutcomeSchema } from '@quorate/core/compute/backup-calls';
 import { FirmwareVolumeKindSchema } from '@quorate/core/compute/firmware';
 import { ResticIdSchema } from '@quorate/core/compute/repository-calls';
-import { ComputeNameSchema, PoolLocationSchema, VmSpecSchema, VolumeSchema } from '@quorate/core/compute/vm';
+import { FullNameSchema, PoolLocationSchema, VmSpecSchema, VolumeSchema } from '@quorate/core/compute/vm';
 import { VM_SETTING_FIELDS } from '@quorate/core/compute/vm-settings';
 import { DescriptionSchema, LabelsSchema } from '@quorate/core/resources/metadata';
 import { z } from 'zod';
@@ -34,7 +34,7 @@ const DescriptionFieldsSchema = z.object({
     description: DescriptionSchema.optional(),
     /** The entries of `VM_SETTINGS`, including those that only a newer version knows. */
     settings: z.looseObject(VM_SETTING_FIELDS).optional(),
-    networks: z.array(ComputeNameSchema),
+    networks: z.array(FullNameSchema),
     devices: BackupDevicesSchema.optional(),
     hasSeed: z.boolean(),
     /** The backup contains the cloud-init seed. A VM that has never booted has its user only there. */

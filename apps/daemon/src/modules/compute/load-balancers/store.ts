@@ -1,6 +1,6 @@
 /** Stores load balancers, by name. */
 import { BalancerReportSchema, LoadBalancerSpecSchema } from '@quorate/core/compute/load-balancer';
-import { ComputeNameSchema } from '@quorate/core/compute/vm';
+import { FullNameSchema } from '@quorate/core/compute/vm';
 import { z } from 'zod';
 import {
   type ResourceDefinition,
@@ -12,7 +12,7 @@ import { createCodec } from '../../../platform/store/records';
 const LoadBalancerRecordSchema = z.object({
   v: z.literal(1),
   metadata: StoredMetadataSchema,
-  name: ComputeNameSchema,
+  name: FullNameSchema,
   /** Derived from the idempotency key of the creating request, so that a retry recognizes the record. */
   id: z.string(),
   /** The same for the last update. */

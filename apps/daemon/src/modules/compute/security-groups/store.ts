@@ -1,7 +1,7 @@
 /** Stores security groups as resources, by name. */
 import type { GroupDefinition } from '@quorate/core/compute/security-groups';
 import { SecurityGroupSpecSchema } from '@quorate/core/compute/security-rules';
-import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { getProjectOf } from '@quorate/core/resources/names';
 import { z } from 'zod';
 import {
   type ResourceDefinition,
@@ -45,7 +45,7 @@ export const createSecurityGroupsStore = (resources: Resources) => {
       ...store.cache.all().map(({ name, metadata, value }) => ({ name, project: metadata.project, spec: value.spec })),
       ...store.cache
         .unreadable()
-        .map((name) => ({ name, project: DEFAULT_PROJECT, spec: { selector: '', inbound: [], outbound: null } })),
+        .map((name) => ({ name, project: getProjectOf(name), spec: { selector: '', inbound: [], outbound: null } })),
     ],
   };
 };

@@ -13,7 +13,7 @@ import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { seedCalls } from '@quorate/core/compute/seed-calls';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import {
-  ComputeNameSchema,
+  FullNameSchema,
   getOwnedVolumes,
   getSlot,
   type PoolLocation,
@@ -380,7 +380,7 @@ export const createProvisioningHandlers = (deps: VmsDeps, watch: (task: VmTask) 
   }),
   defineProvisioningHandler(deps, {
     kind: 'vm.clone',
-    shape: { from: ComputeNameSchema },
+    shape: { from: FullNameSchema },
     work: async ({ from }, task) => {
       const { record, run, call } = task;
       const { value: original } = await findVm(deps, from, run.signal);

@@ -7,7 +7,7 @@ import type { VmsMessage, WaitForVmInput } from '@quorate/core/api/vms';
 import { claimRequests } from '@quorate/core/compute/claims';
 import { migrationRequests } from '@quorate/core/compute/migration-calls';
 import { TASK_KINDS, type TaskKindName } from '@quorate/core/compute/task-kinds';
-import { ComputeNameSchema } from '@quorate/core/compute/vm';
+import { FullNameSchema } from '@quorate/core/compute/vm';
 import { vmRequests } from '@quorate/core/compute/vm-calls';
 import { lazy } from '@quorate/kit/lazy';
 import { createRateLimit } from '@quorate/kit/rate-limit';
@@ -99,7 +99,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
     await handlers.find((handler) => handler.kind === kind)?.run(payload, run);
     return { name: payload.name };
   };
-  const schema = z.looseObject({ name: ComputeNameSchema });
+  const schema = z.looseObject({ name: FullNameSchema });
   return {
     kinds: TASK_KINDS.map((kind) =>
       defineVmJobKind({
