@@ -3,7 +3,7 @@
 
 import type { AccessRule, Role } from './role';
 
-const ROLE_RANKS = { viewer: 0, operator: 1, admin: 2 } as const satisfies Record<Role, number>;
+const ROLE_RANKS = { member: 0, viewer: 1, operator: 2, admin: 3 } as const satisfies Record<Role, number>;
 
 /**
  * Returns true if a caller with `role` satisfies the access rule of an API procedure.

@@ -7,12 +7,20 @@ import { z } from 'zod';
 import { currentScope } from '../versions/legacy-names';
 
 /**
- * All roles, from lowest to highest. A viewer reads everything except secrets, an operator also operates the cluster,
- * and an admin also grants access.
+ * All cluster roles, from lowest to highest. A member has only project roles. A viewer reads everything except secrets,
+ * an operator also operates the cluster, and an admin also grants access.
  */
-export const ROLES = ['viewer', 'operator', 'admin'] as const;
+export const ROLES = ['member', 'viewer', 'operator', 'admin'] as const;
 export const RoleSchema = /*#__PURE__*/ z.enum(ROLES);
 export type Role = z.infer<typeof RoleSchema>;
+
+/** The roles in a project, from lowest to highest. A project role adds to the permissions of the cluster role. */
+export const PROJECT_ROLES = ['viewer', 'developer'] as const;
+export const ProjectRoleSchema = /*#__PURE__*/ z.enum(PROJECT_ROLES);
+export type ProjectRole = z.infer<typeof ProjectRoleSchema>;
+/** Project roles by project name. To check access, use the functions in `project-access.ts`. */
+export const ProjectRolesSchema = /*#__PURE__*/ z.record(/*#__PURE__*/ z.string(), ProjectRoleSchema);
+export type ProjectRoles = z.infer<typeof ProjectRolesSchema>;
 
 /**
  * What an API procedure requires of its caller: nothing (`open`), authentication with any role (`self`), or a minimum
@@ -59,7 +67,14 @@ export const scopeAllows = (scopes: readonly Scope[] | null, scope: Scope): bool
 
 /** A short description of each role, for forms and help text. */
 export const roleDescriptions = {
+  member: 'has access only through roles in projects',
   viewer: 'has read-only access to everything except secrets',
   operator: 'operates the cluster: transfers leadership, removes replicas, and manages VMs, jobs and backups',
   admin: 'has full access: also adds replicas, restores backups, and manages users and permissions',
 } as const satisfies Record<Role, string>;
+
+/** A short description of each project role, for forms and help text. */
+export const projectRoleDescriptions = {
+  viewer: 'has read-only access to the project',
+  developer: 'manages the VMs, images, networks and backups of the project',
+} as const satisfies Record<ProjectRole, string>;

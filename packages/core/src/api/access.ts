@@ -1,8 +1,9 @@
 /** API schemas for managing users, sessions, two-factor authentication (2FA) and API tokens. */
 import { z } from 'zod';
-import { RoleSchema, ScopeSchema } from '../access/role';
+import { ProjectRoleSchema, ProjectRolesSchema, RoleSchema, ScopeSchema } from '../access/role';
 import { DisplayNameSchema, UserNameSchema } from '../access/user-name';
 import { DurationSchema } from '../config/duration';
+import { ProjectNameSchema } from '../resources/names';
 import { SearchSchema, TotalSchema } from './search';
 
 /** The pagination and search parameters that list endpoints share. */
@@ -21,11 +22,19 @@ const ifMatch = etag
   );
 const userId = z.string().min(1).max(64).describe('User ID, as shown in the user list.');
 
+/** The maximum number of projects in which one user, OIDC group or API token has a role. */
+export const MAX_PROJECT_ROLES = 100;
+const ProjectRolesInputSchema = z
+  .record(ProjectNameSchema, ProjectRoleSchema)
+  .refine((roles) => Object.keys(roles).length <= MAX_PROJECT_ROLES, `must have at most ${MAX_PROJECT_ROLES} projects`);
+
 export const UserSchema = z.object({
   id: z.string(),
   userName: z.string(),
   displayName: z.string(),
   role: RoleSchema,
+  /** The roles that were granted to the user directly, by project. Roles of OIDC groups are not included. */
+  projectRoles: ProjectRolesSchema.default({}),
   state: z.enum(['active', 'locked', 'disabled']),
   /** The end of the lockout caused by too many wrong passwords, or null if the account is not locked. */
   lockedUntil: z.string().nullable(),
@@ -50,6 +59,7 @@ export const CreateUserInputSchema = z.object({
   userName: UserNameSchema,
   displayName: DisplayNameSchema.optional(),
   role: RoleSchema,
+  projectRoles: ProjectRolesInputSchema.optional().describe('Roles of the user, by project name.'),
   password: z
     .string()
     .min(1)
@@ -66,6 +76,7 @@ export const UpdateUserInputSchema = z.object({
   id: userId,
   displayName: DisplayNameSchema.optional(),
   role: RoleSchema.optional(),
+  projectRoles: ProjectRolesInputSchema.optional().describe('Replaces all project roles of the user.'),
   isDisabled: z.boolean().optional(),
   ifMatch,
 });
@@ -145,6 +156,10 @@ export const ApiTokenSchema = z.object({
   id: z.string(),
   name: z.string(),
   role: RoleSchema,
+  /** The roles that were granted to the token, by project. A role applies only while the token's creator has it too. */
+  projectRoles: ProjectRolesSchema.default({}),
+  /** True if the token also has the current project roles of its creator. */
+  inheritsProjectRoles: z.boolean().default(false),
   /** The scopes to which the token is limited, or null if it can do everything that its role allows. */
   scopes: z.array(ScopeSchema).nullable(),
   state: z.enum(['active', 'expired', 'revoked']),
@@ -168,6 +183,13 @@ export const ListApiTokensOutputSchema = z.object({
 export const CreateApiTokenInputSchema = z.object({
   name: DisplayNameSchema.describe('A name that describes the purpose of the token.'),
   role: RoleSchema.describe('Role of the token. It cannot be higher than your own role.'),
+  projectRoles: ProjectRolesInputSchema.optional().describe(
+    'Roles of the token, by project name. They cannot be higher than your own roles.',
+  ),
+  inheritsProjectRoles: z
+    .boolean()
+    .optional()
+    .describe('Give the token all of your project roles, including those that you receive later.'),
   scopes: z
     .array(ScopeSchema)
     .min(1)
@@ -197,7 +219,7 @@ export const CreateApiTokenOutputSchema = z.object({ token: ApiTokenSchema, plai
  * `access.init`, available only on the admin socket: creates the first administrator and, optionally, an API token that
  * does not expire.
  */
-export const InitInputSchema = CreateUserInputSchema.omit({ role: true }).extend({
+export const InitInputSchema = CreateUserInputSchema.omit({ role: true, projectRoles: true }).extend({
   apiToken: CreateApiTokenInputSchema.pick({ name: true, role: true, scopes: true })
     .optional()
     .describe('Also create an API token for automation.'),

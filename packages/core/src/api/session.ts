@@ -5,7 +5,7 @@
  * signed in, or a short-lived access token that the dashboard keeps in memory and that every replica accepts.
  */
 import { z } from 'zod';
-import { RoleSchema } from '../access/role';
+import { ProjectRolesSchema, RoleSchema } from '../access/role';
 import { DisplayNameSchema, UserNameSchema } from '../access/user-name';
 import { PasskeyAssertionSchema } from './passkeys';
 
@@ -57,6 +57,8 @@ export const SessionUserSchema = z.object({
   userName: z.string(),
   displayName: z.string(),
   role: RoleSchema,
+  /** The roles of the user and of the user's OIDC groups, by project. */
+  projectRoles: ProjectRolesSchema.default({}),
   hasTwoFactor: z.boolean(),
   /** True after a password reset. The user can then do nothing but change the password. */
   mustChangePassword: z.boolean(),
@@ -117,6 +119,8 @@ export const WhoAmISchema = z.object({
   kind: z.enum(['session', 'api-token', 'admin-socket']),
   name: z.string(),
   role: RoleSchema,
+  /** The project roles that currently apply to the caller, in addition to the cluster role. */
+  projectRoles: ProjectRolesSchema.default({}),
   scopes: z.array(z.string()).nullable(),
   user: SessionUserSchema.nullable(),
   sessionId: z.string().nullable(),

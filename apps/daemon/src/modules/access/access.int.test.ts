@@ -370,6 +370,7 @@ describe('API tokens', () => {
       name: 'terraform',
       from: CLIENT_ORIGIN.from,
       role: 'operator',
+      projectRoles: {},
       scopes: ['join-tokens'],
       id: token.id,
       sessionId: null,

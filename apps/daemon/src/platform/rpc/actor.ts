@@ -1,6 +1,6 @@
 // Types that describe the caller of an API request.
 
-import type { Role, Scope } from '@quorate/core/access/role';
+import type { ProjectRoles, Role, Scope } from '@quorate/core/access/role';
 import type { MutationContext } from '../store/txn';
 
 /**
@@ -12,6 +12,8 @@ export type Actor = {
   readonly name: string;
   readonly from: string;
   readonly role: Role;
+  /** The roles that apply in addition to `role`, by project. Check them with `core/access/project-access`. */
+  readonly projectRoles: ProjectRoles;
   /** The scopes that the caller is limited to, or null if only the role limits the caller. */
   readonly scopes: readonly Scope[] | null;
   readonly id: string | null;
@@ -26,6 +28,7 @@ export const LOCAL_ADMINISTRATOR: Actor = {
   name: 'local administrator',
   from: 'admin-socket',
   role: 'admin',
+  projectRoles: {},
   scopes: null,
   id: null,
   sessionId: null,

@@ -11,6 +11,7 @@ const user = (userName: string, overrides: Partial<User> = {}): User => ({
   lockedUntil: null,
   hasPassword: true,
   hasTwoFactor: false,
+  projectRoles: {},
   mustChangePassword: false,
   oidcSubject: null,
   createdAt: '2026-01-02T03:00:00Z',

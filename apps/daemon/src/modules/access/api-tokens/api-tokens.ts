@@ -2,6 +2,8 @@
  * Creates, lists and revokes API tokens. The plaintext is returned only at creation, and etcd stores its SHA-256
  * digest. A token that was created with another token becomes invalid together with that parent.
  */
+
+import { hasProjectRole } from '@quorate/core/access/project-access';
 import { ROLES, scopeAllows } from '@quorate/core/access/role';
 import { formatStoredSecret } from '@quorate/core/access/secret';
 import { API_TOKEN_TTL_MS, type ApiToken, type CreateApiTokenInput } from '@quorate/core/api/access';
@@ -82,6 +84,8 @@ export const createApiTokensService = (deps: ApiTokensDeps) => {
         id,
         name: input.name,
         role: input.role,
+        projectRoles: input.projectRoles,
+        inheritsProjectRoles: input.inheritsProjectRoles,
         scopes: input.scopes ?? (actor.scopes === null ? null : [...actor.scopes]),
         sha256: sha256(plaintext).toString('hex'),
         createdAtMs: nowMs,
@@ -158,6 +162,11 @@ const requireWithinCallerPermissions = (input: CreateApiTokenInput, actor: Actor
     throw new AppError('FORBIDDEN', {
       message: `an API token cannot have a higher role than its creator (${actor.role})`,
     });
+  for (const [project, role] of Object.entries(input.projectRoles ?? {}))
+    if (!hasProjectRole(actor, project, role))
+      throw new AppError('FORBIDDEN', {
+        message: `an API token cannot have the ${role} role in project ${project}, because its creator does not have that role`,
+      });
   const excessScopes = input.scopes?.filter((scope) => !scopeAllows(actor.scopes, scope)) ?? [];
   if (excessScopes.length > 0)
     throw new AppError('FORBIDDEN', {

@@ -1,6 +1,6 @@
 // The etcd records of API tokens.
 
-import { RoleSchema, ScopeSchema } from '@quorate/core/access/role';
+import { ProjectRolesSchema, RoleSchema, ScopeSchema } from '@quorate/core/access/role';
 import { legacyScope } from '@quorate/core/versions/legacy-names';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { z } from 'zod';
@@ -15,6 +15,9 @@ export const ApiTokenRecordSchema = z.object({
   id: z.string(),
   name: z.string(),
   role: RoleSchema,
+  projectRoles: ProjectRolesSchema.optional(),
+  /** If true, the token also has the current project roles of its parent token, or else of its owner. */
+  inheritsProjectRoles: z.boolean().optional(),
   scopes: z.array(ScopeSchema).nullable(),
   sha256: z.string().regex(/^[0-9a-f]{64}$/),
   createdAtMs: z.number().int(),

@@ -4,7 +4,7 @@
  */
 
 import { hash, timingSafeEqual } from 'node:crypto';
-import { ROLES, type Role } from '@quorate/core/access/role';
+import { intersectRoles, mergeProjectRoles } from '@quorate/core/access/project-access';
 import { parseStoredSecret } from '@quorate/core/access/secret';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
@@ -79,14 +79,13 @@ export const createAuthenticator = (deps: AuthenticatorDeps) => {
   };
 
   const toTokenActor = (record: ApiTokenRecord, origin: Origin): Actor | null => {
-    const role = getEffectiveRole(view, record);
-    if (role === null || getApiTokenState(view, record, clock.now()) !== 'active') return null;
+    if (getApiTokenState(view, record, clock.now()) !== 'active') return null;
     lastUsed.touchToken(record.id, origin.from);
     return {
       kind: 'api-token',
       name: record.name,
       from: origin.from,
-      role,
+      ...getTokenRoles(view, record),
       scopes: record.scopes,
       id: record.id,
       sessionId: null,
@@ -179,6 +178,7 @@ const toSessionActor = (
     name: user.userName,
     from: origin.from,
     role: user.role,
+    projectRoles: user.projectRoles ?? {},
     scopes: null,
     id: user.id,
     sessionId: session.id,
@@ -186,13 +186,23 @@ const toSessionActor = (
   };
 };
 
-/** Returns the lower of the token's role and its owner's current role, or null if the owner is deleted or disabled. */
-const getEffectiveRole = (view: Pick<AccessView, 'users'>, record: ApiTokenRecord): Role | null => {
-  if (record.ownerId === null) return record.role;
-  const owner = view.users().get(record.ownerId)?.value;
-  if (!owner || owner.isDisabled) return null;
-  return ROLES.indexOf(owner.role) < ROLES.indexOf(record.role) ? owner.role : record.role;
+/** Returns the roles of an active token, limited to the current roles of its ancestor tokens and its owner. */
+const getTokenRoles = (
+  view: Pick<AccessView, 'users' | 'apiTokens'>,
+  record: ApiTokenRecord,
+): Pick<Actor, 'role' | 'projectRoles'> => {
+  const owner = record.ownerId === null ? LOCAL_ADMINISTRATOR : view.users().get(record.ownerId)?.value;
+  let roles = { role: owner?.role ?? 'member', projectRoles: owner?.projectRoles ?? {} };
+  for (const token of [record, ...(getAncestorTokens(view, record) ?? [])].reverse()) {
+    const projectRoles = mergeProjectRoles([token.projectRoles, token.inheritsProjectRoles ? roles.projectRoles : {}]);
+    roles = intersectRoles(roles, { role: token.role, projectRoles });
+  }
+  return roles;
 };
+
+/** Returns true if the token's owner is deleted or disabled. */
+const hasLostOwner = (view: Pick<AccessView, 'users'>, { ownerId }: ApiTokenRecord): boolean =>
+  ownerId !== null && (view.users().get(ownerId)?.value.isDisabled ?? true);
 
 /**
  * Returns the state of an API token, taking all of its ancestor tokens into account. A token whose owner is deleted or
@@ -206,7 +216,7 @@ export const getApiTokenState = (
   const ancestors = getAncestorTokens(view, record);
   if (
     ancestors === null ||
-    [record, ...ancestors].some((token) => token.revokedAtMs !== null || getEffectiveRole(view, token) === null)
+    [record, ...ancestors].some((token) => token.revokedAtMs !== null || hasLostOwner(view, token))
   )
     return 'revoked';
   return [record, ...ancestors].some(({ expiresAtMs }) => expiresAtMs !== null && expiresAtMs <= nowMs)

@@ -67,6 +67,7 @@ export const createContinueSession = (deps: ContinueDeps) => ({
       kind: actor.kind,
       name: actor.name,
       role: actor.role,
+      projectRoles: actor.projectRoles,
       scopes: actor.scopes === null ? null : [...actor.scopes],
       user: user ? describeSessionUser(user, deps.view.credentialSummary(user.id)) : null,
       sessionId: actor.sessionId,

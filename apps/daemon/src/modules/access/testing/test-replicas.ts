@@ -27,6 +27,7 @@ export const LOCAL_ADMIN: Actor = {
   name: 'local administrator',
   from: 'admin-socket',
   role: 'admin',
+  projectRoles: {},
   scopes: null,
   id: null,
   sessionId: null,

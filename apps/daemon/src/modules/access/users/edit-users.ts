@@ -2,7 +2,8 @@
  * Creates, updates and deletes users. Each change is one transaction that also updates the list of administrators if
  * necessary, which guarantees that the last administrator cannot be removed.
  */
-import type { Role } from '@quorate/core/access/role';
+import { formatProjectRoles, includesRoles, type RoleHolder } from '@quorate/core/access/project-access';
+import { roleAllows } from '@quorate/core/access/role-allows';
 import type { CreateUserInput, UpdateUserInput, User } from '@quorate/core/api/access';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
@@ -45,10 +46,11 @@ export const getUser = (
 /**
  * Prevents a scoped API token from escaping its scopes through a user account, which has no scopes.
  *
- * @throws AppError `FORBIDDEN` if the caller has scopes and `role` is higher than viewer.
+ * @throws AppError `FORBIDDEN` if the caller has scopes and the roles allow more than reading.
  */
-export const requireUnscoped = (actor: Pick<Actor, 'name' | 'scopes'>, role: Role): void => {
-  if (actor.scopes === null || role === 'viewer') return;
+export const requireUnscoped = (actor: Pick<Actor, 'name' | 'scopes'>, roles: RoleHolder): void => {
+  if (actor.scopes === null || includesRoles({ role: 'viewer' }, roles)) return;
+  const role = roleAllows(roles.role, 'operator') ? roles.role : 'developer';
   throw new AppError('FORBIDDEN', {
     message: `API token ${actor.name} is limited to the scopes ${actor.scopes.join(', ')}, so it cannot grant the broader role ${role}`,
     hint: 'Use an API token without scopes, or sign in as a user.',
@@ -68,7 +70,7 @@ export const createUser = async (
   mutation: ActorMutationContext,
 ): Promise<{ user: User; password: string | null }> => {
   const { signal, idempotency } = mutation;
-  requireUnscoped(mutation.actor, input.role);
+  requireUnscoped(mutation.actor, input);
   const id = newUserId(idempotency.seed('user id'));
   const password = input.password === undefined ? null : requireStrongPassword(input.password, input.userName);
   const generatedPassword = password === null ? deriveTemporaryPassword(idempotency.seed('user password')) : null;
@@ -82,6 +84,7 @@ export const createUser = async (
     userName: input.userName,
     displayName: input.displayName ?? input.userName,
     role: input.role,
+    projectRoles: input.projectRoles,
     isDisabled: false,
     oidcSubject: null,
     createdAtMs: deps.clock.now(),
@@ -118,7 +121,7 @@ export const updateUser = async (
     const stored = (await deps.users.get(input.id, signal))?.user;
     if (!stored) throw userNotFoundError(input.id);
     const user = applyUpdate(stored.value, input);
-    if (user.role !== stored.value.role) requireUnscoped(actor, user.role);
+    if (user.role !== stored.value.role || !includesRoles(stored.value, user)) requireUnscoped(actor, user);
     // An earlier attempt of this request made the change, so `ifMatch` no longer matches and must not be checked.
     if (idempotency.isRetry && hasSameEditableFields(stored.value, user)) return getUser(deps, input.id, stored);
     requireMatch(stored, input.ifMatch);
@@ -204,11 +207,15 @@ const applyUpdate = (record: UserRecord, input: UpdateUserInput): UserRecord => 
   ...record,
   displayName: input.displayName ?? record.displayName,
   role: input.role ?? record.role,
+  projectRoles: input.projectRoles ?? record.projectRoles,
   isDisabled: input.isDisabled ?? record.isDisabled,
 });
 
 const hasSameEditableFields = (a: UserRecord, b: UserRecord): boolean =>
-  a.displayName === b.displayName && a.role === b.role && a.isDisabled === b.isDisabled;
+  a.displayName === b.displayName &&
+  a.role === b.role &&
+  formatProjectRoles(a.projectRoles) === formatProjectRoles(b.projectRoles) &&
+  a.isDisabled === b.isDisabled;
 
 const requireMatch = (stored: Stored<UserRecord>, ifMatch: string | undefined): void => {
   if (ifMatch === undefined || ifMatch === stored.modRevision.toString()) return;

@@ -2,7 +2,7 @@
 // list of administrators.
 
 import { createHash } from 'node:crypto';
-import { RoleSchema } from '@quorate/core/access/role';
+import { ProjectRolesSchema, RoleSchema } from '@quorate/core/access/role';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
@@ -22,6 +22,7 @@ export const UserRecordSchema = z.object({
   userName: z.string(),
   displayName: z.string(),
   role: RoleSchema,
+  projectRoles: ProjectRolesSchema.optional(),
   isDisabled: z.boolean(),
   /** The OIDC identity as "<issuer> <subject>", or null if the user has none. */
   oidcSubject: z.string().nullable(),

@@ -71,7 +71,7 @@ export const createUsersService = (deps: UsersDeps) => {
       for (;;) {
         const stored = await deps.users.get(input.id, signal);
         if (!stored) throw userNotFoundError(input.id);
-        requireUnscoped(actor, stored.user.value.role);
+        requireUnscoped(actor, stored.user.value);
         const before = stored.credentials.value;
         if (before.resetTag === resetTag) return { user: getUser(deps, input.id, stored.user), password };
         const twoFactorReset = input.disableTwoFactor ? { secondFactor: null, pending: null } : {};
