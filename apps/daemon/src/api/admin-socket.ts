@@ -18,7 +18,7 @@ import type { ApiContext, SessionCookie } from '../platform/rpc/init';
 import type { ApiServices } from '../platform/rpc/services';
 import { createApp } from './http/app';
 import { requestSignal } from './http/request-signal';
-import { parseIdempotencyKey, registerTrpc } from './http/trpc-plugin';
+import { parseIdempotencyKey, parseProjectHeader, registerTrpc } from './http/trpc-plugin';
 import type { LocalPort } from './ports';
 import { registerAuditExport } from './rest/audit-export';
 import { registerConsoleSocket } from './rest/console-socket';
@@ -63,6 +63,7 @@ export const createAdminSocket = async (deps: AdminSocketDeps): Promise<AdminSoc
     agent: request.headers['user-agent'] ?? '',
     requestId: request.id,
     idempotencyKey: parseIdempotencyKey(request),
+    project: parseProjectHeader(request),
     from: LOCAL_ADMINISTRATOR.from,
     closing: app.closing,
   });

@@ -8,10 +8,13 @@
  * The listener does not send `Strict-Transport-Security`. With a private CA, that header would stop browsers from
  * letting the operator continue past the certificate warning.
  */
+
+import { isDeepStrictEqual } from 'node:util';
 import { AppError } from '@quorate/core/errors/app-error';
 import { systemClock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
+import type { Actor } from '../platform/rpc/actor';
 import type { ApiContext } from '../platform/rpc/init';
 import type { ApiServices } from '../platform/rpc/services';
 import { registerHealthRoutes } from './health-routes';
@@ -23,7 +26,7 @@ import { prioritizeHealthChecks } from './http/prioritize-health-checks';
 import { type RateLimits, registerRateLimits } from './http/rate-limits';
 import { createSessionCookie, registerSessionCookie } from './http/session-cookie';
 import { collectRoutes, createTcpServer, type TcpServer } from './http/tcp-server';
-import { parseIdempotencyKey, registerTrpc } from './http/trpc-plugin';
+import { parseIdempotencyKey, parseProjectHeader, registerTrpc } from './http/trpc-plugin';
 import { registerConsoleSocket } from './rest/console-socket';
 import { OPENAPI_PATH, openApiDocument } from './rest/openapi';
 import { restRoutes } from './rest/routes';
@@ -100,7 +103,8 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
       services,
       actor: caller.actor,
       authError: caller.error,
-      recheck: () => (caller.actor === null ? null : checkStillAuthenticated(lookUpCaller(request, services))),
+      recheck: () =>
+        caller.actor === null ? null : checkStillAuthenticated(lookUpCaller(request, services), caller.actor),
       cookie: createSessionCookie(request, (secret) =>
         isSameOrigin(classifySite(request, publicUrls))
           ? (services?.authenticate.byCookie(secret, getRequestOrigin(request)) ?? null)
@@ -113,6 +117,7 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
       agent: getRequestOrigin(request).agent,
       requestId: request.id,
       idempotencyKey: parseIdempotencyKey(request),
+      project: parseProjectHeader(request),
       from: request.ip,
       closing: app.closing,
     };
@@ -130,9 +135,12 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
 /** A request without an Origin header comes from a non-browser client, or is a same-origin read. */
 const isSameOrigin = (site: Site): boolean => site === 'own' || site === 'none';
 
-/** Returns the error that closes the stream of a caller whose credentials are no longer valid, or null. */
-const checkStillAuthenticated = ({ actor, error }: Caller): AppError | null => {
-  if (actor !== null) return null;
+/** Returns the error that closes the stream of a caller whose credentials or roles have changed, or null. */
+const checkStillAuthenticated = ({ actor, error }: Caller, original: Actor): AppError | null => {
+  if (actor?.role === original.role && isDeepStrictEqual(actor.projectRoles, original.projectRoles)) return null;
+  // A stream filters by the roles that the caller had when it was opened. Clients reconnect after this error code.
+  if (actor !== null)
+    return new AppError('UNAUTHENTICATED', { message: 'your roles have changed since this stream was opened' });
   return (
     error ??
     new AppError('SESSION_EXPIRED', { message: 'the credentials used to open this stream are no longer valid' })

@@ -1,5 +1,6 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
+import { PROJECT_HEADER, ProjectNameSchema } from '@quorate/core/resources/names';
 import type { Logger } from '@quorate/kit/logger';
 import { type FastifyTRPCPluginOptions, fastifyRequestHandler, fastifyTRPCPlugin } from '@trpc/server/adapters/fastify';
 import type { FastifyInstance, FastifyPluginAsync, FastifyRequest, preParsingAsyncHookHandler } from 'fastify';
@@ -103,4 +104,17 @@ export const parseIdempotencyKey = (request: FastifyRequest): string | null => {
   throw new AppError('INVALID_INPUT', {
     message: 'the Idempotency-Key header must be 1 to 128 printable ASCII characters without spaces',
   });
+};
+
+/**
+ * Returns the request's `Quorate-Project` header, or null if there is none.
+ *
+ * @throws AppError `INVALID_INPUT` if the value is not a project name.
+ */
+export const parseProjectHeader = (request: FastifyRequest): string | null => {
+  const header = request.headers[PROJECT_HEADER];
+  if (header === undefined) return null;
+  const parsed = ProjectNameSchema.safeParse(header);
+  if (parsed.success) return parsed.data;
+  throw new AppError('INVALID_INPUT', { message: 'the Quorate-Project header must contain the name of one project' });
 };

@@ -14,6 +14,7 @@ import {
 } from '@quorate/client/console-socket';
 import { type VmConsole, VmConsoleInputSchema, VmTunnelInputSchema } from '@quorate/core/api/vm-console';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { getProjectOf } from '@quorate/core/resources/names';
 import { systemClock } from '@quorate/kit/clock';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { WebSocket } from 'ws';
@@ -26,6 +27,7 @@ import {
 import type { StreamType } from '../../modules/compute/consoles/service';
 import type { Actor } from '../../platform/rpc/actor';
 import { checkAccess } from '../../platform/rpc/procedures';
+import { checkProjectRole } from '../../platform/rpc/project-access';
 import type { App } from '../http/app';
 import { getRequestOrigin } from '../http/authenticate';
 import { callTicketProcedure, type FileRouteDeps, toFastifyPath } from './file-transfer';
@@ -110,12 +112,16 @@ const authorize = async (deps: ConsoleDeps, reply: FastifyReply, type: StreamTyp
   const query = request.query as { readonly port?: string };
   const input = { ...query, ...(type === 'tunnel' && { port: Number(query.port) }), ...(request.params as object) };
   const offered = (request.headers['sec-websocket-protocol'] ?? '').split(/ *, */);
-  const ticket =
-    findTicket(offered) ??
-    findTicket(((await callTicketProcedure({ ctx, path: `vms.${type}`, input }, reply)) as VmConsole).protocols);
+  const issued =
+    findTicket(offered) === undefined
+      ? ((await callTicketProcedure({ ctx, path: `vms.${type}`, input }, reply)) as VmConsole)
+      : null;
+  const ticket = findTicket(issued?.protocols ?? offered);
+  // A ticket is bound to the VM's full name, which the procedure has resolved and returned in the path.
+  const resolved = issued === null ? input : { ...input, name: issued.path.split('/')[3] };
   const { services } = ctx;
   if (services === null) throw new AppError('STARTING', { message: 'this replica is still starting' });
-  const target = (type === 'tunnel' ? VmTunnelInputSchema : VmConsoleInputSchema).parse(input);
+  const target = (type === 'tunnel' ? VmTunnelInputSchema : VmConsoleInputSchema).parse(resolved);
   const purpose = 'port' in target ? tunnelPurpose(target) : consolePurpose(target);
   // Verify the ticket before reading from etcd, because unauthenticated clients can reach this point.
   const getHolder = services.authenticate.byTicket(ticket ?? '', purpose, getRequestOrigin(request));
@@ -124,7 +130,7 @@ const authorize = async (deps: ConsoleDeps, reply: FastifyReply, type: StreamTyp
       message: `the ticket is not valid for this ${type}`,
       hint: `Request a ticket with POST /v1/vms/${target.name}/${type}.`,
     });
-  const recheck = (): AppError | null => checkConsoleAccess(getHolder());
+  const recheck = (): AppError | null => checkConsoleAccess(getHolder(), target.name);
   const accessError = recheck();
   if (accessError !== null) throw accessError;
   const vm = await services.consoles.find(target.name, type, ctx.closing);
@@ -140,12 +146,14 @@ const authorize = async (deps: ConsoleDeps, reply: FastifyReply, type: StreamTyp
 const findTicket = (protocols: readonly string[]): string | undefined =>
   protocols.find((protocol) => protocol.includes('.'));
 
-const checkConsoleAccess = (actor: Actor | null): AppError | null =>
+const CONSOLE_ACCESS = { access: 'operator', scope: 'vms', project: {} } as const;
+
+const checkConsoleAccess = (actor: Actor | null, vmName: string): AppError | null =>
   actor === null
     ? new AppError('SESSION_EXPIRED', {
         message: 'the session or API token that opened this connection has expired or was revoked',
       })
-    : checkAccess(actor, { access: 'operator', scope: 'vms' });
+    : (checkAccess(actor, CONSOLE_ACCESS) ?? checkProjectRole(actor, CONSOLE_ACCESS, getProjectOf(vmName)));
 
 /**
  * Relays data in both directions with backpressure. Returns a function that rechecks access, closes the console if

@@ -99,6 +99,14 @@ const securityOverride = ({ access, acceptsCookie }: RestOperation): Json => {
   return acceptsCookie ? { security: [{ bearer: [] }, { sessionCookie: [] }] } : {};
 };
 
+const PROJECT_PARAMETER = {
+  name: 'Quorate-Project',
+  in: 'header',
+  required: false,
+  description: 'Project in which local names are resolved. A list contains only this project.',
+  schema: { type: 'string' },
+};
+
 const operationObject = (operation: RestOperation): Json => {
   const { rest, procedure, type, access, scope, aliasOf } = operation;
   const body = requestBody(operation);
@@ -110,7 +118,11 @@ const operationObject = (operation: RestOperation): Json => {
     ...securityOverride(operation),
     'x-quorate-access': access,
     ...(scope === null ? {} : { 'x-quorate-scope': scope }),
-    parameters: [...parameters(operation), ...headerParameters(operation)],
+    parameters: [
+      ...parameters(operation),
+      ...headerParameters(operation),
+      ...(operation.acceptsProject ? [PROJECT_PARAMETER] : []),
+    ],
     ...(body === null ? {} : { requestBody: body }),
     responses: {
       [rest.status]:

@@ -1,12 +1,13 @@
 // Derives the REST operations from the procedure declarations. The REST routes, the OpenAPI document, the API reference
 // and the client types are all generated from this list.
 
-import type { AccessRule, Scope } from '@quorate/core/access/role';
+import type { AccessRule, ProjectRole, Scope } from '@quorate/core/access/role';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { TRPCProcedureType } from '@trpc/server';
 import { z } from 'zod';
 import { type RestMeta, restTags } from '../../platform/rpc/init';
 import { listProcedures, type ProcedureDeclaration } from '../../platform/rpc/introspect';
+import { getRequiredProjectRole } from '../../platform/rpc/project-access';
 import { appRouter } from '../router';
 
 /** A procedure as the REST API exposes it. */
@@ -18,6 +19,10 @@ export type RestOperation = {
   /** The primary path if this operation is an alias, or else null. */
   readonly aliasOf: string | null;
   readonly access: AccessRule;
+  /** The project role that also gives access, or null if only a cluster role does. */
+  readonly projectRole: ProjectRole | null;
+  /** Whether the operation uses the `Quorate-Project` header. */
+  readonly acceptsProject: boolean;
   /** The scope that a scoped API token must have, or null if any token is accepted. */
   readonly scope: Scope | null;
   /** Whether the session cookie is accepted instead of a bearer token. */
@@ -61,6 +66,8 @@ export const restOperations = (): readonly RestOperation[] =>
       rest,
       aliasOf: null,
       access,
+      projectRole: getRequiredProjectRole(meta),
+      acceptsProject: typeof meta.project === 'object',
       scope,
       acceptsCookie: meta.acceptsCookie === true,
       input: input ?? null,
@@ -89,12 +96,17 @@ const createAlias = (operation: RestOperation, path: `/v1/${string}`): RestOpera
 };
 
 /** Describes who may call an operation, for the generated documentation. */
-export const describeAccess = ({ access, scope }: Pick<RestOperation, 'access' | 'scope'>): string => {
+export const describeAccess = ({
+  access,
+  scope,
+  projectRole,
+}: Pick<RestOperation, 'access' | 'scope'> & Partial<RestOperation>): string => {
   if (access === 'open') return 'Requires no authentication.';
   if (access === 'self') return 'Available to any authenticated caller.';
   if (access === 'admission')
     return `Requires the role set in \`membership.admission_role\` (admin by default). A scoped API token must have the ${scope} scope.`;
-  return `Requires the ${access} role.${scope === null ? '' : ` A scoped API token must have the ${scope} scope.`}`;
+  const alternative = projectRole ? `, or the ${projectRole} role in the project` : '';
+  return `Requires the ${access} role${alternative}.${scope === null ? '' : ` A scoped API token must have the ${scope} scope.`}`;
 };
 
 const parsePathParams = (path: string): readonly string[] =>

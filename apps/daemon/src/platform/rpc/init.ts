@@ -3,11 +3,12 @@
  * knows nothing about HTTP. The HTTP server, the REST bridge and the admin socket (all in `api/`) each build the
  * context.
  */
-import type { AccessRule, Scope } from '@quorate/core/access/role';
+import type { AccessRule, ProjectRole, Scope } from '@quorate/core/access/role';
 import type { AppError } from '@quorate/core/errors/app-error';
 import { initTRPC } from '@trpc/server';
 import type { z } from 'zod';
 import type { Actor } from './actor';
+import type { ProjectScope } from './project-scope';
 import type { ApiServices } from './services';
 import { toErrorBody } from './trpc-error';
 
@@ -47,6 +48,8 @@ export type ApiContext = {
   readonly requestId: string;
   /** The Idempotency-Key header, or null if it is missing. See `platform/idempotency/DESIGN.md`. */
   readonly idempotencyKey: string | null;
+  /** The Quorate-Project header. Procedures use `ctx.projects`, which is derived from it and authorized. */
+  readonly project?: string | null;
   /** The remote address, or "admin-socket". */
   readonly from: string;
   /** Aborts when the listener closes, which ends event streams. */
@@ -103,12 +106,46 @@ export const restTags = {
 } as const satisfies Record<string, Scope | null>;
 type RestTag = keyof typeof restTags;
 
+/** The argument of the functions in a `ProjectRule`. `input` has not been validated yet. */
+export type ProjectCall = {
+  readonly input: Readonly<Record<string, unknown>>;
+  readonly services: ApiServices;
+  readonly projects: ProjectScope;
+  readonly signal: AbortSignal;
+};
+
+/**
+ * Opens a procedure to callers with a project role. A procedure without `names` and `findOwner` must filter its
+ * response with `ctx.projects`.
+ */
+export type ProjectRule = {
+  /**
+   * The required project role. Default: `viewer` if cluster viewers may call the procedure, and else `developer`. With
+   * `cluster-only`, names are resolved, but no project role gives access.
+   */
+  readonly role?: ProjectRole | 'cluster-only';
+  /** The input fields that name a project's resource. The procedure receives full names, all in one project. */
+  readonly names?: readonly string[];
+  /** Set if the field `name` is the name of an image, whose full name has a different syntax. */
+  readonly kind?: 'images';
+  /** Text that follows each name, such as a file extension. */
+  readonly suffix?: string;
+  /** Returns true if a value in `names` belongs to no project. The value is then neither changed nor authorized. */
+  readonly isShared?: (name: string, call: ProjectCall) => boolean | Promise<boolean>;
+  /** Returns the project of the resource whose ID is in the input, or null if that resource does not exist. */
+  readonly findOwner?: (call: ProjectCall) => Promise<string | null>;
+  /** Describes a part of the input that requires the cluster role, such as "choosing a MAC address", or returns null. */
+  readonly findRestricted?: (call: ProjectCall) => string | null | Promise<string | null>;
+};
+
 /** The metadata of a procedure. The base procedures in `procedures.ts` set `access`. Each procedure sets the rest. */
 export type ProcedureMeta = {
   /** The REST endpoint. Only `localOnly` procedures may omit it. */
   readonly rest?: RestMeta;
   /** Who may call the procedure. */
   readonly access?: AccessRule;
+  /** Whether project roles also give access. The default is `cluster-only`, but a compute route must declare it. */
+  readonly project?: ProjectRule | 'cluster-only';
   /** The scope that a scoped API token needs. Defaults to the scope of the REST tag. */
   readonly scope?: Scope;
   /** If true, the procedure is available only on the admin socket. */

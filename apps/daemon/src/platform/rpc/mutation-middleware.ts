@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto';
 import type { AuditEntry } from '@quorate/core/api/audit';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { isEtcdFailure } from '@quorate/etcd/errors';
 import type { TRPCMiddlewareFunction } from '@trpc/server';
 import { toAuditString } from '../audit/redact-input';
@@ -13,12 +14,14 @@ import type { Mutation, MutationResult, Outcome } from '../idempotency/mutation'
 import type { AuditNotes, Idempotency } from '../store/txn';
 import type { Actor } from './actor';
 import { type ApiContext, type ProcedureMeta, t } from './init';
+import type { ProjectScope } from './project-scope';
 import type { ApiServices, MutationService } from './services';
 import { fromTrpcError, toTrpcError } from './trpc-error';
 
 /** The arguments that tRPC passes to a middleware. */
 export type MiddlewareOptions = {
-  readonly ctx: ApiContext;
+  /** `sentInput` is the input before the project check replaced its names. */
+  readonly ctx: ApiContext & { readonly projects?: ProjectScope; readonly sentInput?: unknown };
   readonly path: string;
   readonly meta: ProcedureMeta | undefined;
   readonly signal: AbortSignal | undefined;
@@ -74,7 +77,7 @@ type AuditDetails = { target: string | null; before: unknown; after: unknown; re
 const NO_AUDIT_DETAILS: AuditDetails = { target: null, before: undefined, after: undefined, removesSelf: false };
 type MutationCall = {
   readonly mutations: MutationService;
-  readonly ctx: ApiContext;
+  readonly ctx: MiddlewareOptions['ctx'];
   readonly path: string;
   readonly rawInput: unknown;
 };
@@ -128,7 +131,8 @@ const runAudited = async (
   const { mutations } = requireServices(ctx);
   const rejection = mutations.getRejection?.() ?? null;
   if (rejection !== null) throw toTrpcError(rejection);
-  const call: MutationCall = { mutations, ctx, path, rawInput: await getRawInput() };
+  const project = typeof meta?.project === 'object' ? ctx.projects?.current : null;
+  const call: MutationCall = { mutations, ctx, path, rawInput: withProject(await getRawInput(), project) };
   const results: MiddlewareResult[] = [];
   const execute = async (idempotency: Idempotency): Promise<MutationResult> => {
     Object.assign(details, NO_AUDIT_DETAILS);
@@ -162,6 +166,15 @@ const runAudited = async (
 };
 
 /**
+ * Adds the project to the input that is audited and that identifies a retry. The default project is omitted, so that a
+ * 0.3.2 replica computes the same hash for the same request.
+ */
+const withProject = (rawInput: unknown, project: string | null | undefined): unknown =>
+  (project ?? DEFAULT_PROJECT) === DEFAULT_PROJECT || typeof (rawInput ?? {}) !== 'object'
+    ? rawInput
+    : { ...(rawInput as object), requestProject: project };
+
+/**
  * Returns the services of the context.
  * @throws TRPCError for `STARTING` (or the context's authentication error) while the replica is starting.
  */
@@ -185,7 +198,7 @@ export const auditAccessDenied = async (
     mutations: services.mutations,
     ctx,
     path: denied.path,
-    rawInput: await denied.rawInput().catch(() => null),
+    rawInput: withProject(await denied.rawInput().catch(() => null), ctx.project),
   };
   await services.mutations.recordRejection({ ...toPlannedEntry(call), code: denied.error.code }).catch(() => undefined);
 };
@@ -195,7 +208,9 @@ type RunOptions = Pick<Mutation, 'key' | 'signal' | 'isOneWrite'> & {
 };
 
 const runAuthenticated = async (call: MutationCall, { execute, ...run }: RunOptions): Promise<Outcome> => {
-  const { ctx, rawInput } = call;
+  const { ctx } = call;
+  // A retry is identified by what the client sent, because the first attempt can change how names resolve.
+  const rawInput = ctx.projects === undefined ? call.rawInput : withProject(ctx.sentInput, ctx.project);
   const fence = ctx.isAtClusterAddress === true ? ctx.services?.active.fence() : undefined;
   return call.mutations.run(
     { identity: getCallerIdentity(ctx), rawInput, entry: toPlannedEntry(call), fence, ...run },

@@ -14,6 +14,7 @@ import type { Actor } from './actor';
 import { createStreamGuard } from './guard-stream';
 import { type ApiContext, type ProcedureMeta, restTags, t } from './init';
 import { auditAccessDenied, type MiddlewareOptions, mutationMiddleware, requireServices } from './mutation-middleware';
+import { getRequiredProjectRole, listProjectsWithRole, type ProjectRequest, resolveProjects } from './project-access';
 import type { ApiServices } from './services';
 import { toTrpcError } from './trpc-error';
 
@@ -53,6 +54,34 @@ const withStatus = (error: unknown): unknown => {
   return cause instanceof AppError ? toTrpcError(cause) : error;
 };
 
+/** A member gets `NOT_FOUND` for an ID in another project. */
+const DENIAL_CODES: readonly string[] = ['FORBIDDEN', 'PASSWORD_CHANGE_REQUIRED', 'NOT_FOUND'];
+
+const requireAccess = ({ actor, services }: ProjectRequest, meta: ProcedureMeta): void => {
+  const error = checkAccess(actor, meta, services.cluster.status().admissionRole);
+  if (error !== null) throw error;
+};
+
+/**
+ * Runs the access checks of a procedure without calling it.
+ *
+ * @returns The input with full names, and the value of `ctx.projects`.
+ * @throws AppError if the caller would be denied. See `checkAccess` and `resolveProjects`.
+ */
+export const authorizeCall = async (request: ProjectRequest, meta: ProcedureMeta, input: unknown) => {
+  requireAccess(request, meta);
+  return resolveProjects(request, meta, input);
+};
+
+/** Like `authorizeCall`, but reads the input only after the role check. */
+const authorize = async (options: MiddlewareOptions, actor: Actor) => {
+  const { ctx, meta = {}, signal = ctx.closing } = options;
+  const request = { actor, services: requireServices(ctx), project: ctx.project, signal };
+  requireAccess(request, meta);
+  await requireSafeInput(options);
+  return resolveProjects(request, meta, await options.getRawInput());
+};
+
 /** Requires an authenticated caller who meets the procedure's access rule. Denied mutations are audited. */
 const authenticatedProcedure = t.procedure
   .use(async (options) => {
@@ -60,13 +89,16 @@ const authenticatedProcedure = t.procedure
     const services = requireAvailable(options);
     const actor = ctx.actor ?? (meta?.acceptsCookie === true ? ctx.cookie.actor() : null);
     if (actor === null) throw toTrpcError(unauthenticatedError(ctx, services));
-    const accessError = checkAccess(actor, meta ?? {}, services.cluster.status().admissionRole);
-    if (accessError !== null && type === 'mutation')
-      await auditAccessDenied(ctx, { path, rawInput: getRawInput, error: accessError });
-    if (accessError !== null) throw toTrpcError(accessError);
-    await requireSafeInput(options);
+    const { input, projects } = await authorize(options, actor).catch(async (error: unknown) => {
+      if (type === 'mutation' && error instanceof AppError && DENIAL_CODES.includes(error.code))
+        await auditAccessDenied(ctx, { path, rawInput: getRawInput, error });
+      throw withStatus(error);
+    });
     const guard = type === 'subscription' ? createStreamGuard({ ...ctx, ...services.authenticate }) : null;
-    const result = await options.next({ ctx: { services, actor, closing: guard?.closing ?? ctx.closing } });
+    const result = await options.next({
+      ctx: { services, actor, projects, sentInput: await getRawInput(), closing: guard?.closing ?? ctx.closing },
+      getRawInput: async () => input,
+    });
     if (!result.ok) throw withStatus(result.error);
     return guard === null ? result : { ...result, data: guard.watch(result.data) };
   })
@@ -105,7 +137,8 @@ const unauthenticatedError = ({ authError }: ApiContext, services: ApiServices):
 };
 
 /**
- * Checks an authenticated caller against a procedure's access rule and scope.
+ * Checks an authenticated caller against a procedure's access rule and scope. A caller who passes only because of a
+ * project role must also pass `resolveProjects`.
  * @param admissionRole - The lowest role that may add hosts to the cluster.
  * @returns A `FORBIDDEN` or `PASSWORD_CHANGE_REQUIRED` error, or null if the call is allowed.
  */
@@ -123,7 +156,16 @@ export const checkAccess = (actor: Actor, meta: ProcedureMeta, admissionRole: Ro
       hint: 'Adding hosts is restricted because root on a replica has administrator access. To allow operators to add hosts, set membership.admission_role: operator on every replica.',
       data: { neededRole: admissionRole, role: actor.role, setting: 'membership.admission_role' },
     });
-  if (!roleAllows(actor.role, rule, admissionRole))
+  const projectRole = getRequiredProjectRole(meta);
+  // A member without projects may still read, and gets empty lists.
+  const mayUseProjectRole =
+    projectRole === 'viewer' || (projectRole !== null && listProjectsWithRole(actor, projectRole).length > 0);
+  if (!mayUseProjectRole && projectRole !== null && actor.role === 'member')
+    return new AppError('FORBIDDEN', {
+      message: `this operation requires the ${projectRole} role in a project, which ${actor.name} does not have`,
+      data: { neededProjectRole: projectRole },
+    });
+  if (!mayUseProjectRole && !roleAllows(actor.role, rule, admissionRole))
     return new AppError('FORBIDDEN', {
       message: `this operation requires the ${rule} role, but ${actor.name} has the ${actor.role} role`,
       data: { neededRole: rule, role: actor.role },
