@@ -154,6 +154,9 @@ const KINDS = {
   'compute/images': {
     refusal: 'refers to an image file that backups do not include; use "quorate image create" instead',
   },
+  'compute/projects': {
+    refusal: 'grants pools, bridges and ports that other projects may use now; use "quorate project create" instead',
+  },
   'compute/security-groups': {
     refusal: 'changes the firewall of running VMs; use "quorate security-group create" instead',
   },

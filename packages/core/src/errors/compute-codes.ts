@@ -27,6 +27,22 @@ export const computeErrors = {
     exit: 70,
     remedy: 'Fix the problem that QEMU reported, then retry.',
   },
+  PROJECT_RESTRICTED: {
+    http: 403,
+    trpc: 'FORBIDDEN',
+    exit: 77,
+    remedy: 'Use a pool, bridge, VLAN or port that "quorate project show" lists, or ask an administrator to allow more.',
+  },
+  BACKUP_RETAINED: {
+    http: 403,
+    trpc: 'FORBIDDEN',
+    exit: 77,
+    remedy: 'Wait until the retention of the VM backup ends, or ask an administrator to delete the backup.',
+  },
+  VM_PROTECTED: {
+    ...conflict,
+    remedy: 'Turn off deletion protection first with "quorate vm set NAME --deletion-protection off".',
+  },
   VM_BUSY: {
     ...conflict,
     exit: 75,

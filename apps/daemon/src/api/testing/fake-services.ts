@@ -33,6 +33,7 @@ import { fakeStorage } from './fake-storage';
 import { fakeUpgrade } from './fake-upgrade';
 import { fakeVmBackupPolicies } from './fake-vm-backup-policies';
 import { fakeVms } from './fake-vms';
+import { fakeProjects } from './fake-projects';
 
 export const quorum: QuorumReport = {
   voters: 3,
@@ -180,6 +181,7 @@ const fakeFeatureServices = (record: RecordCall) =>
     sshKeys: fakeSshKeys(),
     consoles: fakeConsoles(),
     ...fakeStorage(),
+    projects: fakeProjects(),
     securityGroups: fakeSecurityGroups(),
     vmBackupPolicies: fakeVmBackupPolicies(),
     imageCatalogs: fakeImageCatalogs(),

@@ -24,6 +24,7 @@ import { createSecurityGroupsService } from './security-groups/service';
 import { startSiteService } from './site/service';
 import { createSshKeysService } from './ssh-keys/service';
 import { startVmsService } from './vms/service';
+import { createProjectsService } from './projects/service';
 
 type ComputeContext = ContextOf<
   | typeof startNodesService
@@ -140,6 +141,7 @@ export const startComputeModule = (
       networks,
       nodes: nodesApi,
       pools: pools.pools,
+      projects: createProjectsService(context),
       resources: createResourceRegistry(context, store),
       securityGroups: createSecurityGroupsService(context, { nodes: nodes.all, readFilter: networks.readFilter }),
       site: site.api,

@@ -11,6 +11,7 @@ import { imageCodec, poolCodec } from './pools/store';
 import { securityGroupCodec } from './security-groups/store';
 import { sshKeysCodec } from './ssh-keys/store';
 import { vmCodec } from './vms/store';
+import { projectCodec } from './projects/store';
 
 /** The decoders of the records that the compute module stores, by record kind. */
 export const computeRecords = {
@@ -23,6 +24,7 @@ export const computeRecords = {
   'compute/images': imageCodec.decode,
   'compute/load-balancers': loadBalancerCodec.decode,
   'compute/nodes': nodeCodec.decode,
+  'compute/projects': projectCodec.decode,
   'compute/ssh-keys': sshKeysCodec.decode,
   'compute/security-groups': securityGroupCodec.decode,
   'compute/vm-backup-policies': vmBackupPolicyCodec.decode,

@@ -13,6 +13,7 @@ import { siteRouter } from './site/router';
 import { sshKeysRouter } from './ssh-keys/router';
 import { restoreInPlaceRouter } from './vms/restore-in-place-router';
 import { vmsRouter } from './vms/router';
+import { projectsRouter } from './projects/router';
 
 /** The tRPC routers of the compute module, by the name under which the API serves them. */
 export const computeRoutes = {
@@ -29,5 +30,6 @@ export const computeRoutes = {
   securityGroups: securityGroupsRouter,
   vmBackupPolicies: vmBackupPoliciesRouter,
   sshKeys: sshKeysRouter,
+  projects: projectsRouter,
   resources: resourcesRouter,
 };

@@ -101,6 +101,7 @@ export const restTags = {
   networks: 'vms',
   vms: 'vms',
   'SSH keys': 'vms',
+  projects: 'vms',
   resources: 'vms',
   diagnostics: 'cluster',
 } as const satisfies Record<string, Scope | null>;

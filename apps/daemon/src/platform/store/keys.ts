@@ -23,6 +23,7 @@ export type ResourceKind =
   | 'images'
   | 'load-balancers'
   | 'networks'
+  | 'projects'
   | 'security-groups'
   | 'vm-backup-policies';
 

@@ -1,0 +1,51 @@
+/** Verifies that a project is empty before it is deleted. */
+import { AppError } from '@quorate/core/errors/app-error';
+import { getProjectOf } from '@quorate/core/resources/names';
+import type { Compare } from '@quorate/etcd/api';
+import type { Resources } from '../../../platform/resources/resource-store';
+import { keysForKind, keysForResource } from '../../../platform/store/keys';
+import { createPoliciesStore } from '../backup-policies/store';
+import { getVmBackupIndex } from '../backups/backup-index';
+import { createLoadBalancersStore } from '../load-balancers/store';
+import { createNetworksStore } from '../networks/store';
+import { formatNames } from '../pools/deps';
+import { createPoolsStore } from '../pools/store';
+import { createSecurityGroupsStore } from '../security-groups/store';
+import { createVmsStore } from '../vms/store';
+import { createProjectsStore } from './store';
+
+/**
+ * Checks that a project has no resources and no VM backups.
+ *
+ * @returns Comparisons that fail if a resource or a backup was created after the check.
+ * @throws AppError `IN_USE`, with the names of what the project contains.
+ */
+export const requireEmpty = async (resources: Resources, project: string, signal: AbortSignal): Promise<Compare[]> => {
+  const kinds = [
+    { kind: 'vms', noun: 'VMs', store: createVmsStore(resources) },
+    { kind: 'images', noun: 'images', store: createPoolsStore(resources).images },
+    { kind: 'networks', noun: 'networks', store: createNetworksStore(resources) },
+    { kind: 'security-groups', noun: 'security groups', store: createSecurityGroupsStore(resources) },
+    { kind: 'load-balancers', noun: 'load balancers', store: createLoadBalancersStore(resources) },
+    { kind: 'vm-backup-policies', noun: 'VM backup policies', store: createPoliciesStore(resources) },
+  ] as const;
+  const revision = (await createProjectsStore(resources).read(signal)).revision();
+  const [backups] = await Promise.all([
+    getVmBackupIndex(resources).list(signal),
+    ...kinds.map(({ store }) => store.read(signal)),
+  ]);
+  const contents = [
+    ...kinds.map(({ kind, noun, store: { cache } }) => {
+      const names = [...cache.all().map(({ name }) => name), ...cache.unreadable()];
+      return { noun, names: names.filter((name) => getProjectOf(name, kind) === project) };
+    }),
+    { noun: 'VM backups', names: backups.filter(({ vmName }) => getProjectOf(vmName) === project).map(({ name }) => name) },
+  ].filter(({ names }) => names.length > 0);
+  if (contents.length > 0)
+    throw new AppError('IN_USE', {
+      message: `project ${project} still contains ${contents.map(({ noun, names }) => `${noun} (${formatNames(names)})`).join(', ')}`,
+      hint: 'Delete these resources first. Only an empty project can be deleted.',
+    });
+  const keys = [...kinds.map(({ kind }) => keysForResource(kind)), keysForKind('compute/vm-backups')];
+  return keys.map(({ prefix }) => ({ kind: 'none-created-after', prefix, revision }));
+};
