@@ -50,6 +50,7 @@ import { OUTPUT_FORMATS } from './output';
 import { applyConventions } from './usage/conventions';
 import { HELP_LAYOUT, helpFooter } from './usage/help';
 import { flattenCommands } from './usage/tree';
+import { projectCommand } from './commands/project';
 
 /** The top-level commands, grouped and ordered as in the help text. */
 const GROUPS: Readonly<Record<string, readonly CommandFactory[]>> = {
@@ -61,6 +62,7 @@ const GROUPS: Readonly<Record<string, readonly CommandFactory[]>> = {
     poolCommand,
     networkCommand,
     securityGroupCommand,
+    projectCommand,
     loadBalancerCommand,
     sshKeyCommand,
     resourceCommand,

@@ -38,7 +38,7 @@ const parseLabel = (text: string): [key: string, value: string] => {
 export const parseLabels = (texts: readonly string[]): Labels => Object.fromEntries(texts.map(parseLabel));
 
 /** Parses `key=value`, or `key-`, which removes the label. */
-const parseLabelChange = (text: string): [key: string, value: string | null] =>
+export const parseLabelChange = (text: string): [key: string, value: string | null] =>
   /^[^=]+-$/.test(text)
     ? [validateInput(LabelKeySchema, text.slice(0, -1), `label ${JSON.stringify(text)}`), null]
     : parseLabel(text);

@@ -46,6 +46,11 @@ export const VmBackupSchema = z.object({
   takenBy: z.string(),
   policy: z.string().nullable().default(null).describe('The backup policy that created the backup.'),
   copyOf: z.string().nullable().default(null).describe('The ID of the backup from which this backup was copied.'),
+  retainedUntil: z
+    .string()
+    .nullable()
+    .default(null)
+    .describe('Until this time, only an administrator can delete the backup. Null if its retention has ended.'),
   /** True if the VM was running. The disks are then only crash-consistent, unless `wasFrozen` is true. */
   wasRunning: z.boolean(),
   /** True if the QEMU guest agent froze the guest's file systems for the backup. */

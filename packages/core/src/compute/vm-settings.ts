@@ -126,6 +126,14 @@ export const VM_SETTINGS = {
     defaultText: '100',
     needsRestart: false,
   }),
+  deletionProtection: defineSetting({
+    schema: z.boolean(),
+    fallback: false,
+    label: 'Deletion protection',
+    description: 'Reject requests to delete the VM, to delete one of its disks, or to restore it in place.',
+    defaultText: 'off',
+    needsRestart: false,
+  }),
 };
 
 type Table = typeof VM_SETTINGS;

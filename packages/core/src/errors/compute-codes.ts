@@ -41,7 +41,7 @@ export const computeErrors = {
   },
   VM_PROTECTED: {
     ...conflict,
-    remedy: 'Turn off deletion protection first with "quorate vm set NAME --deletion-protection off".',
+    remedy: 'Turn off deletion protection first with "quorate vm set NAME --no-deletion-protection".',
   },
   VM_BUSY: {
     ...conflict,

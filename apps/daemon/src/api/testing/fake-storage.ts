@@ -200,6 +200,7 @@ export const fakeVmBackups = (hasSampleData = false, job = defaultJob): ApiServi
       wasFrozen: false,
       policy: null,
       copyOf: null,
+      retainedUntil: null,
       repository: REPOSITORY_ID,
       snapshotId: '5f1c2d3e4a5b6c7d'.repeat(4),
       isIncremental: false,

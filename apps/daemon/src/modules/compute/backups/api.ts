@@ -153,6 +153,7 @@ const toApiBackup = (record: VmBackupRecord): VmBackup => {
     takenBy: record.takenBy,
     policy: restic?.policy ?? null,
     copyOf: restic?.copyOf ?? null,
+    retainedUntil: null,
     wasRunning: record.wasRunning,
     wasFrozen: content?.wasFrozen ?? false,
     place: toApiLocation(record.place, record.v === 2 || record.disks.every(({ key }) => key !== null)),

@@ -1,0 +1,57 @@
+/** Formats projects for `quorate project`. */
+import { ALLOW_ALL, type Project, type ProjectUsage } from '@quorate/core/api/projects';
+import { formatQuotaAmount } from '@quorate/core/compute/project-limits';
+import { pluralize } from '@quorate/core/text/format';
+import { formatLabels } from './labels';
+import { type DisplayOptions, formatKeyValues, formatTable } from './table';
+
+const formatUsage = ({ spec, used }: Project, field: keyof ProjectUsage): string => {
+  const limit = spec.quota[field];
+  const amount = formatQuotaAmount(field, used[field]);
+  if (limit === null) return amount;
+  return `${amount} of ${formatQuotaAmount(field, limit)}${used[field] > limit ? ' (exceeded)' : ''}`;
+};
+
+const formatAllowed = (allowed: readonly string[] | string): string =>
+  allowed.includes(ALLOW_ALL) ? 'all' : String(allowed) || 'none';
+
+/** Formats the table of `quorate project list`. */
+export const formatProjects = (projects: readonly Project[], display: DisplayOptions): string => {
+  if (projects.length === 0) return 'No projects found. An administrator can give you a role in a project.\n';
+  return formatTable<Project>(
+    [
+      { title: 'NAME', cell: ({ name }) => name },
+      { title: 'VMS', cell: (project) => formatUsage(project, 'vms') },
+      { title: 'CPUS', cell: (project) => formatUsage(project, 'cpus') },
+      { title: 'MEMORY', cell: (project) => formatUsage(project, 'memoryBytes') },
+      { title: 'DISK', cell: (project) => formatUsage(project, 'diskBytes') },
+      { title: 'POOLS', cell: ({ spec }) => formatAllowed(spec.pools), isWideOnly: true },
+      { title: 'BRIDGES', cell: ({ spec }) => formatAllowed(spec.bridges), isWideOnly: true },
+      { title: 'PORTS', cell: ({ spec }) => formatAllowed(spec.publishedPorts), isWideOnly: true },
+      { title: 'LABELS', cell: ({ labels }) => formatLabels(labels), isWideOnly: true },
+    ],
+    projects,
+    display,
+  );
+};
+
+/** Formats the limits and the usage of one project. */
+export const formatProject = (project: Project): string => {
+  const { spec } = project;
+  const describe = (field: keyof ProjectUsage): string =>
+    `${formatUsage(project, field)}${spec.quota[field] === null ? ' (no limit)' : ''}`;
+  return formatKeyValues([
+    ['Project', project.name],
+    ['Description', project.description || null],
+    ['Labels', formatLabels(project.labels) || null],
+    ['VMs', describe('vms')],
+    ['vCPUs', describe('cpus')],
+    ['Memory', describe('memoryBytes')],
+    ['Disk space', describe('diskBytes')],
+    ['Storage pools', formatAllowed(spec.pools)],
+    ['Bridge networks', formatAllowed(spec.bridges)],
+    ['VLAN tags', formatAllowed(spec.vlans)],
+    ['Published ports', formatAllowed(spec.publishedPorts)],
+    ['Backup retention', pluralize(spec.backupRetentionDays, 'day')],
+  ]);
+};
