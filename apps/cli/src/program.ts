@@ -26,6 +26,7 @@ import { networkCommand } from './commands/network';
 import { nodeCommand } from './commands/node';
 import { poolCommand } from './commands/pool';
 import { portForwardCommand } from './commands/port-forward';
+import { projectCommand } from './commands/project';
 import { queueCommand } from './commands/queue';
 import { recoverCommand } from './commands/recover';
 import { recoveryKitCommand } from './commands/recovery-kit';
@@ -50,7 +51,6 @@ import { OUTPUT_FORMATS } from './output';
 import { applyConventions } from './usage/conventions';
 import { HELP_LAYOUT, helpFooter } from './usage/help';
 import { flattenCommands } from './usage/tree';
-import { projectCommand } from './commands/project';
 
 /** The top-level commands, grouped and ordered as in the help text. */
 const GROUPS: Readonly<Record<string, readonly CommandFactory[]>> = {

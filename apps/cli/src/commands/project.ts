@@ -28,7 +28,18 @@ import {
 import { parseLabelChange, SELECTOR_OPTION, type SelectorOptions } from './labels';
 import { parseSize, YES_OPTION } from './vm-task';
 
-const TEXT_OPTIONS = ['vms', 'cpus', 'memory', 'disk', 'pools', 'bridges', 'vlans', 'ports', 'backupRetentionDays', 'description'] as const;
+const TEXT_OPTIONS = [
+  'vms',
+  'cpus',
+  'memory',
+  'disk',
+  'pools',
+  'bridges',
+  'vlans',
+  'ports',
+  'backupRetentionDays',
+  'description',
+] as const;
 type ProjectOptions = Partial<Record<(typeof TEXT_OPTIONS)[number], string>> & { readonly label?: readonly string[] };
 
 const defineNamedCommand = (verb: string, description: string, examples: readonly string[] = ['shop']): Command =>
@@ -96,7 +107,9 @@ const applyOptions = ({ spec, labels }: { spec: ProjectSpec; labels: Labels }, o
 
 const getProject = async (session: Session, name: string) => {
   const input = validateInput(NamedProjectSchema, { name }, 'project');
-  return (await session.connect()).request(ProjectSchema, (api, callOptions) => api.projects.get.query(input, callOptions));
+  return (await session.connect()).request(ProjectSchema, (api, callOptions) =>
+    api.projects.get.query(input, callOptions),
+  );
 };
 
 const listCommand: CommandFactory = (run) =>

@@ -97,7 +97,10 @@ export const needsMore = (change: DemandChange): boolean =>
  * @param project - `used` includes the `before` of every change.
  * @returns Every use of a forbidden pool, bridge, VLAN or port, and for each quota the first change that exceeds it.
  */
-export const findProjectViolations = (project: LimitedProject, changes: readonly DemandChange[]): ProjectViolation[] => [
+export const findProjectViolations = (
+  project: LimitedProject,
+  changes: readonly DemandChange[],
+): ProjectViolation[] => [
   ...changes.flatMap((change, index) => findForbiddenUses(project, change, index)),
   ...QUOTA_FIELDS.flatMap((field) => findExceededQuota(project, changes, field) ?? []),
 ];

@@ -31,7 +31,8 @@ export const computeErrors = {
     http: 403,
     trpc: 'FORBIDDEN',
     exit: 77,
-    remedy: 'Use a pool, bridge, VLAN or port that "quorate project show" lists, or ask an administrator to allow more.',
+    remedy:
+      'Use a pool, bridge, VLAN or port that "quorate project show" lists, or ask an administrator to allow more.',
   },
   BACKUP_RETAINED: {
     http: 403,

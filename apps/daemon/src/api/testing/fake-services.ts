@@ -21,6 +21,7 @@ import { fakeDiagnostics, fakeKv } from './fake-kv-diagnostics';
 import { fakeLoadBalancers } from './fake-load-balancers';
 import { fakeNetworks } from './fake-networks';
 import { fakeNodes } from './fake-nodes';
+import { fakeProjects } from './fake-projects';
 import { fakeRecovery } from './fake-recovery';
 import { fakeRecoveryKit } from './fake-recovery-kit';
 import { fakeRejoins } from './fake-rejoins';
@@ -33,7 +34,6 @@ import { fakeStorage } from './fake-storage';
 import { fakeUpgrade } from './fake-upgrade';
 import { fakeVmBackupPolicies } from './fake-vm-backup-policies';
 import { fakeVms } from './fake-vms';
-import { fakeProjects } from './fake-projects';
 
 export const quorum: QuorumReport = {
   voters: 3,

@@ -18,13 +18,13 @@ import { watchDepartures } from './nodes/departed-replicas';
 import { startNodesService } from './nodes/service';
 import { storagePoolScanKind, withDirectoryScans } from './pools/jobs/storage-pool-scan';
 import { createPoolsService } from './pools/service';
+import { createProjectsService } from './projects/service';
 import { startReadinessChecks } from './resources/readiness';
 import { createResourceRegistry } from './resources/registry';
 import { createSecurityGroupsService } from './security-groups/service';
 import { startSiteService } from './site/service';
 import { createSshKeysService } from './ssh-keys/service';
 import { startVmsService } from './vms/service';
-import { createProjectsService } from './projects/service';
 
 type ComputeContext = ContextOf<
   | typeof startNodesService

@@ -8,10 +8,10 @@ import { networkRulesCodec } from './networks/rules-store';
 import { networkCodec } from './networks/store';
 import { nodeCodec } from './nodes/store';
 import { imageCodec, poolCodec } from './pools/store';
+import { projectCodec } from './projects/store';
 import { securityGroupCodec } from './security-groups/store';
 import { sshKeysCodec } from './ssh-keys/store';
 import { vmCodec } from './vms/store';
-import { projectCodec } from './projects/store';
 
 /** The decoders of the records that the compute module stores, by record kind. */
 export const computeRecords = {

@@ -7,13 +7,13 @@ import { networksRouter } from './networks/router';
 import { nodesRouter } from './nodes/router';
 import { imagesRouter } from './pools/images-router';
 import { poolsRouter } from './pools/router';
+import { projectsRouter } from './projects/router';
 import { resourcesRouter } from './resources/router';
 import { securityGroupsRouter } from './security-groups/router';
 import { siteRouter } from './site/router';
 import { sshKeysRouter } from './ssh-keys/router';
 import { restoreInPlaceRouter } from './vms/restore-in-place-router';
 import { vmsRouter } from './vms/router';
-import { projectsRouter } from './projects/router';
 
 /** The tRPC routers of the compute module, by the name under which the API serves them. */
 export const computeRoutes = {

@@ -39,7 +39,10 @@ export const requireEmpty = async (resources: Resources, project: string, signal
       const names = [...cache.all().map(({ name }) => name), ...cache.unreadable()];
       return { noun, names: names.filter((name) => getProjectOf(name, kind) === project) };
     }),
-    { noun: 'VM backups', names: backups.filter(({ vmName }) => getProjectOf(vmName) === project).map(({ name }) => name) },
+    {
+      noun: 'VM backups',
+      names: backups.filter(({ vmName }) => getProjectOf(vmName) === project).map(({ name }) => name),
+    },
   ].filter(({ names }) => names.length > 0);
   if (contents.length > 0)
     throw new AppError('IN_USE', {

@@ -13,7 +13,8 @@ export const readUsage = async (resources: Resources, signal: AbortSignal) => {
   ]);
   const totals = new Map<string, ProjectUsage>();
   const getUsage = (project: string): ProjectUsage => totals.get(project) ?? NO_USAGE;
-  const add = (project: string, usage: Partial<ProjectUsage>) => totals.set(project, addUsage(getUsage(project), usage));
+  const add = (project: string, usage: Partial<ProjectUsage>) =>
+    totals.set(project, addUsage(getUsage(project), usage));
   for (const { metadata, value } of vms.all()) add(metadata.project, getVmUsage(value.spec));
   for (const { metadata, value } of images.all()) add(metadata.project, { diskBytes: value.content?.sizeBytes ?? 0 });
   return getUsage;
