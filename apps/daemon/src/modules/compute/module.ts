@@ -15,7 +15,7 @@ import { startLoadBalancersService } from './load-balancers/service';
 import { startNetworksService } from './networks/service';
 import { createNodesApi } from './nodes/api';
 import { watchDepartures } from './nodes/departed-replicas';
-import { startNodesService } from './nodes/service';
+import { type NodesService, startNodesService } from './nodes/service';
 import { storagePoolScanKind, withDirectoryScans } from './pools/jobs/storage-pool-scan';
 import { createPoolsService } from './pools/service';
 import { createProjectsService } from './projects/service';
@@ -127,11 +127,7 @@ export const startComputeModule = (
   const kinds = [pools, catalogs, backups, vms, site].flatMap((service) => service.kinds);
   return {
     nodeApi: nodes.endpoints,
-    // A cluster that is known to have no nodes has no VMs, and does not need to load the VM cache.
-    metricsText: async () =>
-      nodes.last()?.length === 0
-        ? ''
-        : (await Promise.all([vms, backups, networks, loadBalancers].map((service) => service.metricsText()))).join(''),
+    metricsText: () => renderMetrics(nodes, [vms, backups, networks, loadBalancers]),
     jobKinds: withDirectoryScans([createDirectoryScanKind(context), policies.kind, ...kinds]),
     services: {
       consoles: createConsolesService(context, links),
@@ -153,6 +149,13 @@ export const startComputeModule = (
     },
   };
 };
+
+/** A cluster that is known to have no nodes has no VMs, and does not need to load the VM cache. */
+const renderMetrics = async (
+  nodes: Pick<NodesService, 'last'>,
+  services: readonly { readonly metricsText: () => Promise<string> | string }[],
+): Promise<string> =>
+  nodes.last()?.length === 0 ? '' : (await Promise.all(services.map((service) => service.metricsText()))).join('');
 
 const createDirectoryScanKind = (context: ComputeContext) =>
   storagePoolScanKind({
