@@ -24,6 +24,8 @@ export const StoredMetadataSchema = z
     generation: z.number().int().positive(),
     /** The digest of the spec that `generation` belongs to. */
     specDigest: z.string(),
+    /** The manifest set that created the resource and may prune it. A copy of the resource must not inherit this. */
+    createdBySet: z.string(),
   })
   .partial()
   .optional();

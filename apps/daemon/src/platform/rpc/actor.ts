@@ -20,6 +20,8 @@ export type Actor = {
   readonly sessionId: string | null;
   /** If true, the caller can access only their own account until they change the password. */
   readonly mustChangePassword: boolean;
+  /** The manifest set that the caller is applying. A new resource stores the value as `createdBySet`. */
+  readonly manifestSet?: string | undefined;
 };
 
 /** The actor for requests on the admin socket. Anyone who can write to that socket is an administrator. */

@@ -353,13 +353,16 @@ export type AuditNotes = {
   readonly removesSelf: () => void;
 };
 
+/** The fields of `Actor` that most services need. */
+type NamedCaller = { readonly name: string; readonly manifestSet?: string | undefined };
+
 /** What a service receives for each mutation: the caller, the idempotency state and the request's signal. */
-export type MutationContext<Caller = { readonly name: string }> = {
+export type MutationContext<Caller = NamedCaller> = {
   readonly actor: Caller;
   readonly idempotency: Idempotency;
   readonly signal: AbortSignal;
 };
 /** The mutation context for a service that adds details to the audit entry itself. */
-export type AuditedMutationContext<Caller = { readonly name: string }> = MutationContext<Caller> & {
+export type AuditedMutationContext<Caller = NamedCaller> = MutationContext<Caller> & {
   readonly audit: Pick<AuditNotes, 'change'>;
 };

@@ -1,0 +1,33 @@
+/** Sizes in manifests, such as `512MiB`. A parsed size is in its canonical form, so equal sizes have equal text. */
+import { z } from 'zod';
+
+const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
+const SIZE = /^(\d{1,15}(?:\.\d{1,3})?) ?(?:B|([KMGT])(?:iB?)?)$/;
+const MESSAGE = 'must be a size with a binary unit, such as 512MiB or 20GiB';
+
+/** Converts a valid size to bytes. Null and undefined are returned unchanged. */
+export const toBytes = <Empty extends null | undefined = never>(size: string | Empty): number | NoInfer<Empty> => {
+  if (typeof size !== 'string') return size;
+  const [, amount, unit = 'B'] = SIZE.exec(size) ?? [];
+  return Math.ceil(Number(amount) * 1024 ** 'BKMGT'.indexOf(unit));
+};
+
+/** Formats bytes with the largest unit that is exact. Null and undefined are returned unchanged. */
+export const toSize = <Empty extends null | undefined = never>(bytes: number | Empty): string | NoInfer<Empty> => {
+  if (typeof bytes !== 'number') return bytes;
+  const power = bytes === 0 ? 0 : UNITS.findLastIndex((_, index) => bytes % 1024 ** index === 0);
+  return `${bytes / 1024 ** power}${UNITS[power]}`;
+};
+
+/** Returns the schema of a size whose number of bytes must match `bytesSchema`. */
+export const sizeSchema = (bytesSchema: z.ZodType) =>
+  z
+    .string(MESSAGE)
+    .regex(SIZE, { error: MESSAGE, abort: true })
+    .superRefine((size, context) => {
+      const [issue] = bytesSchema.safeParse(toBytes(size)).error?.issues ?? [];
+      if (issue === undefined) return;
+      const message = issue.code === 'too_big' ? `must be at most ${toSize(Number(issue.maximum))}` : issue.message;
+      context.addIssue({ code: 'custom', message: message.replace(', specified in bytes', '') });
+    })
+    .overwrite((size) => toSize(toBytes(size)));
