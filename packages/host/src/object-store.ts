@@ -67,6 +67,8 @@ export type ObjectStore = {
    */
   readonly get: (key: string, signal: AbortSignal, range?: ByteRange) => AsyncGenerator<Uint8Array>;
   readonly list: (prefix: string, signal: AbortSignal) => Promise<StoredObject[]>;
+  /** Lists the names of the folders directly below a prefix that ends with a slash. */
+  readonly listFolders: (prefix: string, signal: AbortSignal) => Promise<string[]>;
   /** Deletes an object. A missing object is not an error. */
   readonly remove: (key: string, signal: ExternalPass) => Promise<void>;
   /** Aborts the incomplete multipart uploads under a prefix that were started before `beforeMs` (Unix milliseconds). */
@@ -152,7 +154,15 @@ export const openObjectStore = async (options: ObjectStoreOptions): Promise<Obje
       }
     },
     list: (prefix, signal) =>
-      withErrorMapping(signal, () => listAll({ sdk, client }, { Bucket, Prefix: prefix }, signal)),
+      withErrorMapping(
+        signal,
+        async () => (await listAll({ sdk, client }, { Bucket, Prefix: prefix }, signal)).objects,
+      ),
+    listFolders: (Prefix, signal) =>
+      withErrorMapping(
+        signal,
+        async () => (await listAll({ sdk, client }, { Bucket, Prefix, Delimiter: '/' }, signal)).folders,
+      ),
     remove: (key, signal) =>
       withErrorMapping(signal, async () => {
         await client
@@ -274,9 +284,10 @@ async function* readChunks(body: Readable, signal: AbortSignal): AsyncGenerator<
 
 const listAll = async (
   { sdk, client }: Pick<BucketContext, 'sdk' | 'client'>,
-  location: { readonly Bucket: string; readonly Prefix: string },
+  location: { readonly Bucket: string; readonly Prefix: string; readonly Delimiter?: string },
   signal: AbortSignal,
-): Promise<StoredObject[]> => {
+) => {
+  const folders: string[] = [];
   const objects: StoredObject[] = [];
   for (let token: string | undefined, isFirst = true; isFirst || token !== undefined; isFirst = false) {
     const page = await client.send(new sdk.ListObjectsV2Command({ ...location, ContinuationToken: token }), {
@@ -285,7 +296,8 @@ const listAll = async (
     for (const { Key, Size, LastModified } of page.Contents ?? [])
       if (Key !== undefined)
         objects.push({ key: Key, sizeBytes: Size ?? 0, modifiedAtMs: LastModified?.getTime() ?? 0 });
+    for (const { Prefix = '' } of page.CommonPrefixes ?? []) folders.push(Prefix.slice(location.Prefix.length, -1));
     token = page.IsTruncated === true ? page.NextContinuationToken : undefined;
   }
-  return objects;
+  return { objects, folders };
 };

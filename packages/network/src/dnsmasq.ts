@@ -9,6 +9,7 @@ import { cidrContains, getEui64Address } from '@quorate/core/compute/ip-ranges';
 import { getNatAddresses, numberToIpv4, parseCidr } from '@quorate/core/compute/network';
 import type { Overlay } from '@quorate/core/compute/network-state';
 import { getProxyCidr } from '@quorate/core/compute/overlay-addresses';
+import { getLocalName } from '@quorate/core/resources/names';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import type { Host } from './host';
 import { DEVICES, GATEWAY_MAC, HOST_ADDRESS, type Namespace, RESOLVER_PORT } from './layout';
@@ -73,7 +74,8 @@ const renderNetwork = (overlay: Overlay): Instance => {
   const { base, top } = parseCidr(cidr);
   const prefix = overlay.ipv6Cidr.split('/')[0];
   const members = overlay.members.map((member) => ({ ...member, ipv6: getEui64Address(overlay.ipv6Cidr, member.mac) }));
-  const toRecord = (address: string, name: string) => `${address} ${name}.${domain} ${name}`;
+  const toRecord = (address: string, name: string) =>
+    `${address} ${getLocalName(name)}.${domain} ${getLocalName(name)}`;
   // The gateway cannot reach a VM on another node, so guests query a name server inside the network directly.
   const inside = upstreamDns.filter((server) => server !== dns && cidrContains(cidr, server));
   const outside = upstreamDns.filter((server) => !cidrContains(cidr, server));
@@ -110,7 +112,7 @@ const renderNetwork = (overlay: Overlay): Instance => {
         `option:domain-search,${[domain, ...overlay.searchDomains].join(',')}`,
         'option6:dns-server',
         // A name in the hosts file for DHCP would keep resolving after the VM has been deleted.
-        ...members.map(({ vm, address }) => `tag:${address},12,"${vm}"`),
+        ...members.map(({ vm, address }) => `tag:${address},12,"${getLocalName(vm)}"`),
       ],
       'addn-hosts': [
         ...members.flatMap(({ vm, address, ipv6 }) => [toRecord(address, vm), toRecord(ipv6, vm)]),

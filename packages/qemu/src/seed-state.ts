@@ -12,6 +12,7 @@ import { createHash } from 'node:crypto';
 import { parseAuthorizedKey } from '@quorate/core/compute/authorized-keys';
 import { type SeedChange, type SeedSettings, SeedSettingsSchema, type SeedVm } from '@quorate/core/compute/seed-calls';
 import { VmIdSchema } from '@quorate/core/compute/vm';
+import { getLocalName } from '@quorate/core/resources/names';
 import { z } from 'zod';
 import { buildNetworkConfig, canonicalNetwork, getMacsBySlot, parseJson, replaceMacs } from './seed-network';
 
@@ -45,7 +46,7 @@ export const newSeedState = ({ id, name, nics }: Vm, settings: Partial<SeedSetti
   instanceId: id,
   vmId: id,
   originId: id,
-  hostname: name,
+  hostname: getLocalName(name),
   network: settings.networkConfig ?? buildNetworkConfig(nics),
   macs: getMacsBySlot(nics),
   passwordResetId: null,
@@ -67,7 +68,7 @@ export const adaptSeedState = (state: SeedState, vm: Vm): SeedState => {
   const current = networkConfig === null ? [network, buildNetworkConfig(vm.nics, true)] : [network];
   if (belongsToVm && current.map(canonicalNetwork).includes(canonicalNetwork(state.network))) return state;
   const networkHash = createHash('sha256').update(canonicalNetwork(network)).digest('hex').slice(0, 12);
-  const hostname = belongsToVm ? state.hostname : vm.name;
+  const hostname = belongsToVm ? state.hostname : getLocalName(vm.name);
   return { ...state, instanceId: `${originId}_${vm.id}_${networkHash}`, vmId: vm.id, hostname, network };
 };
 

@@ -5,6 +5,7 @@ import { getNicModel, getVlan } from '@quorate/core/compute/nic-options';
 import { type Forward, getSlot, type VmNic, type VmSpec } from '@quorate/core/compute/vm';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
+import { getLocalName } from '@quorate/core/resources/names';
 import type { Tap } from './taps';
 
 /** A NIC with its slot resolved. */
@@ -60,7 +61,7 @@ export const planNic = (vm: VmSpec, nic: SlottedNic, options: NicPlanOptions): N
     const hostfwd = nic.forwards.map((rule) => ({ str: formatForwardRule(rule, options.forwardAddress, address) }));
     // The stack serves only this NIC, so the first DHCP address is the only one that it assigns.
     const addresses = { net: cidr, host: gateway, dns, dhcpstart: address };
-    return { netdevs: [{ ...restricted, id, ...addresses, hostname: vm.name, hostfwd }], tap: null };
+    return { netdevs: [{ ...restricted, id, ...addresses, hostname: getLocalName(vm.name), hostfwd }], tap: null };
   }
   const vhost = options.hasVhost === true && getNicModel(vm, nic) === 'virtio';
   // Memory that 0.3.2 has saved or migrated contains the state of a user network stack, and QEMU rejects state for

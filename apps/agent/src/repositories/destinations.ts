@@ -1,6 +1,6 @@
 /** Opens the backend for each kind of backup destination. */
-import { statfs } from 'node:fs/promises';
-import { join } from 'node:path';
+import { readdir, statfs } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import type { RepositoryDestination } from '@quorate/core/compute/repository-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { assertNever } from '@quorate/core/errors/assert-never';
@@ -44,6 +44,24 @@ export const openDestination = async (
     default:
       return assertNever(destination);
   }
+};
+
+/** Implements the call `repository.listSiblings`. */
+export const listSiblings = async (
+  { pools, proxySettings }: DestinationDeps,
+  destination: Destination<'pool' | 's3'>,
+  signal: AbortSignal,
+): Promise<string[]> => {
+  if (destination.kind === 's3') {
+    const store = await openObjectStore({ ...destination, proxySettings });
+    return store.listFolders(`${dirname(destination.prefix)}/`, signal).finally(store.close);
+  }
+  const driver = pools.getDriver(destination.pool);
+  // This call verifies the pool's marker file, so an unmounted pool is not reported as empty.
+  await raceAbort(driver.space(), signal);
+  return readdir(driver.getPath('restic')).catch((error: NodeJS.ErrnoException) =>
+    error.code === 'ENOENT' ? [] : Promise.reject(error),
+  );
 };
 
 const openPool = async (deps: DestinationDeps, { pool, name }: Destination<'pool'>) => {

@@ -21,7 +21,7 @@ import { findSnapshots, forgetSnapshots } from '@quorate/restic/snapshots';
 import { dumpDisk, type SnapshotDisk } from '@quorate/restic/sparse-dump';
 import { writeSnapshot } from '@quorate/restic/write-snapshot';
 import type { AgentContext } from '../context';
-import { type DestinationDeps, type OpenBackend, openDestination } from './destinations';
+import { type DestinationDeps, listSiblings, type OpenBackend, openDestination } from './destinations';
 
 type RepositoryContext = Pick<
   AgentContext,
@@ -62,6 +62,9 @@ export const createRepositoryService = (
   );
   registerInit(context, withBackend);
   registerSideFileCalls(context, withBackend);
+  handle(repositoryCalls.listSiblings, async ({ destination }, { signal }) => ({
+    names: await listSiblings(deps, destination, signal),
+  }));
   handle(repositoryCalls.snapshots, ({ repository: access, after = '' }, { signal }) =>
     withRepository(access, signal, async (repository, backend) => {
       const ids = (await listIds(backend, 'snapshots', signal)).filter((id) => id > after);

@@ -14,6 +14,7 @@ import {
   NamedImageSchema,
   type SourceFormat,
   SourceFormatSchema,
+  UpdateImageInputSchema,
 } from '@quorate/core/api/images';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { Option } from 'commander';
@@ -30,9 +31,13 @@ import { followTask, NO_WAIT_OPTION, type TaskOptions, YES_OPTION } from './vm-t
 
 type CreateOptions = TaskOptions &
   Partial<Record<'file' | 'clusterFile' | 'url' | 'vm' | 'disk' | 'sha256' | 'sha512' | 'node' | 'pool', string>> &
-  Pick<ImageDefaults, 'arch' | 'firmware' | 'profile' | 'user'> & { readonly format?: SourceFormat };
+  Pick<ImageDefaults, 'arch' | 'firmware' | 'profile' | 'user'> & {
+    readonly format?: SourceFormat;
+    readonly public?: true;
+  };
 
 const NAME_ARGUMENT = ['<image>', 'name of the image'] as const;
+const PUBLIC_OPTION = ['--public', 'let all projects use the image'] as const;
 
 const CATALOG_HINT = 'Debian, Ubuntu and other images are downloaded on first use. See "quorate image catalog list".\n';
 
@@ -58,6 +63,7 @@ const formatImage = (image: Image): string =>
     ['Name', image.name],
     ...getLabelLines(image),
     ['State', image.phase],
+    ['Public', image.isPublic ? 'yes' : 'no'],
     ['Format', image.format],
     ['Size', image.sizeBytes === null ? null : formatBytes(image.sizeBytes)],
     ['Virtual size', image.virtualBytes === null ? null : formatBytes(image.virtualBytes)],
@@ -84,6 +90,7 @@ const listCommand: CommandFactory = (run) =>
               { title: 'VIRTUAL SIZE', cell: ({ virtualBytes }) => formatSize(virtualBytes), align: 'right' },
               { title: 'SHA-256', cell: ({ sha256 }) => sha256?.slice(0, 12) ?? '-', extra: 1 },
               { title: 'VMS', cell: ({ vms }) => String(vms.length), align: 'right' },
+              { title: 'PUBLIC', cell: ({ isPublic }) => (isPublic ? 'yes' : 'no'), isWideOnly: true },
               { title: 'CREATED BY', cell: ({ createdBy }) => createdBy ?? '-', isWideOnly: true },
               { title: 'SOURCE', cell: formatSource, isWideOnly: true },
               LABELS_COLUMN,
@@ -132,6 +139,7 @@ const createImage = async (
       disk: disk === undefined ? undefined : Number(disk),
       sha256: sha256?.toLowerCase(),
       sha512: sha512?.toLowerCase(),
+      ...(rest.public && { isPublic: true }),
       defaults: defaults.length === 0 ? undefined : Object.fromEntries(defaults),
     },
     'image create',
@@ -200,8 +208,29 @@ const createCommand: CommandFactory = (run) =>
     .addOption(defaultOption('firmware', 'firmware of VMs from this image (default: detected from the image)'))
     .addOption(defaultOption('profile', 'hardware profile of VMs from this image'))
     .option('--user <name>', 'default user of VMs from this image')
+    .option(...PUBLIC_OPTION)
     .option(...NO_WAIT_OPTION)
     .action(run((session, options: CreateOptions, [name = '']) => createImage(session, options, name)));
+
+const setCommand: CommandFactory = (run) =>
+  defineCommand('set', 'Make an image of the default project public or private.', [
+    'quorate image set debian-13 --public',
+  ])
+    .argument(...NAME_ARGUMENT)
+    .option(...PUBLIC_OPTION)
+    .option('--private', 'let only the default project use the image')
+    .action(
+      run(async (session, options: { readonly public?: true; readonly private?: true }, [name = '']) => {
+        if (options.public === options.private)
+          throw new AppError('INVALID_INPUT', { message: 'specify either --public or --private' });
+        const input = validateInput(UpdateImageInputSchema, { name, isPublic: options.public ?? false }, 'image set');
+        const client = await session.connect();
+        const image = await client.request(ImageSchema, (api, callOptions) =>
+          api.images.update.mutate(input, callOptions),
+        );
+        printResult(session, image, () => `Image ${image.name} is now ${image.isPublic ? 'public' : 'private'}.\n`);
+      }),
+    );
 
 const copyCommand: CommandFactory = (run) =>
   defineCommand(
@@ -258,6 +287,7 @@ export const imageCommand = defineCommandGroup('image', 'Manage disk images and 
   listCommand,
   showCommand,
   createCommand,
+  setCommand,
   imageFetchCommand,
   imageCatalogCommand,
   copyCommand,

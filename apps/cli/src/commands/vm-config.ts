@@ -8,6 +8,7 @@ import {
   VmSchema,
 } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
+import { getLocalName } from '@quorate/core/resources/names';
 import type { Command } from 'commander';
 import type { Session } from '../session';
 import { formatCreatedVm } from '../view/created-vm';
@@ -85,7 +86,8 @@ const resolveNics = (
     ?.filter((text) => text !== 'none')
     .map((text): NicRequest => {
       const nic = parseNetworkOption(text);
-      return { ...nic, forwards: currentNics.find((current) => current.network === nic.network)?.forwards ?? [] };
+      const current = currentNics.find((other) => getLocalName(other.network) === getLocalName(nic.network));
+      return { ...nic, forwards: current?.forwards ?? [] };
     });
   const forwards = forward?.filter((text) => text !== 'none').map(parsePortForward);
   const nics = requestedNics ?? currentNics;

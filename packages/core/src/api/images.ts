@@ -47,9 +47,15 @@ export type ImageDefaults = z.infer<typeof ImageDefaultsSchema>;
  */
 export const imageFileName = (image: string): string => `${image}.image`;
 
+const IsPublicSchema = z
+  .boolean()
+  .describe('Lets all projects use the image. Only an image of the project `default` can be public.');
+
 export const ImageSchema = z.object({
   name: z.string(),
   ...LABEL_FIELDS,
+  /** True if all projects can use the image. Replicas older than 0.4.0 omit the field. */
+  isPublic: z.boolean().optional(),
   /**
    * `failed` means that the job was canceled or ran out of attempts. The image can then be created again or deleted. A
    * rejected image is not listed, and its job reports the reason.
@@ -106,12 +112,15 @@ export const AddImageInputSchema = NamedImageSchema.extend({
     .positive()
     .optional()
     .describe('Size of the image within `file`, in bytes. The checksums then apply to this range.'),
+  isPublic: IsPublicSchema.optional(),
   defaults: ImageDefaultsSchema.optional().describe('Default settings for VMs that are created from the image.'),
   format: SourceFormatSchema.optional().describe(
     'Format after decompression. Default: detected from the content. Required for a raw disk without a boot sector.',
   ),
 });
 export type AddImageInput = z.output<typeof AddImageInputSchema>;
+export const UpdateImageInputSchema = NamedImageSchema.extend({ isPublic: IsPublicSchema });
+export type UpdateImageInput = z.output<typeof UpdateImageInputSchema>;
 export const CopyImageInputSchema = NamedImageSchema.extend({
   node: z.string().max(64).describe('Node that gets a copy of the image.'),
   pool: ComputeNameSchema.optional().describe('Storage pool on that node. Default: `local`.'),

@@ -94,7 +94,7 @@ export const NamedResourceSchema = z.object({ name: ResourceNameSchema });
 export const ListResourcesInputSchema = z.object({
   selector: SelectorSchema,
   limit: z.number().int().min(1).max(200).default(50),
-  cursor: z.string().max(64).optional().describe('The `nextCursor` of the previous page.'),
+  cursor: z.string().max(128).optional().describe('The `nextCursor` of the previous page.'),
 });
 export type ListResourcesInput = z.output<typeof ListResourcesInputSchema>;
 /** A page of resources, sorted by name. `unreadable` lists the names of the records that this replica cannot decode. */

@@ -10,11 +10,12 @@ import { EnqueueJobSchema, JobIdSchema } from './jobs';
 import { JsonSchema } from './json';
 import { SearchSchema, TotalSchema } from './search';
 
+/** The limit allows for the schedule of a VM backup policy, whose name contains the policy's full name. */
 export const ScheduleNameSchema = z
   .string()
   .regex(
-    /^[a-z0-9][a-z0-9._-]{0,62}$/,
-    'must be 1 to 63 lowercase letters, digits, ".", "_" or "-", starting with a letter or digit',
+    /^[a-z0-9][a-z0-9._-]{0,79}$/,
+    'must be 1 to 80 lowercase letters, digits, ".", "_" or "-", starting with a letter or digit',
   );
 
 /**

@@ -48,7 +48,8 @@ const PROXY_ADDRESS = PROXY_CIDR.replace(/\/.*/, '');
 /** Stands for an address that Quorate does not know. Only a rule for all addresses matches it. */
 const UNKNOWN_ADDRESS = '0.0.0.0';
 
-const isAddress = (text: string): boolean => /[.:]/.test(text);
+/** A name starts with a letter and contains no colon. */
+const isAddress = (text: string): boolean => /^\d|:/.test(text);
 const getPrefix = (network: NetworkConfig) => (network.type === 'nat' ? getIpv6Cidr(network) : null);
 const toStep = (stage: ExplainStep['stage'], isAllowed: boolean, message: string): ExplainStep => ({
   stage,

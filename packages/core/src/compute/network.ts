@@ -3,6 +3,7 @@
  * the NICs of a VM.
  */
 import { AppError } from '../errors/app-error';
+import { toFullName } from '../resources/names';
 import { assignSlots, type NicOptionsRequest, planNicOptions } from './nic-options';
 import { type Forward, getSlot, type NetworkConfig, type VmNic } from './vm';
 
@@ -20,6 +21,12 @@ export const DEFAULT_NETWORK: NetworkPlan = {
   gateway: '10.92.0.1',
   range: null,
 };
+
+/** Returns a project's built-in network. Overlay networks are isolated, so all projects can have the same subnet. */
+export const getDefaultNetwork = (project: string): NetworkPlan => ({
+  ...DEFAULT_NETWORK,
+  name: toFullName(DEFAULT_NETWORK.name, project),
+});
 
 /** Converts a dotted IPv4 address to a number. */
 export const ipv4ToNumber = (address: string): number =>

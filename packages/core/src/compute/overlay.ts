@@ -2,6 +2,8 @@
  * The properties of an overlay network that follow from its configuration. They are not stored, so the default network
  * and the networks that 0.3.2 created have them too, and a restore does not change them.
  */
+
+import { getLocalName } from '../resources/names';
 import { getEui64Address } from './ip-ranges';
 import { OVERLAY_MTU } from './network-state';
 import type { NetworkConfig, VmNic } from './vm';
@@ -10,7 +12,7 @@ const FNV_OFFSET_BASIS = 0xcbf29ce484222325n;
 const FNV_PRIME = 0x100000001b3n;
 
 /** Returns the DNS domain of an overlay network. The top-level domain `internal` is reserved for private use. */
-export const getNetworkDomain = (network: string): string => `${network}.internal`;
+export const getNetworkDomain = (network: string): string => `${getLocalName(network)}.internal`;
 
 /** Returns the MTU of the guests in an overlay network, in bytes. */
 export const getOverlayMtu = ({ mtu }: Pick<NetworkConfig, 'mtu'>): number => mtu ?? OVERLAY_MTU;
@@ -40,5 +42,8 @@ export const getOverlayNames = (
   { network, mac }: Pick<VmNic, 'network' | 'mac'>,
 ): { readonly ipv6Address?: string; readonly dnsName?: string } =>
   network.type === 'nat'
-    ? { ipv6Address: getEui64Address(getIpv6Cidr(network), mac), dnsName: `${vm}.${getNetworkDomain(network.name)}` }
+    ? {
+        ipv6Address: getEui64Address(getIpv6Cidr(network), mac),
+        dnsName: `${getLocalName(vm)}.${getNetworkDomain(network.name)}`,
+      }
     : {};

@@ -91,6 +91,12 @@ export const repositoryCalls = {
     AccessInputSchema.extend({ create: z.boolean() }),
     z.object({ wasCreated: z.boolean() }),
   ),
+  /** Lists the names in the directory or folder that contains a repository. The repository does not have to exist. */
+  listSiblings: nodeCall(
+    'repository.listSiblings',
+    z.object({ destination: z.discriminatedUnion('kind', [PoolDestinationSchema, S3DestinationSchema]) }),
+    z.object({ names: z.array(z.string().max(1_024)).max(10_000) }),
+  ),
   /** Lists snapshots in the order of their IDs. `next` is `after` for the next page, or null on the last page. */
   snapshots: nodeCall(
     'repository.snapshots',

@@ -1,6 +1,7 @@
 /** Decides which security groups apply to a NIC, and resolves their label selectors to the addresses that nodes filter. */
 import { compileSelector } from '../resources/label-selector';
 import type { Labels } from '../resources/metadata';
+import { toFullName } from '../resources/names';
 import { getEui64Address, LINK_LOCAL_CIDR, toHostCidr } from './ip-ranges';
 import type { ResolvedGroup, ResolvedRule } from './network-state';
 import { PROXY_CIDR } from './overlay-addresses';
@@ -72,7 +73,9 @@ const resolvePeer = (peer: RulePeer, { network, project, vms }: RuleScope): stri
   // Bridge networks have no proxy, and any device on the LAN could use an address of that range.
   if (peer.type === 'proxy') return network.ipv6Cidr === null ? [] : [PROXY_CIDR];
   if (peer.type === 'load-balancer')
-    return network.balancers.filter(({ name }) => name === peer.name).map(({ address }) => toHostCidr(address));
+    return network.balancers
+      .filter(({ name }) => name === toFullName(peer.name, project))
+      .map(({ address }) => toHostCidr(address));
   return getNics(selectVms(vms, project, peer.selector), network.name).flatMap((nic) =>
     getHostCidrs(nic, network.ipv6Cidr),
   );
@@ -93,7 +96,7 @@ export const resolveGroups = (network: GroupNetwork, { groups, vms }: GroupsInpu
     const resolve = (rules: readonly SecurityRule[] | null) =>
       rules?.map((rule) => resolveRule(rule, { network, project, vms })) ?? null;
     return {
-      id: `${project}.${name}`,
+      id: name,
       inbound: resolve(spec.inbound),
       outbound: resolve(spec.outbound),
       members: members.map(({ mac }) => mac),

@@ -3,6 +3,7 @@
  * See https://docs.haproxy.org/2.6/configuration.html.
  */
 import type { ResolvedBalancer } from '@quorate/core/compute/network-state';
+import { getLocalName } from '@quorate/core/resources/names';
 import type { LocalForward } from './host-ports';
 
 /** The paths in the configuration, relative to HAProxy's working directory. */
@@ -91,7 +92,7 @@ const renderBackend = (balancer: ResolvedBalancer, { nodeIndex, nodeCount }: Pro
     'load-server-state-from-file global',
     ...(httpPath === undefined
       ? []
-      : ['option httpchk', `http-check send meth GET uri ${httpPath} hdr Host ${balancer.name}`]),
+      : ['option httpchk', `http-check send meth GET uri ${httpPath} hdr Host ${getLocalName(balancer.name)}`]),
     `default-server check inter ${Math.max(intervalSeconds, minSeconds)}s fastinter ${intervalSeconds}s fall 3 rise 2`,
     // Adopted VMs can have the same address.
     ...new Set(servers),

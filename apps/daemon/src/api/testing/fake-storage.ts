@@ -144,6 +144,7 @@ export const fakeImages = (hasSampleData = false, job = defaultJob): ApiServices
     ...{ file: `${name}.image`, url: null, vms: [], jobId: null, ...creationFields(), ...overrides },
   });
   const tiny = buildImage('tiny', {
+    isPublic: true,
     format: 'raw',
     sizeBytes: 2 ** 20,
     virtualBytes: 2 ** 20,
@@ -159,6 +160,7 @@ export const fakeImages = (hasSampleData = false, job = defaultJob): ApiServices
   return {
     list: async () => ({ images: [...images.values()] }),
     get: async (name) => find(images, name),
+    update: async ({ name, isPublic }) => Object.assign(find(images, name), { isPublic }),
     add: async ({ name, url = null, format = 'qcow2' }) => {
       requireNew(images, name);
       images.set(name, buildImage(name, { url, format: format === 'iso' || format === 'raw' ? format : 'qcow2' }));

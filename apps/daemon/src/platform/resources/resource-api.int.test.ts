@@ -24,7 +24,7 @@ const open = () => {
       kind: 'network',
       store,
       toView: ({ value: { size } }, status) => ({ spec: { size }, status }),
-      builtIn: { name: 'built-in', getView: () => ({ spec: {}, status: NO_STATUS }) },
+      builtIn: { listNames: () => ['built-in'], getView: () => ({ spec: {}, status: NO_STATUS }) },
     },
   );
   const audit = { change: vi.fn() };

@@ -36,8 +36,8 @@ export type ResourceApiDefinition<R extends ResourceRecord, Report, Index extend
     readonly read: (signal: AbortSignal) => Promise<unknown>;
     readonly subscribe: WatchSource['subscribe'];
   };
-  /** The resource that always exists and has no record. It cannot be updated. */
-  readonly builtIn?: { readonly name: string; readonly getView: () => ResourceView };
+  /** The resources that have no record and cannot be updated. `listNames` can read the cache of `dependency`. */
+  readonly builtIn?: { readonly listNames: () => readonly string[]; readonly getView: () => ResourceView };
   /** Returns the record into which an update writes the new metadata. Default: the stored record. */
   readonly prepareUpdate?: (resource: Resource<R>, signal: AbortSignal) => Promise<R>;
 };
@@ -84,15 +84,14 @@ export const createResourceApi = <R extends ResourceRecord, Report, Index extend
   const render = (resource: Resource<R>): ApiResource =>
     toApiResource(kind, resource.metadata, toView(resource, cache.status(resource.name)));
   const find = (name: string): ApiResource | undefined => {
-    if (name === builtIn?.name) return toApiResource(kind, getBuiltInMetadata(name), builtIn.getView());
+    if (builtIn?.listNames().includes(name)) return toApiResource(kind, getBuiltInMetadata(name), builtIn.getView());
     const resource = cache.get(name);
     return resource && render(resource);
   };
   const listEntries = (): readonly Entry[] => {
     if (builtIn === undefined) return cache.all();
-    const entries: readonly Entry[] = cache.all();
-    const { name } = builtIn;
-    return entries.toSpliced(findPosition(entries, name), 0, { name, metadata: getBuiltInMetadata(name) });
+    const entries = builtIn.listNames().map((name) => ({ name, metadata: getBuiltInMetadata(name) }));
+    return [...cache.all(), ...entries].sort((a, b) => (a.name < b.name ? -1 : 1));
   };
 
   return {
@@ -125,13 +124,13 @@ export const createResourceApi = <R extends ResourceRecord, Report, Index extend
     },
     update: async (input, mutation) => {
       mutation.audit.change({ target: input.name });
-      if (input.name === builtIn?.name)
+      // Load the statuses first, so that nothing can fail after the write.
+      await read(mutation.signal);
+      if (builtIn?.listNames().includes(input.name))
         throw new AppError('INVALID_INPUT', {
           message: `${RESOURCE_NOUNS[kind]} ${input.name} is built in and cannot have labels or a description`,
         });
       deps.requireUpdatesEnabled();
-      // Load the statuses first, so that nothing can fail after the write.
-      await read(mutation.signal);
       return render(await updateMetadata({ ...definition, etcd: deps.etcd }, input, mutation));
     },
   };

@@ -2,6 +2,7 @@
 import type { BackupCoverage, BackupCoverageInput, VmCoverage } from '@quorate/core/api/vm-backup-policies';
 import { VM_BACKUP_KIND } from '@quorate/core/api/vm-backups';
 import { compileSelector } from '@quorate/core/resources/label-selector';
+import { isSameProject } from '@quorate/core/resources/names';
 import type { ScheduleRecord, SchedulesStore } from '../../jobs/schedules/store';
 import { getVmBackupIndex, type VmBackupIndex } from '../backups/backup-index';
 import type { PoliciesDeps } from './deps';
@@ -78,7 +79,9 @@ export const getCoverage = async (
     return {
       name,
       lastBackupAt: latest === undefined ? null : new Date(Math.max(...latest.values())).toISOString(),
-      policies: policies.filter(({ matches }) => matches(metadata.labels)).map((policy) => policy.name),
+      policies: policies
+        .filter((policy) => isSameProject(policy.name, name) && policy.matches(metadata.labels))
+        .map((policy) => policy.name),
       schedules: schedulesByVm.get(name) ?? [],
     };
   });

@@ -3,6 +3,7 @@ import { VM_BACKUP_GRACE_MS } from '@quorate/core/health/compute-checks';
 import type { ComputeFacts } from '@quorate/core/health/compute-messages';
 import { compileSelector } from '@quorate/core/resources/label-selector';
 import type { Labels } from '@quorate/core/resources/metadata';
+import { isSameProject } from '@quorate/core/resources/names';
 import { createTicks } from '@quorate/core/schedules/ticks';
 import type { LatestBackups } from './coverage';
 import type { PolicyRecord, RunReport } from './store';
@@ -41,5 +42,7 @@ export const findOverduePolicyVms = (
   const isOverdue = ({ createdAt, backups }: Vm): boolean =>
     Math.max(Date.parse(createdAt) || 0, backups?.get(policy) ?? 0, backups?.get(null) ?? 0) + CLOCK_TOLERANCE_MS <
     dueAtMs;
-  return vms.filter((vm) => matches(vm.labels) && isOverdue(vm)).map(({ name }) => ({ vm: name, policy, dueAtMs }));
+  return vms
+    .filter((vm) => isSameProject(vm.name, policy) && matches(vm.labels) && isOverdue(vm))
+    .map(({ name }) => ({ vm: name, policy, dueAtMs }));
 };

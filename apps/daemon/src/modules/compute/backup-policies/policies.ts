@@ -8,6 +8,7 @@ import type {
   VmBackupPolicySpec,
 } from '@quorate/core/api/vm-backup-policies';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { getProjectOf } from '@quorate/core/resources/names';
 import { createTicks } from '@quorate/core/schedules/ticks';
 import { requireFeature } from '@quorate/core/versions/features';
 import { withTimeout } from '@quorate/kit/abort';
@@ -15,7 +16,7 @@ import { keys } from '../../../platform/store/keys';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
 import { buildVmJob, isRetryableVmJobError } from '../vm-job';
 import type { PoliciesDeps } from './deps';
-import { POLICY_RUN_KIND, selectVms } from './runs';
+import { POLICY_RUN_KIND, selectPolicyVms } from './runs';
 import { type PolicyRecord, type PolicyResource, toPolicyRun } from './store';
 
 /** The health checks evaluate every policy against every VM. */
@@ -112,11 +113,9 @@ const getPolicy = async (deps: PoliciesDeps, name: string, signal: AbortSignal):
 /** Throws `INVALID_INPUT` for an invalid cron expression or time zone. */
 const findNextRunMs = ({ schedule }: VmBackupPolicySpec, nowMs: number) => createTicks(schedule, nowMs).next(nowMs);
 
-const toApiPolicy = (
-  { clock, store, vms }: PoliciesDeps,
-  { metadata, value: { spec } }: PolicyResource,
-): VmBackupPolicy => {
-  const selected = selectVms(vms.cache.all(), spec.selector);
+const toApiPolicy = ({ clock, store, vms }: PoliciesDeps, { metadata, value }: PolicyResource): VmBackupPolicy => {
+  const { spec } = value;
+  const selected = selectPolicyVms(vms.cache.all(), value);
   const nextRunMs = spec.isPaused ? null : findNextRunMs(spec, clock.now());
   const { report } = store.cache.status(metadata.name);
   const status = {
@@ -131,11 +130,11 @@ const toApiPolicy = (
 /** Throws the errors of the check. A temporary error becomes `CONFLICT`, because clients would retry it on every replica. */
 const requireUsableDestination = async (
   deps: PoliciesDeps,
-  { destination }: VmBackupPolicySpec,
+  { name, spec }: Pick<PolicyRecord, 'name' | 'spec'>,
   signal: AbortSignal,
 ): Promise<void> => {
   const deadline = withTimeout(signal, CHECK_TIMEOUT_MS);
-  await deps.checkDestination(destination, deadline).catch((thrown: unknown) => {
+  await deps.checkDestination(spec.destination, getProjectOf(name), deadline).catch((thrown: unknown) => {
     signal.throwIfAborted();
     const error = toAppError(thrown);
     if (!deadline.aborted && !isRetryableVmJobError(error)) throw error;
@@ -168,7 +167,7 @@ const savePolicy = async (
         message: 'this policy would never run, because no date matches its cron expression',
         hint: 'Check the day and month fields of the cron expression.',
       });
-    if (!skipsCheck) await requireUsableDestination(deps, spec, signal);
+    if (!skipsCheck) await requireUsableDestination(deps, { name, spec }, signal);
     audit.change({ before: old?.spec ?? null, after: spec });
     const continues =
       old?.spec.isPaused === false &&

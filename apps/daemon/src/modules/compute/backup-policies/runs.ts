@@ -6,6 +6,7 @@ import { FullNameSchema } from '@quorate/core/compute/vm';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { compileSelector } from '@quorate/core/resources/label-selector';
+import { isSameProject } from '@quorate/core/resources/names';
 import { z } from 'zod';
 import { startReconciler } from '../../../platform/resources/reconciler';
 import type { StatusUpdate } from '../../../platform/resources/resource-status';
@@ -13,7 +14,7 @@ import type { JobRun } from '../../jobs/job-kind';
 import { buildVmJob } from '../vm-job';
 import type { VmResource } from '../vms/store';
 import type { PoliciesDeps } from './deps';
-import type { PolicyResource, RunReport } from './store';
+import type { PolicyRecord, PolicyResource, RunReport } from './store';
 
 export const POLICY_RUN_KIND = 'vm.backup-policy';
 export const PolicyRunPayloadSchema = z.object({ policy: FullNameSchema, isManual: z.boolean().default(false) });
@@ -30,6 +31,10 @@ export const selectVms = (vms: readonly VmResource[], selector: string | undefin
   return vms.filter(({ metadata }) => matches(metadata.labels));
 };
 
+/** Returns the VMs that a policy backs up: those of its own project that match its selector. */
+export const selectPolicyVms = (vms: readonly VmResource[], { name, spec }: PolicyRecord): VmResource[] =>
+  selectVms(vms, spec.selector).filter((vm) => isSameProject(vm.name, name));
+
 /** Runs the job `vm.backup-policy`. A repeated attempt enqueues no backup twice. */
 export const runPolicy = async (
   { clock, queue, store, vms }: PoliciesDeps,
@@ -39,7 +44,7 @@ export const runPolicy = async (
   const policy = await store.get(name, signal);
   if (policy === null || (policy.value.spec.isPaused && !isManual)) return { enqueued: 0 };
   const startedAt = new Date(clock.now()).toISOString();
-  const { selector, destination, retention, verify } = policy.value.spec;
+  const { destination, retention, verify } = policy.value.spec;
   // The backups of a manual run do not belong to the policy, so that they cannot displace its scheduled backups.
   const by = isManual ? (await queue.jobs.show(id, signal)).createdBy : `policy:${name}`;
   const settings = JSON.parse(
@@ -55,7 +60,7 @@ export const runPolicy = async (
     log(`job ${job.id} backs up VM ${vm}`);
     return [job.id];
   };
-  const selected = selectVms((await vms.read(signal)).all(), selector);
+  const selected = selectPolicyVms((await vms.read(signal)).all(), policy.value);
   const pendingJobIds = (await mapInBatches(selected, enqueueBackup)).flat();
   const report = { jobId: id, startedAt, succeeded: 0, failed: 0, failures: [], pendingJobIds };
   const observedGeneration = policy.metadata.generation;

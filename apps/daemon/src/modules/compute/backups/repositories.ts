@@ -30,7 +30,7 @@ export type RepositoryAddress = Pick<RepositoryRecord, 'lineage' | 'place' | 'pr
 export type LocatedRepository = RepositoryAddress & {
   readonly id: string;
   readonly url: string;
-  readonly destination: RepositoryDestination;
+  readonly destination: Exclude<RepositoryDestination, { readonly kind: 'node' }>;
   /** The nodes that can access the repository without another node. */
   readonly directNodes: readonly string[];
   /** The node that runs the calls on the repository. */
@@ -204,28 +204,40 @@ export const listSnapshots = (
     return { items: page.snapshots, next: page.next };
   });
 
-/** Creates a repository's record. If another job was faster, that job's record is returned. */
+/**
+ * Creates a repository's record. If another job was faster, that job's record is returned. Without `password`, the
+ * repository gets the password of the project's oldest repository, or a new password.
+ */
 const recordRepository = async (
   deps: BackupsDeps,
-  { id, project, lineage, place, url, password }: LocatedRepository & { readonly password: string },
+  { id, project, lineage, place, url, password }: LocatedRepository & { readonly password?: string },
   signal: AbortSignal,
 ): Promise<RepositoryRecord> => {
-  const record: RepositoryRecord = {
-    v: 1,
-    id,
-    project,
-    lineage,
-    place,
-    url,
-    password: encryptPassword(password, getProjectKey(deps, { project })),
-    createdAt: new Date(deps.clock.now()).toISOString(),
-    sizeBytes: 0,
-    prunedAt: null,
-    lastCheck: null,
-  };
   const { repositories } = deps;
-  await commit(deps, { compares: [repositories.unchanged(id, 0n)], then: [repositories.put(id, record)] }, { signal });
-  return getRepository(deps, id, signal);
+  const key = getProjectKey(deps, { project });
+  for (;;) {
+    const { records, noneAdded } = await repositories.listForInsert(signal);
+    const found = await repositories.get(id, signal);
+    if (found !== null) return found.value;
+    const [projectPassword] = records
+      .sort((a, b) => Number(a.createRevision - b.createRevision))
+      .flatMap(({ value }) => (value.project === project ? (decryptPassword(value.password, key) ?? []) : []));
+    const record: RepositoryRecord = {
+      v: 1,
+      id,
+      project,
+      lineage,
+      place,
+      url,
+      password: encryptPassword(password ?? projectPassword ?? randomBytes(32).toString('hex'), key),
+      createdAt: new Date(deps.clock.now()).toISOString(),
+      sizeBytes: 0,
+      prunedAt: null,
+      lastCheck: null,
+    };
+    // Two repositories that are created concurrently must not both choose a new password.
+    await commit(deps, { compares: [noneAdded], then: [repositories.put(id, record)] }, { signal });
+  }
 };
 
 /**
@@ -249,15 +261,6 @@ export const discoverRepository = async (deps: BackupsDeps, located: LocatedRepo
   return recordRepository(deps, { ...located, password }, signal);
 };
 
-/** Returns the password of the project's oldest repository, or a new password. */
-const choosePassword = async (deps: BackupsDeps, address: RepositoryAddress, signal: AbortSignal): Promise<string> => {
-  const key = getProjectKey(deps, address);
-  const existing = (await deps.repositories.all(signal))
-    .sort((a, b) => Number(a.createRevision - b.createRevision))
-    .flatMap(({ value }) => (value.project === address.project ? (decryptPassword(value.password, key) ?? []) : []));
-  return existing[0] ?? randomBytes(32).toString('hex');
-};
-
 /**
  * Opens the current lineage's repository for writing, and creates it on first use. Afterward, the password is stored in
  * the record and next to the repository, encrypted with the current cluster key.
@@ -273,9 +276,7 @@ export const prepareRepository = async (
   const { lineage } = await deps.suspension.lineage(signal);
   const located = await locateRepository(deps, { ...request, lineage }, signal);
   const { id, node, destination, url } = located;
-  const record =
-    (await discoverRepository(deps, located, signal)) ??
-    (await recordRepository(deps, { ...located, password: await choosePassword(deps, located, signal) }, signal));
+  const record = (await discoverRepository(deps, located, signal)) ?? (await recordRepository(deps, located, signal));
   const access = { destination, password: getPassword(deps, record) };
   // A new, empty repository must not hide that the listed backups are gone, or that a file system is not mounted.
   const create = !(await deps.index.listInRepository(id, signal)).some(({ phase }) => phase === 'kept');

@@ -4,8 +4,10 @@
  */
 import type { VmBackupScanResult } from '@quorate/core/api/vm-backups';
 import { getLocationLineage } from '@quorate/core/backup/off-site-location';
+import { repositoryCalls } from '@quorate/core/compute/repository-calls';
 import { toAppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { ProjectNameSchema } from '@quorate/core/resources/names';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import type { BackupsDeps } from './deps';
@@ -90,6 +92,22 @@ const scanRepository = async (deps: BackupsDeps, address: RepositoryAddress, sca
   if (found.sizeBytes === 0) await updateRepository(deps, { id, change: () => ({ sizeBytes }) }, signal);
 };
 
+/**
+ * Lists the projects that may have a repository at a location. The location is asked, because a cluster restore can
+ * lose the records of both a project and its repository.
+ */
+const listProjects = async (deps: BackupsDeps, { place, lineages, isSame }: ScannedLocation, signal: AbortSignal) => {
+  const address = { place, lineage: lineages[0] ?? '', project: DEFAULT_PROJECT };
+  const { node, destination } = await locateRepository(deps, address, signal);
+  const { names } = await deps.links.call({ node, call: repositoryCalls.listSiblings }, { destination }, { signal });
+  const recorded = (await deps.repositories.all(signal)).flatMap(({ value }) =>
+    isSame(value.place) ? value.project : [],
+  );
+  // The name of a repository is that of its project, which in a pool is followed by a dot and the cluster's ID.
+  const listed = names.flatMap((name) => ProjectNameSchema.safeParse(name.split('.')[0]).data ?? []);
+  return new Set([...recorded, ...listed]);
+};
+
 const scanLegacyBackups = async (deps: BackupsDeps, { place, isSame }: ScannedLocation, scan: Scan): Promise<void> => {
   const known = [...scan.records.values()].flatMap(({ value }) => (value.v === 1 && isSame(value.place) ? value : []));
   const { added, missing } = await findLegacyChanges(deps, { place, known }, scan.signal);
@@ -140,9 +158,12 @@ export const scanBackups = async (deps: BackupsDeps, run: JobRun): Promise<VmBac
     });
   };
   const locations = await listLocations(deps, signal);
-  for (const { place, lineages } of locations)
-    for (const lineage of lineages)
-      await attempt(place, scanRepository(deps, { place, lineage, project: DEFAULT_PROJECT }, scan));
+  const scanRepositories = async (location: ScannedLocation): Promise<void> => {
+    const { place, lineages } = location;
+    for (const project of await listProjects(deps, location, signal))
+      for (const lineage of lineages) await attempt(place, scanRepository(deps, { place, lineage, project }, scan));
+  };
+  for (const location of locations) await attempt(location.place, scanRepositories(location));
   for (const location of locations) await attempt(location.place, scanLegacyBackups(deps, location, scan));
   return { ...scan.result, unanswered: [...failures] };
 };

@@ -13,7 +13,6 @@ import {
   type VmBackupDestination,
   VmBackupPayloadSchema,
 } from '@quorate/core/api/vm-backups';
-import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { requireFeature } from '@quorate/core/versions/features';
 import { z } from 'zod';
 import { defineVmJobKind } from '../vm-job';
@@ -57,14 +56,14 @@ export const createVmBackupsService = (context: VmBackupsContext, services: VmBa
     forVms: createRestoreOperations(deps),
     metricsText: () => renderBackupMetrics(deps),
     /**
-     * Verifies that a node can write backups to a destination, and creates the repository if it does not exist.
+     * Verifies that a node can write backups to a destination, and creates the project's repository if necessary.
      *
      * @throws AppError The errors of `chooseLocation` and `prepareRepository`.
      */
-    checkDestination: async (destination: VmBackupDestination, signal: AbortSignal): Promise<void> => {
+    checkDestination: async (destination: VmBackupDestination, project: string, signal: AbortSignal): Promise<void> => {
       requireFeature('restic-vm-backups', deps.observer.feed.get().members);
       const place = await chooseLocation(deps, { destination, sourceNode: null }, signal);
-      await prepareRepository(deps, { project: DEFAULT_PROJECT, place }, signal);
+      await prepareRepository(deps, { project, place }, signal);
     },
     /** Returns the backups that are reachable only through this node. */
     backupsOn: async (node: string, signal: AbortSignal): Promise<readonly Pick<VmBackup, 'vm'>[]> => {

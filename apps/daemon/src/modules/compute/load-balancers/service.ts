@@ -7,6 +7,8 @@ import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ComputeFacts } from '@quorate/core/health/compute-messages';
 import { getLabelFields } from '@quorate/core/resources/metadata';
+import { getProjectOf } from '@quorate/core/resources/names';
+import { resolveNetworkName } from '@quorate/core/resources/references';
 import { requireFeature } from '@quorate/core/versions/features';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
@@ -93,7 +95,7 @@ const createSave = ({ clock, config, etcd, observer, resources }: Context, deps:
   const store = createLoadBalancersStore(resources);
   const vms = createVmsStore(resources);
   return async (input: CreateLoadBalancerInput, { audit, signal }: AuditedMutationContext, prepare: Prepare) => {
-    const { name, spec } = input;
+    const { name } = input;
     audit.change({ target: name });
     requireFeature('load-balancers', observer.feed.get().members);
     let checkedPort: number | undefined;
@@ -103,10 +105,11 @@ const createSave = ({ clock, config, etcd, observer, resources }: Context, deps:
       const current = balancers.get(name);
       const base = prepare(balancers);
       if (base === null) return;
-      const network = requireOverlay(networks, spec.network);
+      const network = requireOverlay(networks, input);
+      const spec = { ...input.spec, network: network.name };
       const cluster = { network, balancers, vms: records.map(({ value }) => value.spec) };
-      requireFreeNameAndPort(input, cluster);
-      const address = planAddress(input, cluster);
+      requireFreeNameAndPort({ name, spec }, cluster);
+      const address = planAddress({ name, spec }, cluster);
       const port = spec.published?.port;
       if (port !== undefined && port !== checkedPort && port !== current?.value.spec.published?.port) {
         await requirePublishablePort({ clock, config, links: deps.links, nodes: deps.nodes() }, port, signal);
@@ -210,8 +213,10 @@ const requireBalancer = (cache: LoadBalancersStore['cache'], name: string) => {
   });
 };
 
-const requireOverlay = (networks: readonly NetworkPlan[], name: string): NetworkPlan => {
-  const network = networks.find((candidate) => candidate.name === name);
+const requireOverlay = (networks: readonly NetworkPlan[], balancer: CreateLoadBalancerInput): NetworkPlan => {
+  const find = (fullName: string) => networks.find((candidate) => candidate.name === fullName);
+  const name = resolveNetworkName(balancer.spec.network, getProjectOf(balancer.name), (other) => find(other)?.type);
+  const network = find(name);
   const hint = 'Run "quorate network list" to list the networks.';
   if (network === undefined) throw new AppError('NOT_FOUND', { message: `network ${name} does not exist`, hint });
   if (network.type !== 'bridge') return network;

@@ -11,6 +11,7 @@ import {
 } from '@quorate/core/compute/network';
 import { OVERLAY_MTU } from '@quorate/core/compute/network-state';
 import { AppError } from '@quorate/core/errors/app-error';
+import { getLocalName, getProjectOf, isSameProject } from '@quorate/core/resources/names';
 import type { ReportingNode } from './topology';
 
 type Subnet = Pick<NetworkPlan, 'name' | 'cidr' | 'bridge'>;
@@ -41,9 +42,14 @@ export const findHiddenRoute = (cidr: string, routes: readonly HostRoute[]): Hos
  */
 export const planNetwork = (
   input: CreateNetworkInput,
-  others: readonly Subnet[],
+  networks: readonly Subnet[],
   routes: readonly HostRoute[] = [],
 ): NetworkPlan => {
+  // Only the networks that one VM could use together with the new network affect its name and subnet.
+  const others = networks.filter(
+    ({ name, bridge }) => input.type === 'bridge' || bridge !== null || isSameProject(name, input.name),
+  );
+  requireUsableName(input, others);
   const { mtu, searchDomains, vlan } = input;
   const plan = {
     ...(input.type === 'bridge' ? planBridge(input) : planOverlay(input, others, routes)),
@@ -78,6 +84,20 @@ export const planNetwork = (
       hint: 'Choose a different subnet.',
     });
   return plan;
+};
+
+const requireUsableName = ({ name, type }: CreateNetworkInput, others: readonly Subnet[]): void => {
+  if (type === 'bridge' && name !== getLocalName(name))
+    throw new AppError('INVALID_INPUT', {
+      message: `a bridge network belongs to the cluster, and cannot be created in project ${getProjectOf(name)}`,
+      hint: 'Create the network with "--project default", and allow it for the project with "quorate project set".',
+    });
+  const other = others.find((network) => getLocalName(network.name) === getLocalName(name));
+  if (other !== undefined)
+    throw new AppError('IN_USE', {
+      message: `network ${other.name} already exists`,
+      hint: 'Choose a different name. The name of a bridge network is reserved in all projects.',
+    });
 };
 
 const planOverlay = (

@@ -22,7 +22,7 @@ export type NetworkedVm = {
   };
 };
 export type StateInput = {
-  /** The networks that have a record, and the default network. */
+  /** The networks that have a record, and the default networks. */
   readonly networks: readonly NetworkConfig[];
   readonly vnis: Vnis;
   readonly nodeIndexes: ReadonlyMap<string, number>;

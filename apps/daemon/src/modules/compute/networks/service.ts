@@ -12,12 +12,14 @@ import type {
   SetNetworkRulesInput,
 } from '@quorate/core/api/networks';
 import type { NicRequest } from '@quorate/core/api/vms';
-import { DEFAULT_NETWORK, type NetworkPlan, planNics } from '@quorate/core/compute/network';
+import { DEFAULT_NETWORK, getDefaultNetwork, type NetworkPlan, planNics } from '@quorate/core/compute/network';
 import { networkCalls } from '@quorate/core/compute/network-calls';
 import { NO_RULES } from '@quorate/core/compute/network-rules';
 import type { NodeBridges } from '@quorate/core/compute/nic-options';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import { AppError } from '@quorate/core/errors/app-error';
+import { getLocalName, getProjectOf } from '@quorate/core/resources/names';
+import { resolveNetworkName } from '@quorate/core/resources/references';
 import { findMembersWithoutFeature, requireFeature } from '@quorate/core/versions/features';
 import type { Op } from '@quorate/etcd/api';
 import { withTimeout } from '@quorate/kit/abort';
@@ -70,11 +72,11 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
     );
   };
   const get = async (name: string, signal: AbortSignal): Promise<Network> =>
-    (await describeAll([requireNetwork(name, (await store.all(signal)).records)], signal))[0] as Network;
+    (await describeAll([requireNetwork(name, (await store.all(signal)).networks)], signal))[0] as Network;
 
   return {
     list: async (signal: AbortSignal): Promise<ListNetworksOutput> => ({
-      networks: await describeAll([DEFAULT_NETWORK, ...(await store.all(signal)).records], signal),
+      networks: await describeAll((await store.all(signal)).networks, signal),
     }),
     /** Returns one network. Throws `NOT_FOUND`. */
     get,
@@ -90,35 +92,33 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
      * bridge.
      */
     getNetworksByNode: async (signal: AbortSignal): Promise<(node: string) => readonly string[]> => {
-      const { records } = await store.all(signal);
-      const answers = await fetchAllBridges(records, BRIDGES_MAX_AGE_MS);
+      const { networks } = await store.all(signal);
+      const answers = await fetchAllBridges(networks, BRIDGES_MAX_AGE_MS);
       const bridgesByNode = new Map(answers.map(({ node, bridges }) => [node, bridges]));
       const has = (node: string, { bridge }: NetworkPlan) =>
         bridge === null || bridgesByNode.get(node)?.includes(bridge);
-      return (node) => [DEFAULT_NETWORK, ...records].filter((network) => has(node, network)).map(({ name }) => name);
+      return (node) => networks.filter((network) => has(node, network)).map(({ name }) => name);
     },
     /**
      * Assigns addresses to NICs. Call it after reading the inventory, and write the result with that inventory's
      * allocation guard. Throws `NOT_FOUND`, `INVALID_INPUT`, `IN_USE` or `QUOTA_EXCEEDED`.
      */
     planNics: async ({ requests, ...vm }: NicsRequest, signal: AbortSignal) => {
-      const records = requests.every(({ network }) => network === DEFAULT_NETWORK.name)
-        ? []
-        : (await store.all(signal)).records;
-      const resolved = requests.map((request) => ({
-        ...request,
-        network: toNetworkPlan(requireNetwork(request.network, records)),
-      }));
-      const balancers = await createLoadBalancersStore(context.resources).read(signal);
-      requireNoBalancerConflict(vm.name, requests, balancers);
+      const [{ records }, balancers] = await Promise.all([
+        store.all(signal),
+        createLoadBalancersStore(context.resources).read(signal),
+      ]);
+      const project = getProjectOf(vm.name);
+      const networks = [getDefaultNetwork(project), ...records];
+      const findType = (name: string) => store.cache.get(name)?.value.type;
+      const named = requests.map((nic) => ({ ...nic, network: resolveNetworkName(nic.network, project, findType) }));
+      const resolved = named.map((nic) => ({ ...nic, network: toNetworkPlan(requireNetwork(nic.network, networks)) }));
+      requireNoBalancerConflict(vm.name, named, balancers);
       return planNics({ ...vm, addresses: withBalancerAddresses(vm.addresses, balancers), requests: resolved, newMac });
     },
     getBridges,
-    /** Lists all networks, including the default network. */
-    places: async (signal: AbortSignal): Promise<readonly NetworkPlan[]> => [
-      DEFAULT_NETWORK,
-      ...(await store.all(signal)).records,
-    ],
+    /** Lists all networks, including the default networks. */
+    places: async (signal: AbortSignal): Promise<readonly NetworkPlan[]> => (await store.all(signal)).networks,
   };
 };
 export type NetworksService = ReturnType<typeof startNetworksService>;
@@ -160,13 +160,13 @@ const createNetworkMutations = (context: NetworksContext, deps: MutationDeps) =>
       audit.change({ target: name });
       for (;;) {
         const inventory = await vms.inventory(signal);
-        const { records, unreadable } = await store.all(signal);
+        const { records, networks, unreadable } = await store.all(signal);
         const existing = records.find((record) => record.id === id);
         if (existing) return (await describeAll([existing], signal))[0] as Network;
-        if ([DEFAULT_NETWORK.name, ...records.map((record) => record.name), ...unreadable].includes(name))
+        if ([...networks.map((network) => network.name), ...unreadable].includes(name))
           throw new AppError('IN_USE', { message: `network ${name} already exists`, hint: 'Choose a different name.' });
         if (records.length >= MAX_NETWORKS) throw tooManyNetworksError();
-        const plan = planNetwork(input, [DEFAULT_NETWORK, ...records], listHostRoutes(deps.listNodes()));
+        const plan = planNetwork(input, networks, listHostRoutes(deps.listNodes()));
         if (hasNewOptions(plan)) requireFeature('network-options', observer.feed.get().members);
         audit.change({ after: plan });
         const record: NetworkRecord = {
@@ -197,7 +197,7 @@ const createNetworkMutations = (context: NetworksContext, deps: MutationDeps) =>
       requireFilteringNodes(await sources.nodes(signal));
       for (;;) {
         const inventory = await vms.inventory(signal);
-        const network = requireNat(requireNetwork(name, (await store.all(signal)).records));
+        const network = requireNat(requireNetwork(name, (await store.all(signal)).networks));
         audit.change({ before: (await rulesStore.all({ signal })).byNetwork.get(name) ?? NO_RULES, after: rules });
         const event = await events.toPut(
           { type: 'network.rules-changed', subject: name, detail: `Changed by ${actor.name}` },
@@ -214,7 +214,7 @@ const createNetworkMutations = (context: NetworksContext, deps: MutationDeps) =>
       { actor, audit, idempotency, signal }: AuditedMutationContext,
     ) => {
       audit.change({ target: name });
-      if (name === DEFAULT_NETWORK.name)
+      if (getLocalName(name) === DEFAULT_NETWORK.name)
         throw new AppError('INVALID_INPUT', { message: `network ${name} is built in and cannot be deleted` });
       for (;;) {
         const inventory = await vms.inventory(signal);
@@ -301,8 +301,8 @@ const requireFilteringNodes = (nodes: readonly NodeInfo[]): void => {
 const newMac = (): string =>
   ['52', '54', ...[...randomBytes(4)].map((byte) => byte.toString(16).padStart(2, '0'))].join(':');
 
-const requireNetwork = (name: string, records: readonly NetworkRecord[]): NetworkPlan => {
-  const found = [DEFAULT_NETWORK, ...records].find((network) => network.name === name);
+const requireNetwork = (name: string, networks: readonly NetworkPlan[]): NetworkPlan => {
+  const found = networks.find((network) => network.name === name);
   if (found) return found;
   throw new AppError('NOT_FOUND', {
     message: `network ${name} does not exist`,

@@ -1,6 +1,5 @@
 /** Keeps the nodes' network states current with the watch caches. They are computed again only after a relevant change. */
 import { isDeepStrictEqual } from 'node:util';
-import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import type { ClusterNetworkState, Peer } from '@quorate/core/compute/network-state';
 import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
 import { memoizeByObject } from '@quorate/kit/memoize';
@@ -8,6 +7,7 @@ import type { ServiceContext } from '../../../platform/context';
 import { createLoadBalancersStore } from '../load-balancers/store';
 import { serialForKey } from '../nodes/admission';
 import { createNodesStore, type NodeRecord } from '../nodes/store';
+import { createProjectsStore } from '../projects/store';
 import { createSecurityGroupsStore } from '../security-groups/store';
 import { createVmsStore } from '../vms/store';
 import { createVniStore } from './assignments';
@@ -34,10 +34,11 @@ export const createStateCache = (context: StateCacheContext, onChange: () => voi
   const vms = createVmsStore(resources);
   const nodes = createNodesStore(context.etcd, resources);
   const networks = createNetworksStore(resources);
+  const projects = createProjectsStore(resources);
   const groups = createSecurityGroupsStore(resources);
   const balancers = createLoadBalancersStore(resources);
   const vnis = createVniStore(resources, invalidate);
-  for (const store of [nodes, networks, groups, balancers])
+  for (const store of [nodes, networks, projects, groups, balancers])
     store.subscribe(({ before, after }) => {
       if (before !== after || after === undefined) invalidate();
     });
@@ -54,7 +55,7 @@ export const createStateCache = (context: StateCacheContext, onChange: () => voi
     const { byNode } = peers;
     const revision = String(vms.cache.revision());
     const { overlayNames, forNode } = planNetworkState({
-      networks: [DEFAULT_NETWORK, ...networks.cache.all().map(({ value }) => value)],
+      networks: [...networks.listBuiltIn(), ...networks.cache.all().map(({ value }) => value)],
       vnis: vnis.get(),
       nodeIndexes: new Map(records.flatMap(({ name, overlay }) => (overlay ? [[name, overlay.index]] : []))),
       vms: vms.cache.all(),
@@ -76,7 +77,7 @@ export const createStateCache = (context: StateCacheContext, onChange: () => voi
     vnis,
     /** Returns states that include every write that was acknowledged before the call. Fails without a quorum. */
     read: async (signal: AbortSignal) => {
-      await Promise.all([vms, nodes, networks, groups, balancers, vnis].map((store) => store.read(signal)));
+      await Promise.all([vms, nodes, networks, projects, groups, balancers, vnis].map((store) => store.read(signal)));
       latest ??= compute();
       return latest;
     },

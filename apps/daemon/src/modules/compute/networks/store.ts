@@ -2,8 +2,9 @@
  * Stores network records, by name. A network's configuration never changes, because each attached VM has a copy of it.
  */
 
-import type { NetworkPlan } from '@quorate/core/compute/network';
+import { getDefaultNetwork, type NetworkPlan } from '@quorate/core/compute/network';
 import { NetworkConfigSchema } from '@quorate/core/compute/vm';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { z } from 'zod';
 import {
   type ResourceDefinition,
@@ -11,6 +12,7 @@ import {
   StoredMetadataSchema,
 } from '../../../platform/resources/resource-store';
 import { createCodec } from '../../../platform/store/records';
+import { createProjectsStore } from '../projects/store';
 
 const NetworkRecordSchema = NetworkConfigSchema.extend({
   v: z.literal(1),
@@ -63,12 +65,20 @@ const networkResource: ResourceDefinition<NetworkRecord, NetworkReport, never> =
 /** Returns the store of networks. A network is created and deleted together with the allocation guard of the VMs. */
 export const createNetworksStore = (resources: Resources) => {
   const store = resources.of(networkResource);
+  const projects = createProjectsStore(resources);
+  const listBuiltIn = (): NetworkPlan[] => {
+    const stored = projects.cache.all().map(({ name }) => name);
+    return [...new Set([DEFAULT_PROJECT, ...stored, ...projects.cache.unreadable()])].map(getDefaultNetwork);
+  };
   return {
     ...store,
-    /** Returns all records, and the names of those that cannot be read. */
+    /** Returns the default network of each project, from the cache of the projects. */
+    listBuiltIn,
+    /** Returns all records, the names of unreadable records, and `networks`, which includes the default networks. */
     all: async (signal: AbortSignal) => {
-      const cache = await store.read(signal);
-      return { records: cache.all().map(({ value }) => value), unreadable: cache.unreadable() };
+      const [cache] = await Promise.all([store.read(signal), projects.read(signal)]);
+      const records = cache.all().map(({ value }) => value);
+      return { records, networks: [...listBuiltIn(), ...records], unreadable: cache.unreadable() };
     },
   };
 };

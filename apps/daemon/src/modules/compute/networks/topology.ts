@@ -4,6 +4,7 @@ import { isIpv6 } from '@quorate/core/compute/ip-ranges';
 import { type BackendVm, type BalancerResource, listBackends } from '@quorate/core/compute/load-balancer';
 import type { NetworkReport } from '@quorate/core/compute/network-report';
 import type { Peer } from '@quorate/core/compute/network-state';
+import { getLocalName } from '@quorate/core/resources/names';
 import type { NodeRecord } from '../nodes/store';
 
 /** A node with its latest network report. A node that is not alive has no report. */
@@ -49,7 +50,7 @@ export const describeTopology = (network: Network, { nodes, vms, balancers }: To
     const { address, owner, spec } = balancer.value;
     return {
       name: balancer.name,
-      dnsName: `${balancer.name}.${network.domain}`,
+      dnsName: `${getLocalName(balancer.name)}.${network.domain}`,
       address,
       port: spec.port,
       publishedPort: spec.published?.port ?? null,

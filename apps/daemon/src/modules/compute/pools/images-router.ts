@@ -9,10 +9,12 @@ import {
   ImageTaskSchema,
   ListImagesOutputSchema,
   NamedImageSchema,
+  UpdateImageInputSchema,
 } from '@quorate/core/api/images';
 import { filterBySelector, SelectorInputSchema } from '@quorate/core/api/resources';
 import { isBuildName } from '@quorate/core/catalog/catalogs';
 import { AppError } from '@quorate/core/errors/app-error';
+import { getLocalName } from '@quorate/core/resources/names';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
 import type { PoolsService } from './service';
@@ -55,7 +57,7 @@ export const imagesRouter = t.router({
     .output(ImageTaskSchema)
     .mutation(({ ctx, input, signal }) => {
       const mutation = toMutationContext(ctx, signal);
-      if (isBuildName(input.name))
+      if (isBuildName(getLocalName(input.name, 'image')))
         throw new AppError('INVALID_INPUT', {
           message: `the name ${input.name} is reserved for a download from the image catalog`,
           hint: 'Choose a name that does not end with an architecture and eight hexadecimal digits.',
@@ -68,6 +70,15 @@ export const imagesRouter = t.router({
         });
       return ctx.services.images.add(input, mutation);
     }),
+
+  update: operatorProcedure
+    .meta({
+      rest: { ...rest, method: 'PATCH', summary: 'Make an image public or private' },
+      project: { names: ['name'], kind: 'images', role: 'cluster-only' },
+    })
+    .input(UpdateImageInputSchema.strict())
+    .output(ImageSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.images.update(input, toMutationContext(ctx, signal))),
 
   copy: operatorProcedure
     .meta({

@@ -10,11 +10,14 @@ import {
   type ImageTask,
   type ListImagesOutput,
   TINY_IMAGE,
+  type UpdateImageInput,
 } from '@quorate/core/api/images';
 import { LOCAL_POOL } from '@quorate/core/api/pools';
 import { getAllDisks, getInsertedIsos } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
-import { getLabelFields } from '@quorate/core/resources/metadata';
+import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
+import { getLocalName, getProjectOf } from '@quorate/core/resources/names';
+import { isPublicImage } from '@quorate/core/resources/references';
 import { requireFeature } from '@quorate/core/versions/features';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
@@ -42,6 +45,7 @@ export const createImagesApi = (deps: PoolsDeps) => {
       url,
       content,
       defaults = {},
+      isPublic,
       disk,
       jobId,
       createdAt,
@@ -58,6 +62,7 @@ export const createImagesApi = (deps: PoolsDeps) => {
         vms: listVmsUsingImage(name, vms),
       },
       defaults,
+      isPublic: isPublicImage({ name, isPublic }),
       ...(disk === undefined ? {} : { sourceVm: disk.vm }),
       ...getLabelFields(metadata),
       phase: phase !== 'ready' && (await deps.queue.jobFactory.isOver(jobId, signal)) ? 'failed' : phase,
@@ -66,6 +71,7 @@ export const createImagesApi = (deps: PoolsDeps) => {
     const tiny: Image = {
       ...tinyImage(),
       ...getLabelFields(),
+      isPublic: true,
       phase: 'ready',
       url: null,
       vms: listVmsUsingImage(TINY_IMAGE, vms),
@@ -75,11 +81,17 @@ export const createImagesApi = (deps: PoolsDeps) => {
     };
     return { images: [tiny, ...(await Promise.all(images.all().map(({ value }) => describe(value))))] };
   };
+  const get = async (name: string, signal: AbortSignal): Promise<Image> =>
+    (await list(signal)).images.find((entry) => entry.name === name) ?? Promise.reject(imageNotFoundError(name));
   return {
     list,
     /** Returns one image. Throws `NOT_FOUND`. */
-    get: async (name: string, signal: AbortSignal): Promise<Image> =>
-      (await list(signal)).images.find((entry) => entry.name === name) ?? Promise.reject(imageNotFoundError(name)),
+    get,
+    /** Makes an image public or private. Throws `NOT_FOUND`, `INVALID_INPUT`, or `IN_USE` if other projects use it. */
+    update: async (input: UpdateImageInput, mutation: AuditedMutationContext): Promise<Image> => {
+      await update(deps, input, mutation);
+      return get(input.name, mutation.signal);
+    },
     /** Starts an import. Throws `INVALID_INPUT`, `NOT_FOUND`, `CONFLICT`, `FILE_CORRUPT` or `QUOTA_EXCEEDED`. */
     add: (input: AddImageInput, mutation: AuditedMutationContext): Promise<ImageTask> => add(deps, input, mutation),
     /** Starts copying an image to a storage pool. Throws `NOT_FOUND` or `CONFLICT`. */
@@ -101,6 +113,43 @@ const requireFreeSlot = async ({ store }: PoolsDeps, signal: AbortSignal): Promi
       message: `the limit of ${MAX_IMAGES} images has been reached`,
       hint: 'Delete an image with "quorate image delete NAME".',
     });
+};
+
+const requirePublishable = ({ observer }: PoolsDeps, name: string): void => {
+  requireFeature('projects', observer.feed.get().members);
+  if (getProjectOf(name, 'image') !== DEFAULT_PROJECT)
+    throw new AppError('INVALID_INPUT', {
+      message: `image ${name} cannot be public, because it is not in the project ${DEFAULT_PROJECT}`,
+      hint: `Create the image with "--project ${DEFAULT_PROJECT} --public".`,
+    });
+};
+
+const update = async (
+  deps: PoolsDeps,
+  { name, isPublic }: UpdateImageInput,
+  { audit, signal }: AuditedMutationContext,
+): Promise<void> => {
+  const { images } = deps.store;
+  audit.change({ target: name, after: { isPublic } });
+  if (isPublicImage({ name }))
+    throw new AppError('INVALID_INPUT', {
+      message: `image ${name} is a built-in or catalog image, and is always public`,
+    });
+  if (isPublic) requirePublishable(deps, name);
+  for (;;) {
+    const [found, { vms, allocationGuard }] = await Promise.all([images.get(name, signal), deps.vms.inventory(signal)]);
+    if (found === null) throw imageNotFoundError(name);
+    if (isPublicImage(found.value) === isPublic) return;
+    const users = listVmsUsingImage(name, vms).filter((vm) => getProjectOf(vm) !== DEFAULT_PROJECT);
+    if (!isPublic && users.length > 0)
+      throw new AppError('IN_USE', {
+        message: `image ${name} must stay public, because VMs of other projects use it: ${formatNames(users)}`,
+        data: { vms: users },
+      });
+    const compares = [images.unchanged(name, found.modRevision), ...allocationGuard.compares];
+    const then = [images.put({ ...found.value, isPublic }), ...allocationGuard.then];
+    if ((await commit(deps, { compares, then }, { signal })).ok) return;
+  }
 };
 
 const copy = async (
@@ -134,7 +183,8 @@ const add = async (
     message: `image ${name} already exists`,
     hint: 'Choose a different name, or delete the existing image first.',
   });
-  if (name === TINY_IMAGE) throw existsError;
+  if (getLocalName(name, 'image') === TINY_IMAGE) throw existsError;
+  if (input.isPublic) requirePublishable(deps, name);
   const source = await resolveSource(deps, input, signal);
   for (;;) {
     const found = await images.get(name, signal);
@@ -151,6 +201,7 @@ const add = async (
       name,
       phase: 'importing',
       ...source,
+      ...(input.isPublic && { isPublic: true }),
       content: null,
       createdAt: new Date(deps.clock.now()).toISOString(),
       createdBy: actor.name,

@@ -6,12 +6,15 @@ import {
   UNRESTRICTED_PROJECT_SPEC,
   type UpdateProjectInput,
 } from '@quorate/core/api/projects';
+import { getDefaultNetwork } from '@quorate/core/compute/network';
 import { AppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
 import { requireFeature } from '@quorate/core/versions/features';
 import type { ServiceContext } from '../../../platform/context';
 import type { Resource } from '../../../platform/resources/resource-store';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
+import { createNetworkRulesStore } from '../networks/rules-store';
+import { createVmsStore } from '../vms/store';
 import { requireEmpty } from './contents';
 import { createProjectsStore, type ProjectRecord, projectNotFoundError } from './store';
 import { readUsage } from './usage';
@@ -138,6 +141,10 @@ const deleteProject = async (
     const detail = `Project ${name} was deleted by ${actor.name}`;
     const event = await context.events.toPut({ type: 'project.deleted', subject: name, detail }, signal);
     const compares = [store.unchanged(name, found.modRevision), ...stillEmpty];
-    if ((await commit(context, { compares, then: [event, ...store.remove(name)] }, { signal })).ok) return;
+    const removeRules = createNetworkRulesStore(context.etcd).remove(getDefaultNetwork(name).name);
+    // The allocation guard stops a concurrent change of those rules.
+    const guard = createVmsStore(context.resources).allocationGuardAt(0n).then;
+    const then = [event, ...store.remove(name), removeRules, ...guard];
+    if ((await commit(context, { compares, then }, { signal })).ok) return;
   }
 };

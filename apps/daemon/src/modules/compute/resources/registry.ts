@@ -6,7 +6,7 @@
 import { TINY_IMAGE } from '@quorate/core/api/images';
 import { LOCAL_POOL } from '@quorate/core/api/pools';
 import type { ApiResourceKind } from '@quorate/core/api/resources';
-import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
+import { DEFAULT_NETWORK, getDefaultNetwork } from '@quorate/core/compute/network';
 import type { Condition } from '@quorate/core/resources/metadata';
 import { requireFeature } from '@quorate/core/versions/features';
 import type { ServiceContext } from '../../../platform/context';
@@ -18,6 +18,7 @@ import { createNetworksStore, getNetworkSpec } from '../networks/store';
 import type { NodeRecord, NodesStore } from '../nodes/store';
 import { tinyImage } from '../pools/ready-image';
 import { createPoolsStore, type ImageRecord, imageResource, poolResource } from '../pools/store';
+import { createProjectsStore } from '../projects/store';
 import { createSecurityGroupsStore } from '../security-groups/store';
 import { getLastFenceBefore, isConfirmed } from '../vms/confirm-restored-records';
 import { getConditions } from '../vms/queries';
@@ -112,7 +113,7 @@ export const createResourceRegistry = (
       kind: 'pool',
       store: pools,
       toView: ({ value }, status) => ({ spec: poolResource.getSpec(value), status }),
-      builtIn: { name: LOCAL_POOL, getView: getLocalPoolView },
+      builtIn: { listNames: () => [LOCAL_POOL], getView: getLocalPoolView },
     }),
     'load-balancer': createResourceApi(deps, {
       kind: 'load-balancer',
@@ -129,7 +130,7 @@ export const createResourceRegistry = (
         spec: imageResource.getSpec(value),
         status: deriveStatus(metadata.generation, value.content, getImageReadiness(value)),
       }),
-      builtIn: { name: TINY_IMAGE, getView: getTinyImageView },
+      builtIn: { listNames: () => [TINY_IMAGE], getView: getTinyImageView },
     }),
     'vm-backup-policy': createResourceApi(deps, {
       kind: 'vm-backup-policy',
@@ -144,20 +145,30 @@ export const createResourceRegistry = (
       store: createSecurityGroupsStore(resources),
       toView: ({ value }, status) => ({ spec: value.spec, status }),
     }),
-    network: createResourceApi(deps, {
-      kind: 'network',
-      store: createNetworksStore(resources),
-      toView: ({ value, metadata }, status) => ({
-        spec: getNetworkSpec(value),
-        status:
-          value.type === 'nat'
-            ? deriveStatus(metadata.generation, null, { ...BUILT_IN, reason: 'OverlayNetwork', since: value.createdAt })
-            : status,
-      }),
-      builtIn: {
-        name: DEFAULT_NETWORK.name,
-        getView: () => ({ spec: getNetworkSpec(DEFAULT_NETWORK), status: deriveStatus(1, null, BUILT_IN) }),
-      },
-    }),
+    network: createNetworkApi(deps, context),
   };
+};
+
+const createNetworkApi = (deps: Parameters<typeof createResourceApi>[0], { resources }: RegistryContext) => {
+  const store = createNetworksStore(resources);
+  const projects = createProjectsStore(resources);
+  return createResourceApi(deps, {
+    kind: 'network',
+    store,
+    dependency: {
+      read: projects.read,
+      subscribe: (listener) => projects.subscribe(({ name }) => listener(getDefaultNetwork(name))),
+    },
+    toView: ({ value, metadata }, status) => ({
+      spec: getNetworkSpec(value),
+      status:
+        value.type === 'nat'
+          ? deriveStatus(metadata.generation, null, { ...BUILT_IN, reason: 'OverlayNetwork', since: value.createdAt })
+          : status,
+    }),
+    builtIn: {
+      listNames: () => store.listBuiltIn().map(({ name }) => name),
+      getView: () => ({ spec: getNetworkSpec(DEFAULT_NETWORK), status: deriveStatus(1, null, BUILT_IN) }),
+    },
+  });
 };

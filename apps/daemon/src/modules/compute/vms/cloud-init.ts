@@ -15,6 +15,7 @@ import {
 import type { VmNic, VmSpec } from '@quorate/core/compute/vm';
 import { FALLBACK_USER } from '@quorate/core/compute/vm-defaults';
 import { AppError } from '@quorate/core/errors/app-error';
+import { getLocalName } from '@quorate/core/resources/names';
 import { findMembersWithoutFeature, requireFeature } from '@quorate/core/versions/features';
 import { checkSeedSettings, toSeedSettings } from '../cloud-init/settings';
 import type { VmsDeps } from './deps';
@@ -110,7 +111,7 @@ export const writeNewSeed = async (
     await call(seedCalls.write, {
       volume: spec.seed,
       instanceId,
-      hostname: spec.name,
+      hostname: getLocalName(spec.name),
       cloudInit: user,
       nics: spec.nics,
     });

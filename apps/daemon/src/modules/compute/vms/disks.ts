@@ -96,7 +96,7 @@ const planAdd = async (
     });
   const cluster = await readPlacementState(deps, signal);
   const defaultPool = requireDisk(spec, FIRST_DISK_SLOT).volume.pool;
-  const { pool, ...planned } = await planDisk(deps, { request: input, cluster, defaultPool, ha: spec.ha }, signal);
+  const { pool, ...planned } = await planDisk(deps, { request: input, cluster, defaultPool, vm: spec }, signal);
   validateDisks(spec, [planned]);
   const pools = [{ name: pool.name, bytes: 0 }];
   await cluster.place({ ...getRequirements(spec), memoryBytes: 0, pools, node, ignoresRules: true });

@@ -17,7 +17,7 @@ import { requireDisk } from './disks';
 import { planEditedNics } from './edit-nics';
 import { provideFirmwareForEdit } from './firmware';
 import { planEditedSettings } from './hardware';
-import { validateIsos, withInsertedIsos } from './isos';
+import { resolveIsos, withInsertedIsos } from './isos';
 import { createOperationFactory, defineOnNode } from './operation';
 import { getRequirements, planPlacementRules, readPlacementState } from './placement-state';
 import { validateDisks } from './plan-disks';
@@ -82,7 +82,7 @@ const planEdit = async (
     secondIso: input.secondIso === null ? undefined : current.secondIso,
   };
   validateDisks(spec, getAllDisks(spec));
-  await validateIsos(deps, { vm: spec, iso: input.iso, secondIso: input.secondIso }, signal);
+  const isos = await resolveIsos(deps, { vm: spec, iso: input.iso, secondIso: input.secondIso }, signal);
   validateNicOptions(spec);
   requireQuota(deps.config, inventory, spec);
   // Only capacity is checked. New rules may exclude the current node, because they apply to the VM's next placement.
@@ -93,7 +93,7 @@ const planEdit = async (
   else if (isGrowing) requireSizeFits(spec);
   return {
     record: { ...record, spec },
-    payload: { iso: input.iso ?? null, ...(input.secondIso && { secondIso: input.secondIso }) },
+    payload: isos,
     needsJob:
       typeof input.iso === 'string' || typeof input.secondIso === 'string' || listMissingFirmwareKinds(spec).length > 0,
     warnings: nics === current.nics ? [] : getCustomNetworkWarnings(spec),

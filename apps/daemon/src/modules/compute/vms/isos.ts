@@ -12,17 +12,18 @@ type IsoNames = Partial<Record<'iso' | 'secondIso', string | null | undefined>>;
 type Destination = { readonly record: { readonly spec: VmSpec; readonly node: string }; readonly run: JobRun };
 
 /**
- * Checks that the images can be inserted into a VM's drives.
+ * Checks that the images can be inserted into a VM's drives, and returns their full names for a job's payload.
  *
  * @throws The errors of `requireImage`, and AppError `INVALID_INPUT` if the VM has no second drive.
  */
-export const validateIsos = async (
+export const resolveIsos = async (
   deps: VmsDeps,
   { vm, iso, secondIso }: IsoNames & { readonly vm: SomeVmSettings & { readonly name: string } },
   signal: AbortSignal,
-): Promise<void> => {
+) => {
   if (secondIso) requireHardwareVersion2(vm, 'a second CD drive');
-  for (const name of [iso, secondIso]) if (name) await requireImage(deps, { name, kind: 'iso' }, signal);
+  const resolve = async (name: string) => (await requireImage(deps, { name, kind: 'iso', vm: vm.name }, signal)).name;
+  return { iso: iso ? await resolve(iso) : null, ...(secondIso && { secondIso: await resolve(secondIso) }) };
 };
 
 /** Makes an ISO image available to a VM on its node, and returns the image with its volume. */

@@ -8,8 +8,11 @@ import type { VmSpec } from '@quorate/core/compute/vm';
 import { getDefaultSize } from '@quorate/core/compute/vm-defaults';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { getProjectOf } from '@quorate/core/resources/names';
+import { resolveImageName } from '@quorate/core/resources/references';
 import { commit } from '../../../platform/store/txn';
 import { findBuild } from '../catalogs/service';
+import { createPoolsStore } from '../pools/store';
 import type { UsableImage, VmsDeps } from './deps';
 import { planNewSettings } from './hardware';
 import type { PlacementState } from './placement-state';
@@ -24,16 +27,18 @@ type NewVm = { readonly request: CreateVmInput; readonly nodes: PlacementState['
 const MIB = 2 ** 20;
 
 /**
- * Returns a ready image of the given kind.
+ * Returns a ready image of the given kind, with its full name. `name` resolves in the project of the VM `vm`.
  *
  * @throws AppError `NOT_FOUND`, `CONFLICT` during its import, or `IMAGE_INVALID` if it is of the other kind.
  */
 export const requireImage = async (
-  { pools }: VmsDeps,
-  { name, kind }: Pick<UsableImage, 'name' | 'kind'>,
+  { pools, resources }: VmsDeps,
+  { name, kind, vm }: Pick<UsableImage, 'name' | 'kind'> & { readonly vm: string },
   signal: AbortSignal,
 ): Promise<UsableImage> => {
-  const image = await pools.image(name, signal);
+  const images = await createPoolsStore(resources).images.read(signal);
+  const fullName = resolveImageName(name, getProjectOf(vm), (candidate) => images.get(candidate)?.value);
+  const image = await pools.image(fullName, signal);
   if (image.kind === kind) return image;
   const [actualKind, option] =
     image.kind === 'iso' ? ['an ISO image, not a disk image', 'iso'] : ['a disk image, not an ISO image', 'image'];
@@ -51,7 +56,7 @@ export const requireImage = async (
 export const applyImageDefaults = async (deps: VmsDeps, { request, nodes }: NewVm, signal: AbortSignal) => {
   const [image, iso] = await Promise.all([
     findDiskImage(deps, { request, nodes }, signal),
-    request.iso === undefined ? null : requireImage(deps, { name: request.iso, kind: 'iso' }, signal),
+    request.iso === undefined ? null : requireImage(deps, { name: request.iso, kind: 'iso', vm: request.name }, signal),
   ]);
   const size = getDefaultSize(image ?? iso);
   const { cpus = size.cpus, memoryBytes = size.memoryBytes } = request;
@@ -81,7 +86,7 @@ export const withDownloadedImage = async (
   const { arch, firmware } = getVmSettings(spec);
   const request = { image: disk.image, arch, by: spec.createdBy, node, pool: disk.volume.pool.name };
   const name = await deps.catalogs.provideBuild(request, run);
-  const image = await requireImage(deps, { name, kind: 'disk' }, run.signal);
+  const image = await requireImage(deps, { name, kind: 'disk', vm: spec.name }, run.signal);
   // The VM's hardware was planned and placed before the image could be inspected.
   if (image.defaults.firmware === 'uefi' && firmware !== 'uefi')
     throw new AppError('IMAGE_INVALID', {
@@ -103,10 +108,10 @@ export const withDownloadedImage = async (
 };
 
 const findDiskImage = async (deps: VmsDeps, { request, nodes }: NewVm, signal: AbortSignal) => {
-  const { image: name } = request;
+  const { image: name, name: vm } = request;
   if (name === undefined) return null;
   if (!isCatalogImageName(name))
-    return requireImage(deps, { name, kind: 'disk' }, signal).catch(async (error: unknown) => {
+    return requireImage(deps, { name, kind: 'disk', vm }, signal).catch(async (error: unknown) => {
       if (!isAppError(error, 'NOT_FOUND')) throw error;
       const suggestion = await deps.catalogs.suggest(name, signal);
       const hint = `${suggestion ?? ''} Run "quorate image list" or "quorate image catalog list" to list the images.`;
@@ -116,7 +121,7 @@ const findDiskImage = async (deps: VmsDeps, { request, nodes }: NewVm, signal: A
   const { arch } = planNewSettings(deps, { input: request, image: entry.defaults, nodes });
   const build = findBuild(entry, arch);
   const pending: NewVmImage = { name, kind: 'disk', sizeBytes: null, virtualBytes: null, defaults: {} };
-  const image = build === null ? pending : await requireImage(deps, { name: build, kind: 'disk' }, signal);
+  const image = build === null ? pending : await requireImage(deps, { name: build, kind: 'disk', vm }, signal);
   return { ...image, defaults: { ...image.defaults, ...entry.defaults } };
 };
 

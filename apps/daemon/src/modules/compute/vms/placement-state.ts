@@ -30,6 +30,8 @@ import {
 import type { VmNic, VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Labels } from '@quorate/core/resources/metadata';
+import { getProjectOf } from '@quorate/core/resources/names';
+import { resolveReference } from '@quorate/core/resources/references';
 import { requireFeature } from '@quorate/core/versions/features';
 import type { KnownPool } from '../pools/deps';
 import { createSecurityGroupsStore } from '../security-groups/store';
@@ -165,13 +167,19 @@ export const planPlacementRules = (
   { observer }: Pick<VmsDeps, 'observer'>,
   current: PlacementRules | undefined,
   {
+    name,
     placement = {},
     spread,
-  }: { readonly placement?: PlacementRulesInput | undefined; readonly spread?: string[] | undefined },
+  }: {
+    readonly name: string;
+    readonly placement?: PlacementRulesInput | undefined;
+    readonly spread?: string[] | undefined;
+  },
 ): PlacementRules | undefined => {
   if (Object.values(placement).some((selectors) => selectors !== undefined && selectors.length > 0))
     requireFeature('placement-rules', observer.feed.get().members);
-  return mergePlacementRules(current, { ...placement, spread });
+  const fullNames = spread?.map((other) => resolveReference(other, getProjectOf(name)));
+  return mergePlacementRules(current, { ...placement, spread: fullNames });
 };
 
 const toVm = ({ store }: VmsDeps, requirements: VmRequirements): PlacementVm => {

@@ -3,7 +3,7 @@
 import type { DiskRequest } from '@quorate/core/api/vm-disks';
 import type { CreateVmInput } from '@quorate/core/api/vms';
 import { requireHardwareVersion2 } from '@quorate/core/compute/hardware-rules';
-import type { DiskLimits, PoolLocation, VmDisk } from '@quorate/core/compute/vm';
+import type { DiskLimits, PoolLocation, VmDisk, VmSpec } from '@quorate/core/compute/vm';
 import { getVmSettings, type SomeVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { VmsDeps } from './deps';
@@ -37,7 +37,11 @@ export const validateDisks = (vm: NamedSettings, disks: readonly Pick<VmDisk, 'b
     });
 };
 
-type DiskContext = { readonly cluster: PlacementState; readonly defaultPool: PoolLocation; readonly ha: boolean };
+type DiskContext = {
+  readonly cluster: PlacementState;
+  readonly defaultPool: PoolLocation;
+  readonly vm: Pick<VmSpec, 'name' | 'ha'>;
+};
 
 /**
  * Resolves the image, the size and the pool of a new disk.
@@ -46,17 +50,17 @@ type DiskContext = { readonly cluster: PlacementState; readonly defaultPool: Poo
  */
 export const planDisk = async (
   deps: VmsDeps,
-  { request, cluster, defaultPool, ha }: DiskContext & { readonly request: DiskRequest },
+  { request, cluster, defaultPool, vm }: DiskContext & { readonly request: DiskRequest },
   signal: AbortSignal,
 ): Promise<PlannedDisk> => {
   const { place: pool, isShared } = cluster.pool(request.pool ?? defaultPool.name);
-  if (ha && !isShared)
+  if (vm.ha && !isShared)
     throw new AppError('INVALID_INPUT', {
       message: `high availability requires a shared storage pool, but pool ${pool.name} is not shared`,
       hint: 'Use a shared pool for every disk of the VM.',
     });
   const name = request.image;
-  const image = name === undefined ? null : await requireImage(deps, { name, kind: 'disk' }, signal);
+  const image = name === undefined ? null : await requireImage(deps, { name, kind: 'disk', vm: vm.name }, signal);
   const sizeBytes = request.sizeBytes ?? (getMinDiskBytes(image) || EMPTY_DISK_BYTES);
   requireDiskFits(sizeBytes, image);
   const limits = normalizeLimits(request.limits);
@@ -108,7 +112,7 @@ export const planNewVmDisks = async (
 ): Promise<PlannedDisk[]> => {
   const disks: PlannedDisk[] = [{ ...first, bus: requests[0]?.bus, limits: normalizeLimits(requests[0]?.limits) }];
   for (const request of requests.slice(1))
-    disks.push(await planDisk(deps, { request, cluster, defaultPool: first.pool, ha }, signal));
+    disks.push(await planDisk(deps, { request, cluster, defaultPool: first.pool, vm: { name, ha } }, signal));
   validateDisks({ ...settings, name }, disks);
   return disks;
 };

@@ -11,7 +11,7 @@ import { z } from 'zod';
 import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
 import type { VmsDeps } from './deps';
 import { hasLostItsNode, planOnAnotherNode } from './failover';
-import { provideIso, validateIsos } from './isos';
+import { provideIso, resolveIsos } from './isos';
 import { createOperationFactory, type Named } from './operation';
 import { getRequirements, readPlacementState } from './placement-state';
 import { requireStopped } from './queries';
@@ -33,14 +33,16 @@ const planStop = (record: VmRecord, { wait, force }: StopVmInput): ChangePlan =>
   };
 };
 
-const requireBootableFromIso = async (
+/** The image may have to be copied into the VM's pool first, which needs a job. */
+const planBootFromIso = async (
   deps: VmsDeps,
   { record, bootIso }: { readonly record: VmRecord; readonly bootIso: string },
   signal: AbortSignal,
-): Promise<void> => {
+) => {
   requireHardwareVersion2(record.spec, 'booting once from an ISO image');
-  await validateIsos(deps, { vm: record.spec, iso: bootIso }, signal);
+  const { iso } = await resolveIsos(deps, { vm: record.spec, iso: bootIso }, signal);
   await requireStopped(deps, { record, to: 'start it from an ISO image' }, signal);
+  return { payload: { bootIso: iso }, needsJob: true };
 };
 
 /** Creates the operation that stops a VM with a job. A drain uses it, because a drain responds with jobs. */
@@ -57,9 +59,7 @@ export const createPowerOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
           message: `VM ${record.spec.name} was lost with its node and has not been restored yet`,
           hint: 'Run "quorate site restore".',
         });
-      if (bootIso !== undefined) await requireBootableFromIso(deps, { record, bootIso }, signal);
-      // The image may have to be copied into the VM's pool first, which needs a job.
-      const bootOnce = bootIso === undefined ? {} : { payload: { bootIso }, needsJob: true };
+      const bootOnce = bootIso === undefined ? {} : await planBootFromIso(deps, { record, bootIso }, signal);
       const starting: VmRecord = {
         ...record,
         wanted: 'running',

@@ -31,13 +31,13 @@ import { createOrRollBack } from './delete';
 import type { VmsDeps } from './deps';
 import { cloneFirmware, provideFirmwareForNewVm } from './firmware';
 import { planNewSettings, requireVersion2Replicas } from './hardware';
-import { validateIsos, withInsertedIsos } from './isos';
+import { resolveIsos, withInsertedIsos } from './isos';
 import { applyImageDefaults, withDownloadedImage } from './new-vm-image';
 import { getRequirements, type PlacementState, planPlacementRules, readPlacementState } from './placement-state';
 import { planNewVmDisks, withFirstDiskFields } from './plan-disks';
 import { requireStopped } from './queries';
 import { requireQuota } from './quota';
-import { planRestoredVm } from './restore-plan';
+import { planRestoredVm, requireSameProject } from './restore-plan';
 import { withSshForward } from './ssh-forward';
 import type { StoredVm } from './store';
 import {
@@ -131,7 +131,7 @@ const planCreate = async (deps: VmsDeps, request: CreateVmInput, context: Reques
   const seedPlan = await planNewSeed(deps, { name, cloudInit, image, nics }, context);
   if (!start) cluster.requireSizeFits(input);
   const settings = planNewSettings(deps, { input, image: (image ?? iso)?.defaults, nodes: cluster.nodes });
-  await validateIsos(deps, { vm: { ...settings, name }, secondIso: input.secondIso }, signal);
+  const isos = await resolveIsos(deps, { vm: { ...settings, name }, secondIso: input.secondIso }, signal);
   validateNicOptions({ ...settings, name, nics });
   const pool = await choosePool(input, cluster);
   const first = { pool, sizeBytes: input.diskBytes, image: image?.name ?? null };
@@ -164,8 +164,8 @@ const planCreate = async (deps: VmsDeps, request: CreateVmInput, context: Reques
   return {
     records: [withMetadata(newStoredVm(spec, node, start), { labels: input.labels, description: input.description })],
     payload: {
+      ...isos,
       iso: iso?.name ?? null,
-      ...(input.secondIso && { secondIso: input.secondIso }),
       ...seedPlan.payload,
       hasDefaultSize: request.diskBytes === undefined,
     },
@@ -185,6 +185,7 @@ const planClone = async (
   context: RequestContext,
 ): Promise<TaskPlan> => {
   const { signal } = context;
+  requireSameProject(name, as);
   const cluster = await readPlacementState(deps, signal);
   let original = await findVm(deps, name, signal);
   for (; !isConfirmed(deps, original.value); original = await findVm(deps, name, signal))

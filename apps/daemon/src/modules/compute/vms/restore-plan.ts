@@ -7,6 +7,7 @@ import type { RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
 import { getSlot, MAX_NICS, type PoolLocation, type VmNic } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { getLocalName, getProjectOf, isSameProject } from '@quorate/core/resources/names';
 import { withTimeout } from '@quorate/kit/abort';
 import { getGuestFields, getNicOptions } from '../backups/devices';
 import type { VmsDeps } from './deps';
@@ -20,6 +21,15 @@ type Template = Awaited<ReturnType<VmsDeps['backups']['getVmTemplate']>>;
 type Restore = { readonly input: RestoreVmBackupInput; readonly template: Template; readonly cluster: PlacementState };
 
 const NEW_IDENTITY_HINT = 'Restore the backup under another name, or with --new-identity.';
+
+/** Throws `INVALID_INPUT` for a clone in another project. Unlike a restored VM, a clone uses the original's images. */
+export const requireSameProject = (original: string, clone: string): void => {
+  if (isSameProject(original, clone)) return;
+  throw new AppError('INVALID_INPUT', {
+    message: `a clone must be in the same project as VM ${original}`,
+    hint: `Name the clone ${getLocalName(clone)}.${getProjectOf(original)}. To copy a VM to another project, back it up and restore the backup in that project.`,
+  });
+};
 
 /** Rejects the restore if a record or a connected node still has a VM with the original's ID. */
 const requireOriginalGone = async ({ links, store }: VmsDeps, { id, name }: Template, signal: AbortSignal) => {
@@ -50,7 +60,8 @@ const planRestoredNics = async (deps: VmsDeps, restore: Restore, keepsIdentity: 
     input.nics ??
     networks.map((network, index) => {
       const { address, forwards = [] } = (keepsIdentity && originals[index]) || {};
-      return { network, address: address ?? undefined, forwards };
+      // A backup that is restored into another project gets that project's networks of the same names.
+      return { network: getLocalName(network), address: address ?? undefined, forwards };
     });
   const planned = await cluster.planNics({ name: input.as, requests }).catch((error: unknown) => {
     if (!keepsIdentity || input.nics !== undefined || !isAppError(error, 'IN_USE')) throw error;
