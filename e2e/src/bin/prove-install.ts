@@ -21,6 +21,7 @@ import {
   waitForVoters,
 } from '../checks/install-steps';
 import { checkNetworksUnderSystemd, type NetworkHosts } from '../checks/networks-under-systemd';
+import { checkUpgradeUnderSystemd, type UpgradeHosts } from '../checks/upgrade-under-systemd';
 import { checkVmsUnderSystemd } from '../checks/vms-under-systemd';
 import { startContainerEngine } from '../harness/container-engine';
 import { buildPackages, repackWithVersion } from '../harness/packages';
@@ -38,6 +39,7 @@ const HELP = `npm run prove:install [-- OPTIONS] [SYSTEM…]: Test installation,
 
   SYSTEM          A Debian suite, "compose", or "machines[:SUITE]" or "networks[:SUITE]" to test VMs or their networks under systemd
                   (default: bookworm trixie compose machines networks)
+                  With --from, "upgrade[:SUITE]" upgrades a 0.3.2 cluster with running VMs, and also runs by default.
   --from DIR      Start with the packages of an earlier release in DIR, and upgrade the cluster.
   --packages DIR  Use the packages in DIR instead of building new packages.
   --docker DIR    Keep Docker's images and build cache in DIR for the next run.
@@ -83,10 +85,10 @@ const main = async (): Promise<number> => {
   if (values.from !== undefined) cpSync(values.from, path.join(packages, 'former'), { recursive: true });
   const hasPreviousRelease = values.from !== undefined;
   for (const system of positionals.length === 0
-    ? ['bookworm', 'trixie', 'compose', 'machines', 'networks']
+    ? ['bookworm', 'trixie', 'compose', 'machines', 'networks', ...(hasPreviousRelease ? ['upgrade'] : [])]
     : positionals) {
     if (system.startsWith('machines')) await testVms(system.split(':')[1] ?? 'bookworm', packages);
-    else if (system.startsWith('networks')) await testNetworks(system.split(':')[1] ?? 'bookworm', packages);
+    else if (/^(networks|upgrade)/.test(system)) await testLinuxGuests(system, packages);
     else
       await (system === 'compose'
         ? testCompose(packages, values.docker && path.resolve(values.docker))
@@ -191,15 +193,23 @@ const testVms = async (suite: string, packages: string): Promise<void> => {
   }
 };
 
-const testNetworks = async (suite: string, packages: string): Promise<void> => {
-  log(`\nNetworks on Debian ${suite}`);
+const testLinuxGuests = async (system: string, packages: string): Promise<void> => {
+  const [scenario, suite = 'bookworm'] = system.split(':');
+  const isUpgrade = scenario === 'upgrade';
+  log(`\n${isUpgrade ? 'Upgrade with running VMs' : 'Networks'} on Debian ${suite}`);
   const problem = await buildLinux(new AbortController().signal);
   if (problem !== null) throw new Error(problem);
   const volumes = [`${repoRoot()}/.quorate/tools/tiny-linux.qcow2:/tiny-linux.qcow2:ro`];
-  const { hosts, close } = await createSystemdHosts(3, log, { suite, packages, volumes, areNodes: true });
+  const { hosts, close } = await createSystemdHosts(isUpgrade ? 4 : 3, log, {
+    suite,
+    packages,
+    volumes,
+    areNodes: true,
+  });
   cleanUp = close;
   try {
-    await checkNetworksUnderSystemd(hosts as NetworkHosts, step);
+    if (isUpgrade) await checkUpgradeUnderSystemd(hosts as UpgradeHosts, step);
+    else await checkNetworksUnderSystemd(hosts as NetworkHosts, step);
   } catch (error) {
     for (const host of hosts) log((await host.run("journalctl --unit 'quorate*' --lines 40 --output cat")).stdout);
     throw error;
