@@ -16,6 +16,7 @@ import { configCommand } from './commands/config';
 import { debugCommand } from './commands/debug';
 import { fileCommand } from './commands/file';
 import { imageCommand } from './commands/image';
+import { inventoryCommand } from './commands/inventory';
 import { jobCommand } from './commands/job';
 import { kvCommand } from './commands/kv';
 import { loadBalancerCommand } from './commands/load-balancer';
@@ -67,7 +68,7 @@ const GROUPS: Readonly<Record<string, readonly CommandFactory[]>> = {
     sshKeyCommand,
     resourceCommand,
   ],
-  'Access to VMs:': [sshCommand, sshConfigCommand, portForwardCommand],
+  'Access to VMs:': [sshCommand, sshConfigCommand, portForwardCommand, inventoryCommand],
   'Cluster:': [clusterCommand, upgradeCommand, settingsCommand, certificateCommand, caCommand, clusterKeyCommand],
   'Backup and recovery:': [backupCommand, restoreCommand, recoverCommand, recoveryKitCommand, siteCommand],
   'Jobs and data:': [jobCommand, queueCommand, scheduleCommand, workerCommand, kvCommand, fileCommand],

@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs';
 import { delimiter, isAbsolute, join, resolve } from 'node:path';
 import type { Vm } from '@quorate/core/api/vms';
+import { getLocalName, getProjectOf } from '@quorate/core/resources/names';
 import { chooseDestination } from './context/connection';
 import type { Session } from './session';
 import { shellQuote } from './view/browse';
@@ -21,8 +22,8 @@ export const getInstalledProgram = ({ env }: Session): readonly string[] => {
 };
 
 /**
- * Returns a ProxyCommand for the session's cluster. The command works in any directory and after the user has switched
- * to another context. It never contains a token.
+ * Returns a ProxyCommand for the session's cluster, without the VM and the port. The command works in any directory and
+ * after the user has switched to another context. It never contains a token.
  */
 export const buildProxyCommand = async (session: Session, program: readonly string[]): Promise<string> => {
   const { options, env } = session;
@@ -40,7 +41,7 @@ export const buildProxyCommand = async (session: Session, program: readonly stri
       };
   const args = Object.entries(flags).flatMap(([flag, value]) => (value ? [`--${flag}`, value] : []));
   const command = [...program, ...args].map(shellQuote).join(' ').replaceAll('%', '%%');
-  return `${command} port-forward --stdio %h %p`;
+  return `${command} port-forward --stdio`;
 };
 
 /**
@@ -51,3 +52,14 @@ export const getVmSshOptions = ({ id, loginUser }: Pick<Vm, 'id' | 'loginUser'>)
   Object.entries({ HostKeyAlias: `quorate-${id}`, User: loginUser ?? '' }).filter(([, value]) =>
     /^\w[\w.-]*$/.test(value),
   );
+
+/** Adds the project to a full name even if it is `default`, so that the selected project cannot change its meaning. */
+export const withExplicitProject = (fullName: string): string => `${getLocalName(fullName)}.${getProjectOf(fullName)}`;
+
+/** Returns all options for a connection to one VM. `proxyCommand` is the result of `buildProxyCommand`. */
+export const getTunnelOptions = (vm: Vm, proxyCommand: string): [string, string][] => [
+  ...getVmSshOptions(vm),
+  // ControlMaster shares connections by host name, and another cluster can have a VM with the same name.
+  ['HostName', `${vm.name}.${SSH_DOMAIN}-${vm.id.slice(-8)}`],
+  ['ProxyCommand', `${proxyCommand} ${shellQuote(withExplicitProject(vm.name))} %p`],
+];

@@ -97,7 +97,7 @@ describe('SSH', () => {
     expect(result).toMatchObject({ status: 7, err: '' });
     const [token, args] = (await readFile(join(dir, 'ssh.log'), 'utf8')).trim().split('|');
     expect(token).toBe(OPERATOR_TOKEN);
-    expect(args).toMatch(/^-l root .* port-forward --stdio %h %p web1.quorate df -h$/);
+    expect(args).toMatch(/^-l root .* port-forward --stdio web1.default %p web1.quorate df -h$/);
     expect(args).toMatch(/HostName=web1.quorate-\w+/);
     expect(args).not.toContain(OPERATOR_TOKEN);
   });

@@ -60,14 +60,24 @@ describe.runIf(hasQemu() && existsSync(DEBIAN_IMAGE) && canRunOverlay())('a Debi
     for (const { address } of nics) expect(names).toContain(address);
   });
 
-  it('works with scp and Ansible through "quorate ssh-config"', async () => {
+  it('works with scp through "quorate ssh-config"', async () => {
     await run(`{ cat ssh-defaults; quorate ssh-config; } >ssh-config
       head -c 5000000 /dev/urandom >sent
       scp -F ssh-config sent web.quorate:
       scp -F ssh-config web.quorate:sent received
       cmp sent received`);
-    const ansible = `LC_ALL=C.UTF-8 ANSIBLE_SSH_ARGS='-F ssh-config' ANSIBLE_PIPELINING=1 ansible -T 60`;
-    expect(await run(`${ansible} all -i web.quorate, -m ping </dev/null 2>&1 | cat`)).toContain('"pong"');
+  });
+
+  it('is configured by Ansible through "quorate inventory"', async () => {
+    writeFileSync(file('quorate.sh'), '#!/bin/sh\nexec quorate inventory --all-projects "$@"\n', { mode: 0o700 });
+    await run('quorate project create shop; quorate vm create web.shop --image tiny --memory 16M --label app=web');
+    // The selected project has a VM of the same name, which must not receive the connection.
+    const settings = `QUORATE_PROJECT=shop LC_ALL=C.UTF-8 ANSIBLE_SSH_ARGS='-F ssh-defaults' ANSIBLE_PIPELINING=1`;
+    const ansible = (args: string) => run(`${settings} ansible -T 60 -i quorate.sh ${args} </dev/null 2>&1 | cat`);
+    expect(await ansible('label_app_web --list-hosts')).toMatch(/^hosts \(2\):\s+web.quorate\s+web.shop.quorate$/);
+    const task = `-m copy -a 'dest=~/role content={{quorate_project}}/{{quorate_labels.app}}'`;
+    expect(await ansible(`'label_app_web:&project_default' ${task}`)).toContain('web.quorate | CHANGED');
+    expect(await run('QUORATE_PROJECT=shop ssh -F ssh-config web.quorate cat role')).toBe('default/web');
   });
 
   it('serves "quorate port-forward", and a load balancer in its second network', async () => {

@@ -10,11 +10,12 @@ import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { QuorateClient } from '../client';
 import { formatErrorJson, formatErrorText } from '../print-error';
 import type { Session } from '../session';
+import { withExplicitProject } from '../ssh-options';
 import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
 import { VM_ARGUMENT } from './vm-task';
 
 type Mapping = { readonly localPort: number; readonly port: number };
-type Options = { readonly address: string; readonly stdio?: boolean };
+type Options = { readonly address: string; readonly stdio?: boolean; readonly domain?: string };
 type Streams = { readonly input: Readable; readonly output: Writable; readonly signal: AbortSignal };
 
 /** The `quorate port-forward` command. */
@@ -27,12 +28,12 @@ export const portForwardCommand: CommandFactory = (run) =>
     .argument('<ports...>', 'LOCAL:REMOTE, PORT for the same number on both sides, or :REMOTE for any free local port')
     .option('--address <ip>', 'local address to listen on; its clients need no Quorate account', '127.0.0.1')
     .option('--stdio', 'connect standard input and output to one port of the VM, instead of listening')
+    .option('--domain <domain>', 'treat <vm> as a host name of "quorate ssh-config" with this suffix')
     .action(
-      run(async (session, { address, stdio }: Options, [host = '', ...ports]) => {
-        // OpenSSH passes the whole host name, such as web1.quorate.
+      run(async (session, { address, stdio, domain }: Options, [host = '', ...ports]) => {
         const { name } = validateInput(
           NamedVmSchema,
-          { name: stdio ? host.replace(/\..*/, '') : host },
+          { name: domain === undefined ? host : parseHostName(host, domain) },
           'port-forward',
         );
         const mappings = ports.map(parseMapping);
@@ -45,6 +46,12 @@ export const portForwardCommand: CommandFactory = (run) =>
         );
       }),
     );
+
+/** Returns the VM for a host name such as `web1.quorate` or `web1.shop.quorate`. */
+const parseHostName = (host: string, domain: string): string => {
+  if (host.endsWith(`.${domain}`)) return withExplicitProject(host.slice(0, -domain.length - 1));
+  throw new AppError('INVALID_INPUT', { message: `the host name ${JSON.stringify(host)} must end with .${domain}` });
+};
 
 const parseMapping = (text: string): Mapping => {
   const [, local, remote] = /^(?:(\d{0,5}):)?([1-9]\d{0,4})$/.exec(text) ?? [];

@@ -6,7 +6,14 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { execInteractive } from '@quorate/kit/exec-interactive';
 import { z } from 'zod';
 import type { QuorateClient } from '../client';
-import { buildProxyCommand, getInstalledProgram, getRunningProgram, getVmSshOptions, SSH_DOMAIN } from '../ssh-options';
+import {
+  buildProxyCommand,
+  getInstalledProgram,
+  getRunningProgram,
+  getTunnelOptions,
+  getVmSshOptions,
+  SSH_DOMAIN,
+} from '../ssh-options';
 import { type CommandFactory, defineCommand, ExitStatus, printResult, validateInput } from './command';
 import { MAX_PAGE_SIZE } from './paging';
 
@@ -25,15 +32,13 @@ export const sshCommand: CommandFactory = (run) =>
         const { name } = validateInput(NamedVmSchema, { name: destination.slice(separator + 1) }, 'ssh');
         const client = await session.connect();
         const vm = await client.request(VmSchema, (api, callOptions) => api.vms.get.query({ name }, callOptions));
+        const proxyCommand = await buildProxyCommand(session, getRunningProgram());
         // OpenSSH uses the first value of an option, so the default user must not precede the user's own choice.
-        const options = getVmSshOptions(vm).filter(([key]) => key !== 'User' || !setsUser(args));
-        // ControlMaster shares connections by host name, and another cluster can have a VM with the same name.
-        options.push(['HostName', `${name}.${SSH_DOMAIN}-${vm.id.slice(-8)}`]);
-        options.push(['ProxyCommand', await buildProxyCommand(session, getRunningProgram())]);
+        const options = getTunnelOptions(vm, proxyCommand).filter(([key]) => key !== 'User' || !setsUser(args));
         const sshArgs = [
           ...(separator > 0 ? ['-l', destination.slice(0, separator)] : []),
           ...options.flatMap(([key, value]) => ['-o', `${key}=${value}`]),
-          `${name}.${SSH_DOMAIN}`,
+          `${vm.name}.${SSH_DOMAIN}`,
           ...args,
         ];
         const env = { ...session.env, QUORATE_TOKEN: session.options.token ?? session.env.QUORATE_TOKEN };
@@ -60,6 +65,11 @@ const setsUser = ([first = '', ...rest]: readonly string[]): boolean => {
   return /^-(l|o[Uu]ser[= ])/.test(option) || setsUser(rest);
 };
 
+export const DOMAIN_OPTION = [
+  '--domain <domain>',
+  'suffix of the host names; use a different one for each cluster',
+] as const;
+
 /** The `quorate ssh-config` command. */
 export const sshConfigCommand: CommandFactory = (run) =>
   defineCommand(
@@ -67,15 +77,15 @@ export const sshConfigCommand: CommandFactory = (run) =>
     'Print an OpenSSH configuration with which ssh, scp, rsync and Ansible reach each VM as NAME.quorate.',
     ['quorate ssh-config', 'quorate ssh-config --context staging --domain staging'],
   )
-    .option('--domain <domain>', 'suffix of the host names; use a different one for each cluster', SSH_DOMAIN)
+    .option(...DOMAIN_OPTION, SSH_DOMAIN)
     .action(
       run(async (session, options: { readonly domain: string }) => {
         const { domain } = validateInput(z.object({ domain: SearchDomainSchema }), options);
         const vms = await listAllVms(await session.connect());
-        const ProxyCommand = await buildProxyCommand(session, getInstalledProgram(session));
+        const command = await buildProxyCommand(session, getInstalledProgram(session));
         const hosts = [
           ...vms.map((vm) => ({ host: `${vm.name}.${domain}`, options: Object.fromEntries(getVmSshOptions(vm)) })),
-          { host: `*.${domain}`, options: { ProxyCommand } },
+          { host: `*.${domain}`, options: { ProxyCommand: `${command} --domain ${domain} %h %p` } },
         ];
         if (session.options.token !== undefined && !session.isJson)
           session.terminal.err('The configuration does not contain your token. Set QUORATE_TOKEN when you run ssh.\n');
@@ -90,9 +100,13 @@ const CONFIG_HEADER = `# Save this output as ~/.ssh/quorate.conf, and add "Inclu
 const formatHost = ({ host, options }: { readonly host: string; readonly options: Record<string, string> }): string =>
   [`Host ${host}\n`, ...Object.entries(options).map(([key, value]) => `  ${key} ${value}\n`)].join('');
 
-const listAllVms = async (client: QuorateClient, cursor?: string): Promise<Vm[]> => {
+/** Returns the matching VMs from all pages of the list. */
+export const listAllVms = async (
+  client: QuorateClient,
+  query: { readonly selector?: string | undefined; readonly cursor?: string } = {},
+): Promise<Vm[]> => {
   const { vms, nextCursor } = await client.request(ListVmsOutputSchema, (api, callOptions) =>
-    api.vms.list.query({ limit: MAX_PAGE_SIZE, cursor }, callOptions),
+    api.vms.list.query({ limit: MAX_PAGE_SIZE, ...query }, callOptions),
   );
-  return nextCursor === null ? vms : [...vms, ...(await listAllVms(client, nextCursor))];
+  return nextCursor === null ? vms : [...vms, ...(await listAllVms(client, { ...query, cursor: nextCursor }))];
 };

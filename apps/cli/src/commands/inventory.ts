@@ -1,0 +1,88 @@
+// Implements `quorate inventory`, a dynamic inventory for Ansible. The output follows "Inventory script conventions" in
+// https://docs.ansible.com/ansible/latest/dev_guide/developing_inventory.html.
+
+import { isIP } from 'node:net';
+import type { Vm } from '@quorate/core/api/vms';
+import { SearchDomainSchema } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
+import { getLocalName, getProjectOf } from '@quorate/core/resources/names';
+import { z } from 'zod';
+import { buildProxyCommand, getInstalledProgram, getTunnelOptions, SSH_DOMAIN } from '../ssh-options';
+import { shellQuote } from '../view/browse';
+import { type CommandFactory, defineCommand, validateInput } from './command';
+import { DOMAIN_OPTION, listAllVms } from './ssh';
+
+type Options = {
+  readonly domain: string;
+  readonly host?: string;
+  readonly selector?: string;
+  readonly allProjects?: boolean;
+};
+
+/** The `quorate inventory` command. */
+export const inventoryCommand: CommandFactory = (run) =>
+  defineCommand('inventory', 'Print a dynamic inventory for Ansible, with VMs grouped by project, label and state.', [
+    'quorate inventory',
+    'quorate inventory --project shop --selector env=prod',
+  ])
+    .option('--list', 'print all groups and hosts (default)')
+    .option('--host <host>', 'print only the variables of this host')
+    .option('-l, --selector <selector>', 'include only the VMs whose labels match, such as env=prod')
+    .option('-A, --all-projects', 'include the VMs of all projects that you can view')
+    .option(...DOMAIN_OPTION, SSH_DOMAIN)
+    .action(
+      run(async (session, options: Options) => {
+        const { domain } = validateInput(z.object({ domain: SearchDomainSchema }), options);
+        const vms = await listAllVms(await session.connect(), { selector: options.selector });
+        if (!options.allProjects) requireOneProject(vms);
+        const proxyCommand = await buildProxyCommand(session, getInstalledProgram(session));
+        const hosts = new Map(vms.map((vm) => [`${vm.name}.${domain}`, vm]));
+        const variables = new Map([...hosts].map(([host, vm]) => [host, getHostVariables(vm, proxyCommand)]));
+        const result =
+          options.host === undefined
+            ? { ...groupHosts(hosts), _meta: { hostvars: Object.fromEntries(variables) } }
+            : (variables.get(options.host) ?? {});
+        session.terminal.out(session.serialize(result));
+      }),
+    );
+
+/** Developers choose their own labels, so a label group could send a playbook's secrets to another team's VM. */
+const requireOneProject = (vms: readonly Vm[]): void => {
+  if (new Set(vms.map(({ name }) => getProjectOf(name))).size > 1)
+    throw new AppError('INVALID_INPUT', {
+      message: 'the inventory would contain VMs of several projects',
+      hint: 'Select one project with --project, or add --all-projects.',
+    });
+};
+
+/** Ansible evaluates templates in variables, so the variables must not contain free text such as the description. */
+const getHostVariables = (vm: Vm, proxyCommand: string) => {
+  const { HostName, User, ...options } = Object.fromEntries(getTunnelOptions(vm, proxyCommand));
+  return {
+    ansible_host: HostName,
+    ansible_user: User,
+    ansible_ssh_common_args: Object.entries(options)
+      .map(([key, value]) => `-o ${shellQuote(`${key}=${value}`)}`)
+      .join(' '),
+    quorate_id: vm.id,
+    quorate_name: getLocalName(vm.name),
+    quorate_project: getProjectOf(vm.name),
+    quorate_state: vm.state,
+    quorate_labels: Object.fromEntries(Object.entries(vm.labels).filter((label) => !label.join().includes('{'))),
+    quorate_addresses: vm.nics.flatMap(({ address }) => (address && isIP(address) ? [address] : [])),
+  };
+};
+
+const groupHosts = (hosts: ReadonlyMap<string, Vm>): Record<string, { hosts: string[] }> => {
+  const groups: Record<string, { hosts: string[] }> = {};
+  for (const [host, { name, state, labels }] of hosts) {
+    const labelGroups = Object.entries(labels).map(([key, value]) => `label_${key}${value && `_${value}`}`);
+    const names = [`project_${getProjectOf(name)}`, `state_${state}`, ...labelGroups];
+    // Ansible accepts only letters, digits and underscores in group names.
+    for (const group of new Set(names.map((text) => text.replaceAll(/\W/g, '_')))) {
+      groups[group] ??= { hosts: [] };
+      groups[group].hosts.push(host);
+    }
+  }
+  return groups;
+};

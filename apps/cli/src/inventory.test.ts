@@ -1,0 +1,56 @@
+// Tests `quorate inventory` against the daemon's API with fake VMs. The drill `guest-access` uses the real Ansible.
+
+import { OPERATOR_TOKEN } from '@quorate/daemon/api/testing/fake-access';
+import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
+import { fakeVms } from '@quorate/daemon/api/testing/fake-vms';
+import { servePublic } from '@quorate/daemon/api/testing/serve-public';
+import { afterAll, expect, it } from 'vitest';
+import { runCommand } from './testing/run-command';
+
+const PAGES = [
+  { name: 'web', labels: { app: 'web', 'example.com/backup': '' }, loginUser: 'debian' },
+  { name: 'web.my-shop', labels: { app: 'web' }, loginUser: '{{ user }}', description: '{{ description }}' },
+];
+const vms = fakeVms(true);
+const list: typeof vms.list = async (input, ...rest) => {
+  const page = await vms.list({ ...input, search: 'web1' }, ...rest);
+  const isFirst = input.cursor === undefined;
+  const fields = PAGES[isFirst ? 0 : 1] as object;
+  return { ...page, vms: page.vms.map((vm) => ({ ...vm, ...fields })), nextCursor: isFirst ? 'web' : null };
+};
+const served = await servePublic({ fake: fakeServices({ vms: { ...vms, list } }) });
+afterAll(served.close);
+
+const inventory = (...args: string[]) =>
+  runCommand(['--endpoint', served.url, '--token', OPERATOR_TOKEN, 'inventory', ...args]);
+
+it('groups the VMs of all pages by project, state and label, without tokens or templates', async () => {
+  const { out } = await inventory('--all-projects', '--list');
+  const { _meta, ...groups } = JSON.parse(out);
+  const hosts = ['web.quorate', 'web.my-shop.quorate'];
+  expect(groups).toEqual({
+    project_default: { hosts: [hosts[0]] },
+    project_my_shop: { hosts: [hosts[1]] },
+    state_running: { hosts },
+    label_app_web: { hosts },
+    label_example_com_backup: { hosts: [hosts[0]] },
+  });
+  expect(Object.keys(_meta.hostvars)).toEqual(hosts);
+  expect(out).not.toContain(OPERATOR_TOKEN);
+  expect(out).not.toContain('{{');
+});
+
+it('prints the variables of one host, whose tunnel names the project', async () => {
+  expect(JSON.parse((await inventory('--all-projects', '--host', 'web.quorate')).out)).toMatchObject({
+    ansible_user: 'debian',
+    ansible_ssh_common_args: expect.stringContaining('port-forward --stdio web.default %p'),
+  });
+});
+
+it('does not mix projects unless the user asks for that', async () => {
+  expect(await inventory()).toMatchObject({ out: '', err: expect.stringContaining('--all-projects') });
+});
+
+it('prints an empty inventory if no VM matches', async () => {
+  expect(JSON.parse((await inventory('--selector', 'app=none')).out)).toEqual({ _meta: { hostvars: {} } });
+});
