@@ -3,7 +3,8 @@
  * registered routes and their access declarations, and generation fails if a route has none. `main/access.int.test.ts`
  * checks the same rows against a real replica.
  */
-import type { AccessRule, Scope } from '@quorate/core/access/role';
+import type { AccessRule, ProjectRole, Scope } from '@quorate/core/access/role';
+import { roleAllows } from '@quorate/core/access/role-allows';
 import { CONSOLE_SOCKET_PATH, TUNNEL_SOCKET_PATH } from '../modules/compute/consoles/router';
 import { HEALTH_ROUTES } from './health-routes';
 import type { Route } from './http/tcp-server';
@@ -39,6 +40,8 @@ export type PublicRow = {
   /** The method and path, such as "GET /v1/cluster". */
   readonly route: string;
   readonly access: AccessRule;
+  /** The project role that also gives access, or null if only a cluster role does. */
+  readonly projectRole: ProjectRole | null;
   readonly scope: Scope | null;
   /** The REST operation that the route serves, or null if the route is not generated from a procedure. */
   readonly operation: RestOperation | null;
@@ -57,8 +60,11 @@ export const publicRows = (routes: readonly Route[]): readonly PublicRow[] => {
   return routeNames.map((route) => {
     const operation = operations.find(({ rest }) => `${rest.method} ${rest.path}` === route) ?? null;
     const authorizing = operation ?? operations.find(({ procedure }) => procedure === AUTHORIZING_PROCEDURES[route]);
-    if (authorizing !== undefined) return { route, access: authorizing.access, scope: authorizing.scope, operation };
-    if (OPEN_ROUTES.includes(route)) return { route, access: 'open', scope: null, operation: null };
+    // Developers can read the status of their uploads, but get no ticket for a download.
+    const projectRole = route === `GET ${FILE_CONTENT_PATH}` ? null : (authorizing?.projectRole ?? null);
+    if (authorizing !== undefined)
+      return { route, access: authorizing.access, projectRole, scope: authorizing.scope, operation };
+    if (OPEN_ROUTES.includes(route)) return { route, access: 'open', projectRole, scope: null, operation: null };
     throw new Error(`the route ${route} has no access rule`);
   });
 };
@@ -88,11 +94,11 @@ export const renderAccessMatrix = (routes: {
 }): string =>
   [
     INTRODUCTION,
-    '| Endpoint | Anonymous | Viewer | Operator | Admin | Scope |',
-    '|---|---|---|---|---|---|',
+    '| Endpoint | Anonymous | Member | Viewer | Operator | Admin | Scope |',
+    '|---|---|---|---|---|---|---|',
     ...publicRows(routes.public).map(
-      ({ route, access, scope }) =>
-        `| \`${route}\` | ${publicCells(access).join(' | ')} | ${scope === null ? '' : `\`${scope}\``} |`,
+      (row) =>
+        `| \`${row.route}\` | ${publicCells(row).join(' | ')} | ${row.scope === null ? '' : `\`${row.scope}\``} |`,
     ),
     '',
     REPLICA_LISTENER_SECTION,
@@ -105,11 +111,14 @@ export const renderAccessMatrix = (routes: {
 
 const formatCell = (isAllowed: boolean): string => (isAllowed ? 'yes' : '–');
 
-/** Returns the table cells for an anonymous caller, a viewer, an operator and an administrator. */
-const publicCells = (access: AccessRule): readonly string[] => {
-  const minRank = { open: 0, self: 1, viewer: 1, operator: 2, admission: 3, admin: 3 }[access];
-  return [0, 1, 2, 3].map((rank) => (access === 'admission' && rank === 2 ? 'setting' : formatCell(rank >= minRank)));
-};
+/** Returns the table cells for an anonymous caller and for each cluster role. */
+const publicCells = ({ access, projectRole }: PublicRow): readonly string[] => [
+  formatCell(access === 'open'),
+  projectRole === null ? formatCell(roleAllows('member', access)) : `project ${projectRole}`,
+  formatCell(roleAllows('viewer', access)),
+  access === 'admission' ? 'setting' : formatCell(roleAllows('operator', access)),
+  formatCell(true),
+];
 
 /** Returns the table cells of the replica listener, in the order of the table's header. */
 const replicaCells = (rule: ReplicaRule): readonly string[] => {
@@ -138,6 +147,16 @@ This page lists the endpoints of every listener and who can call them.
 
 Access depends on the role of the session or API token. The same rules apply to tRPC. An API token that is restricted to scopes must also
 have the scope in the last column.
+
+In the Member column, *project viewer* and *project developer* name the role that the caller needs in the project of the resource. Lists
+contain only the caller's projects. A cluster viewer or operator who has that project role gets the same access. A project role does
+not allow the following:
+
+- Importing an image from a URL or from a cluster file. Developers upload an image, or save a VM as an image.
+- Accessing a file, except for the upload of an image (\`IMAGE.image\`).
+- Creating or changing public images and bridge networks, and choosing the DNS servers of a network.
+- Choosing a MAC address, turning off anti-spoofing, or choosing an address outside the range of a bridge network. Anti-spoofing is
+  turned on for every NIC that a developer adds.
 
 In the Operator column, *setting* means that operators have access only if \`membership.admission_role\` is \`operator\`. These endpoints
 add hosts to the cluster. Because root on a replica has administrator access and can read the cluster's keys, the default is \`admin\`.

@@ -3,7 +3,7 @@
  * the NICs of a VM.
  */
 import { AppError } from '../errors/app-error';
-import { toFullName } from '../resources/names';
+import { describeResource, isSameProject, toFullName } from '../resources/names';
 import { assignSlots, type NicOptionsRequest, planNicOptions } from './nic-options';
 import { type Forward, getSlot, type NetworkConfig, type VmNic } from './vm';
 
@@ -120,16 +120,18 @@ export type AddressIndex = ReturnType<typeof createAddressIndex>;
  */
 export const planNics = (input: PlanNicsInput): VmNic[] => {
   const { name, requests, currentNics, node, neighbors, addresses, newMac } = input;
-  const conflict = findForwardConflict({ node, nics: requests }, neighbors);
+  const conflict = findForwardConflict({ name, node, nics: requests }, neighbors);
   if (conflict !== null) throw new AppError('IN_USE', { message: conflict, hint: 'Choose a different node port.' });
   requireDistinctSubnets(requests.map(({ network }) => network));
   const matched = matchCurrentNics(input);
   const macs = new Set([...currentNics, ...matched].map(({ mac }) => mac));
   const assigned: { readonly network: string; readonly address: number }[] = [];
+  const describeHolder = (holder: string | undefined) =>
+    holder === undefined || isSameProject(holder, name) ? holder : 'a VM of another project';
   const assignAddress = (network: NetworkPlan, requested: string | null): string | null => {
     const holders = addresses.getHolders(network.name);
     const findHolder: FindHolder = (address) =>
-      holders?.get(address)?.find((holder) => holder !== name) ??
+      describeHolder(holders?.get(address)?.find((holder) => holder !== name)) ??
       (assigned.some((entry) => entry.network === network.name && entry.address === address) ? 'this VM' : undefined);
     if (requested !== null) requireAvailable(network, requested, findHolder);
     const address = requested ?? findFreeAddress(network, findHolder);
@@ -206,7 +208,11 @@ const matchCurrentNics = ({ requests, currentNics, addresses }: PlanNicsInput) =
 
 /** Returns why a VM with these port forwards cannot run next to the node's other VMs, or null if it can. */
 export const findForwardConflict = (
-  { node, nics }: { readonly node: string; readonly nics: readonly Pick<NicRequest, 'forwards'>[] },
+  {
+    name,
+    node,
+    nics,
+  }: { readonly name: string; readonly node: string; readonly nics: readonly Pick<NicRequest, 'forwards'>[] },
   neighbors: readonly VmWithNics[],
 ): string | null => {
   const listPorts = (all: typeof nics) =>
@@ -217,7 +223,7 @@ export const findForwardConflict = (
   for (const other of neighbors) {
     const conflictingPort = listPorts(other.nics).find((port) => ports.includes(port));
     if (conflictingPort !== undefined)
-      return `port ${conflictingPort} on node ${node} is already forwarded to VM ${other.name}`;
+      return `port ${conflictingPort} on node ${node} is already forwarded to ${describeResource('VM', other.name, name)}`;
   }
   return null;
 };

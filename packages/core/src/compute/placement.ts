@@ -102,7 +102,7 @@ export const evaluateNode = (vm: PlacementVm, node: PlacementNode, cluster: Plac
   reject(cluster.checkNode?.(vm, name) ?? null);
   if (vm.nics.some(({ forwards }) => forwards.length > 0)) {
     const neighbors = [...load.vms.values()].filter((other) => other !== existing);
-    reject(findForwardConflict({ node: name, nics: vm.nics }, neighbors));
+    reject(findForwardConflict({ name: vm.name, node: name, nics: vm.nics }, neighbors));
   }
   for (const { isRequired, message } of findRuleViolations(vm, node, load))
     if (isRequired) rejections.push({ code: 'NODE_UNSCHEDULABLE', message, isRule: true });

@@ -48,3 +48,7 @@ export const toFullName = (name: string, project: string, kind?: string): string
 
 /** Returns true if two full names belong to the same project. */
 export const isSameProject = (a: string, b: string): boolean => getProjectOf(a) === getProjectOf(b);
+
+/** Names a resource in a message about `subject`. A resource of another project is not named. */
+export const describeResource = (noun: string, fullName: string, subject: string): string =>
+  isSameProject(fullName, subject) ? `${noun} ${fullName}` : `a ${noun} of another project`;

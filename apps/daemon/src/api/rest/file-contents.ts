@@ -29,8 +29,10 @@ export const addFileContentRoutes = (scope: FastifyInstance, deps: FileRouteDeps
       ticket === undefined
         ? ((await callTicketProcedure({ ctx, path: 'files.get', input: { name } }, reply)) as GetFileOutput)
         : null;
+    if (issued?.content === '')
+      throw new AppError('FORBIDDEN', { message: 'downloading a file requires the viewer role in the cluster' });
     const download = {
-      name,
+      name: issued?.file.name ?? name,
       sha256: issued?.file.sha256 ?? sha256,
       ticket: ticket ?? parseTicket(issued?.content ?? ''),
     };
@@ -42,13 +44,19 @@ export const addFileContentRoutes = (scope: FastifyInstance, deps: FileRouteDeps
       const { ctx, files, name, offset, sha256 = '', ticket: presentedTicket } = await parseRequest(deps, request);
       const length = getContentLength(request);
       const input = { name, sha256, sizeBytes: length === null ? undefined : offset + length };
-      const ticket =
-        presentedTicket ??
-        parseTicket(((await callTicketProcedure({ ctx, path: 'files.upload', input }, reply)) as FileUpload).content);
+      const issued =
+        presentedTicket === undefined
+          ? ((await callTicketProcedure({ ctx, path: 'files.upload', input }, reply)) as FileUpload)
+          : null;
+      const access = {
+        name: issued?.file.name ?? name,
+        sha256,
+        ticket: presentedTicket ?? parseTicket(issued?.content ?? ''),
+      };
       return async (body) => {
         // Keep the connection open if the service stops reading early, so that the client receives the error.
         const content = body.iterator({ destroyOnReturn: false });
-        const file = await files.receive({ name, sha256, ticket }, { offset, content }, requestSignal(reply));
+        const file = await files.receive(access, { offset, content }, requestSignal(reply));
         return reply.code(file.isSafe ? 201 : 202).send(file);
       };
     }),

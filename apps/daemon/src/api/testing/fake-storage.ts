@@ -241,6 +241,7 @@ export const fakeVmBackups = (hasSampleData = false, job = defaultJob): ApiServi
     });
   }
   return {
+    findVmName: async (id) => backups.get(id)?.vm ?? null,
     list: async ({ vm }) => {
       const all = [...backups.values()].filter((backup) => backup.vm === (vm ?? backup.vm)).toReversed();
       return {

@@ -16,6 +16,7 @@ import { compileSelector } from '@quorate/core/resources/label-selector';
 import { type Labels, MAX_LABELS, type Metadata } from '@quorate/core/resources/metadata';
 import { getProjectOf } from '@quorate/core/resources/names';
 import { raceAbort } from '@quorate/kit/abort';
+import { ALL_PROJECTS, type ProjectFilter } from '../rpc/project-scope';
 import { type AuditedMutationContext, commit } from '../store/txn';
 import { findPosition } from './indexed-copy';
 import type { ResourceStatus } from './resource-status';
@@ -31,6 +32,8 @@ export type ResourceApiDefinition<R extends ResourceRecord, Report, Index extend
   readonly store: ResourceStore<R, Report, Index>;
   /** Selects the public fields of a resource and of its stored status. */
   readonly toView: (resource: Resource<R>, status: ResourceStatus<Report>) => ResourceView;
+  /** Returns what a caller with only project roles sees of a resource, or undefined to hide it. Default: everything. */
+  readonly redact?: (resource: ApiResource) => ApiResource | undefined;
   /** Another cache that `toView` reads. `subscribe` reports the names of the resources whose view has changed. */
   readonly dependency?: {
     readonly read: (signal: AbortSignal) => Promise<unknown>;
@@ -44,18 +47,30 @@ export type ResourceApiDefinition<R extends ResourceRecord, Report, Index extend
 
 /** The operations on one kind of resource. Reads include every write that was acknowledged before the call. */
 export type ResourceApi = {
-  readonly list: (input: ListResourcesInput, signal: AbortSignal) => Promise<ListResourcesOutput>;
+  readonly list: (
+    input: ListResourcesInput,
+    signal: AbortSignal,
+    projects?: ProjectFilter,
+  ) => Promise<ListResourcesOutput>;
   /** Throws `NOT_FOUND` or `RECORD_UNREADABLE`. */
-  readonly get: (name: string, signal: AbortSignal) => Promise<ApiResource>;
+  readonly get: (name: string, signal: AbortSignal, projects?: ProjectFilter) => Promise<ApiResource>;
   /** Yields the matching resources and then their changes. Changes that a slow reader has not taken are combined. */
-  readonly watch: (selector: string | undefined, signal: AbortSignal) => AsyncIterable<ResourceChanges>;
+  readonly watch: (
+    selector: string | undefined,
+    signal: AbortSignal,
+    projects?: ProjectFilter,
+  ) => AsyncIterable<ResourceChanges>;
   /**
    * Changes labels and description.
    *
    * @throws AppError `NOT_FOUND`, `CONFLICT` if `resourceVersion` is outdated, or `INVALID_INPUT` for a built-in
    *   resource or too many labels.
    */
-  readonly update: (input: UpdateResourceInput, mutation: AuditedMutationContext) => Promise<ApiResource>;
+  readonly update: (
+    input: UpdateResourceInput,
+    mutation: AuditedMutationContext,
+    projects?: ProjectFilter,
+  ) => Promise<ApiResource>;
 };
 
 type ResourceApiDeps = {
@@ -93,36 +108,45 @@ export const createResourceApi = <R extends ResourceRecord, Report, Index extend
     const entries = builtIn.listNames().map((name) => ({ name, metadata: getBuiltInMetadata(name) }));
     return [...cache.all(), ...entries].sort((a, b) => (a.name < b.name ? -1 : 1));
   };
+  const redact = (resource: ApiResource | undefined, { isRestricted }: ProjectFilter) =>
+    resource && isRestricted && definition.redact ? definition.redact(resource) : resource;
+  const findVisible = (name: string, projects: ProjectFilter) =>
+    projects.includesName(name, kind) ? redact(find(name), projects) : undefined;
 
   return {
-    list: async ({ selector, limit, cursor = '' }, signal) => {
+    list: async ({ selector, limit, cursor = '' }, signal, projects = ALL_PROJECTS) => {
       await read(signal);
       const matches = compileSelector(selector);
       const entries = listEntries();
-      const names: string[] = [];
+      const items: ApiResource[] = [];
       // Appending a zero byte gives the smallest name after the cursor.
-      for (let index = findPosition(entries, `${cursor}\0`); names.length <= limit; index += 1) {
+      for (let index = findPosition(entries, `${cursor}\0`); items.length <= limit; index += 1) {
         const entry = entries[index];
         if (entry === undefined) break;
-        if (matches(entry.metadata.labels)) names.push(entry.name);
+        const item = matches(entry.metadata.labels) ? findVisible(entry.name, projects) : undefined;
+        if (item !== undefined) items.push(item);
       }
       return {
-        items: names.slice(0, limit).flatMap((name) => find(name) ?? []),
-        nextCursor: names.length > limit ? (names[limit - 1] ?? null) : null,
-        unreadable: [...cache.unreadable()],
+        items: items.slice(0, limit),
+        nextCursor: items.length > limit ? (items[limit - 1]?.metadata.name ?? null) : null,
+        unreadable: cache.unreadable().filter((name) => projects.includesName(name, kind)),
       };
     },
-    get: async (name, signal) => {
+    get: async (name, signal, projects = ALL_PROJECTS) => {
       await read(signal);
       // The cache omits an unreadable record, and the direct read reports it.
-      return find(name) ?? render((await store.get(name, signal)) ?? throwNotFound(kind, name));
+      const found = find(name) ?? render((await store.get(name, signal)) ?? throwNotFound(kind, name));
+      return redact(found, projects) ?? throwNotFound(kind, name);
     },
-    watch: async function* (selector, signal) {
+    watch: async function* (selector, signal, projects = ALL_PROJECTS) {
       await read(signal);
       const names = () => listEntries().map(({ name }) => name);
-      yield* watchChanges({ names, find, subscribe, matches: compileSelector(selector) }, signal);
+      yield* watchChanges(
+        { names, find: (name) => findVisible(name, projects), subscribe, matches: compileSelector(selector) },
+        signal,
+      );
     },
-    update: async (input, mutation) => {
+    update: async (input, mutation, projects = ALL_PROJECTS) => {
       mutation.audit.change({ target: input.name });
       // Load the statuses first, so that nothing can fail after the write.
       await read(mutation.signal);
@@ -131,7 +155,8 @@ export const createResourceApi = <R extends ResourceRecord, Report, Index extend
           message: `${RESOURCE_NOUNS[kind]} ${input.name} is built in and cannot have labels or a description`,
         });
       deps.requireUpdatesEnabled();
-      return render(await updateMetadata({ ...definition, etcd: deps.etcd }, input, mutation));
+      const updated = await updateMetadata({ ...definition, etcd: deps.etcd }, input, mutation);
+      return redact(render(updated), projects) ?? throwNotFound(kind, input.name);
     },
   };
 };

@@ -9,7 +9,7 @@ export type ProjectFilter = {
   readonly isRestricted: boolean;
   readonly includes: (project: string) => boolean;
   /** Tests the project of a full name. Pass the kind `images` for the name of an image. */
-  readonly includesName: (fullName: string, kind?: 'images') => boolean;
+  readonly includesName: (fullName: string, kind?: string) => boolean;
 };
 
 /** The value of `ctx.projects` in every authenticated procedure. */

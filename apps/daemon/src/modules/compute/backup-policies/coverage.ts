@@ -3,6 +3,7 @@ import type { BackupCoverage, BackupCoverageInput, VmCoverage } from '@quorate/c
 import { VM_BACKUP_KIND } from '@quorate/core/api/vm-backups';
 import { compileSelector } from '@quorate/core/resources/label-selector';
 import { isSameProject } from '@quorate/core/resources/names';
+import type { ProjectFilter } from '../../../platform/rpc/project-scope';
 import type { ScheduleRecord, SchedulesStore } from '../../jobs/schedules/store';
 import { getVmBackupIndex, type VmBackupIndex } from '../backups/backup-index';
 import type { PoliciesDeps } from './deps';
@@ -10,6 +11,8 @@ import { selectVms } from './runs';
 
 /** The start times of a VM's latest backups in Unix milliseconds, by policy. The key null is for all other backups. */
 export type LatestBackups = ReadonlyMap<string | null, number>;
+
+export type CoverageRequest = BackupCoverageInput & { readonly projects: ProjectFilter };
 
 const FILTERS = {
   backup: ({ lastBackupAt }: VmCoverage) => lastBackupAt === null,
@@ -58,7 +61,7 @@ export const toCoveragePage = (
 /** Returns one page of VMs with their coverage. Throws the errors of etcd. */
 export const getCoverage = async (
   { resources, store, stores, vms }: PoliciesDeps,
-  input: BackupCoverageInput,
+  input: CoverageRequest,
   signal: AbortSignal,
 ): Promise<BackupCoverage> => {
   const [vmCache, policyCache, schedules, latestBackups] = await Promise.all([
@@ -85,5 +88,8 @@ export const getCoverage = async (
       schedules: schedulesByVm.get(name) ?? [],
     };
   });
-  return toCoveragePage(rows, input);
+  return toCoveragePage(
+    rows.filter(({ name }) => input.projects.includesName(name)),
+    input,
+  );
 };

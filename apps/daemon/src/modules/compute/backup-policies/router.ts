@@ -13,6 +13,7 @@ import {
 } from '@quorate/core/api/vm-backup-policies';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
+import { BY_NAME, BY_VM, FILTERED } from '../projects/route-rules';
 import type { VmBackupPoliciesService } from './service';
 
 declare module '../../../platform/rpc/services' {
@@ -26,16 +27,23 @@ const POLICY = { ...POLICIES, path: `${POLICIES.path}/{name}` } as const;
 
 export const vmBackupPoliciesRouter = t.router({
   list: viewerProcedure
-    .meta({ rest: { ...POLICIES, summary: 'List VM backup policies' } })
+    .meta({ project: FILTERED, rest: { ...POLICIES, summary: 'List VM backup policies' } })
     .output(ListVmBackupPoliciesOutputSchema)
-    .query(({ ctx, signal }) => ctx.services.vmBackupPolicies.list(signal ?? ctx.closing)),
+    .query(async ({ ctx, signal }) => {
+      const { policies } = await ctx.services.vmBackupPolicies.list(signal ?? ctx.closing);
+      return { policies: policies.filter(({ metadata }) => ctx.projects.includes(metadata.project)) };
+    }),
   get: viewerProcedure
-    .meta({ rest: { ...POLICY, summary: 'Get a VM backup policy with its VMs, next run and last result' } })
+    .meta({
+      project: BY_NAME,
+      rest: { ...POLICY, summary: 'Get a VM backup policy with its VMs, next run and last result' },
+    })
     .input(NamedVmBackupPolicySchema.strict())
     .output(VmBackupPolicySchema)
     .query(({ ctx, input, signal }) => ctx.services.vmBackupPolicies.get(input.name, signal ?? ctx.closing)),
   coverage: viewerProcedure
     .meta({
+      project: BY_VM,
       rest: {
         ...POLICIES,
         path: '/v1/vm-backup-coverage',
@@ -44,9 +52,12 @@ export const vmBackupPoliciesRouter = t.router({
     })
     .input(BackupCoverageInputSchema.strict())
     .output(BackupCoverageSchema)
-    .query(({ ctx, input, signal }) => ctx.services.vmBackupPolicies.coverage(input, signal ?? ctx.closing)),
+    .query(({ ctx, input, signal }) =>
+      ctx.services.vmBackupPolicies.coverage({ ...input, projects: ctx.projects }, signal ?? ctx.closing),
+    ),
   create: operatorProcedure
     .meta({
+      project: BY_NAME,
       rest: {
         ...POLICIES,
         method: 'POST',
@@ -58,12 +69,16 @@ export const vmBackupPoliciesRouter = t.router({
     .output(SavedVmBackupPolicySchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vmBackupPolicies.create(input, toMutationContext(ctx, signal))),
   update: operatorProcedure
-    .meta({ rest: { ...POLICY, method: 'PATCH', summary: 'Change, pause or resume a VM backup policy' } })
+    .meta({
+      project: BY_NAME,
+      rest: { ...POLICY, method: 'PATCH', summary: 'Change, pause or resume a VM backup policy' },
+    })
     .input(UpdateVmBackupPolicyInputSchema.strict())
     .output(SavedVmBackupPolicySchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vmBackupPolicies.update(input, toMutationContext(ctx, signal))),
   run: operatorProcedure
     .meta({
+      project: BY_NAME,
       rest: {
         ...POLICY,
         method: 'POST',
@@ -78,7 +93,10 @@ export const vmBackupPoliciesRouter = t.router({
       ctx.services.vmBackupPolicies.run(input.name, toMutationContext(ctx, signal)),
     ),
   delete: operatorProcedure
-    .meta({ rest: { ...POLICY, method: 'DELETE', summary: 'Delete a VM backup policy and keep its backups' } })
+    .meta({
+      project: BY_NAME,
+      rest: { ...POLICY, method: 'DELETE', summary: 'Delete a VM backup policy and keep its backups' },
+    })
     .input(NamedVmBackupPolicySchema.strict())
     .output(NamedVmBackupPolicySchema)
     .mutation(({ ctx, input, signal }) =>

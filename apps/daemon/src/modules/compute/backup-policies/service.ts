@@ -1,7 +1,6 @@
-import type { BackupCoverageInput } from '@quorate/core/api/vm-backup-policies';
 import { defineVmJobKind } from '../vm-job';
 import { createVmsStore } from '../vms/store';
-import { getCoverage } from './coverage';
+import { type CoverageRequest, getCoverage } from './coverage';
 import type { PoliciesContext, PoliciesDeps, PoliciesServiceDeps } from './deps';
 import { createPolicies } from './policies';
 import { POLICY_RUN_KIND, PolicyRunPayloadSchema, runPolicy, startRunTracker } from './runs';
@@ -20,7 +19,7 @@ export const startVmBackupPoliciesService = (context: PoliciesContext, services:
   return {
     api: {
       ...createPolicies(deps),
-      coverage: (input: BackupCoverageInput, signal: AbortSignal) => getCoverage(deps, input, signal),
+      coverage: (input: CoverageRequest, signal: AbortSignal) => getCoverage(deps, input, signal),
     },
     kind: defineVmJobKind({
       kind: POLICY_RUN_KIND,

@@ -46,6 +46,9 @@ export const createVmBackups = (deps: BackupsDeps) => ({
       unauthenticated: all.filter((backup) => !backup.isAuthenticated),
     };
   },
+  /** Returns the full name of the VM of a backup in any phase, or null if the backup does not exist. */
+  findVmName: async (id: string, signal: AbortSignal): Promise<string | null> =>
+    (await deps.store.get(id, signal))?.value.vm.name ?? null,
   /** Returns a complete backup. Throws `NOT_FOUND`. */
   get: async (id: string, signal: AbortSignal): Promise<VmBackup> =>
     toApiBackup(await findCompleteBackup(deps, id, signal)),

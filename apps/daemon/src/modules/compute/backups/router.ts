@@ -1,6 +1,6 @@
 // The tRPC and REST routes for VM backups.
 
-import { roleAllows } from '@quorate/core/access/role-allows';
+import { canManageProject } from '@quorate/core/access/project-access';
 import {
   BackupRepositoryPasswordSchema,
   CheckBackupRepositoryInputSchema,
@@ -20,6 +20,7 @@ import {
 } from '@quorate/core/api/vm-backups';
 import { VmTaskSchema } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
+import { getProjectOf } from '@quorate/core/resources/names';
 import type { Actor } from '../../../platform/rpc/actor';
 import { type RestMeta, t } from '../../../platform/rpc/init';
 import {
@@ -28,6 +29,8 @@ import {
   toMutationContext,
   viewerProcedure,
 } from '../../../platform/rpc/procedures';
+import { findRestrictedNicSetting, withAntiSpoofing } from '../projects/nic-rules';
+import { BY_BACKUP_ID, BY_VM } from '../projects/route-rules';
 import type { VmBackupsService } from './service';
 
 declare module '../../../platform/rpc/services' {
@@ -48,26 +51,31 @@ const taskProcedure = (method: RestMeta['method'], path: RestMeta['path'], summa
   operatorProcedure.meta({ rest: { method, path, status: 202, tag: 'vms', summary } });
 
 /** Console output can contain secrets, so it requires the same role as `vms.consoleLog`. */
-const redactForRole = ({ role }: Actor, backup: VmBackup): VmBackup =>
-  roleAllows(role, 'operator') || backup.verification === null
+const redactForRole = (actor: Actor, backup: VmBackup): VmBackup =>
+  canManageProject(actor, getProjectOf(backup.vm)) || backup.verification === null
     ? backup
     : { ...backup, verification: { ...backup.verification, consoleText: '' } };
 
 export const vmBackupsRouter = t.router({
   list: readProcedure(BACKUPS_PATH, 'List VM backups, newest first')
+    .meta({ project: BY_VM })
     .input(ListVmBackupsInputSchema.strict())
     .output(ListVmBackupsOutputSchema)
     .query(async ({ ctx, input, signal }) => {
       const list = await ctx.services.vmBackups.list(input, signal ?? ctx.closing);
-      return { ...list, backups: list.backups.map((backup) => redactForRole(ctx.actor, backup)) };
+      const select = (backups: VmBackup[]) =>
+        backups.filter(({ vm }) => ctx.projects.includesName(vm)).map((backup) => redactForRole(ctx.actor, backup));
+      return { backups: select(list.backups), unauthenticated: select(list.unauthenticated) };
     }),
   get: readProcedure(BACKUP_PATH, 'Get a VM backup and its verification result')
+    .meta({ project: BY_BACKUP_ID })
     .input(OneVmBackupSchema.strict())
     .output(VmBackupSchema)
     .query(async ({ ctx, input, signal }) =>
       redactForRole(ctx.actor, await ctx.services.vmBackups.get(input.id, signal ?? ctx.closing)),
     ),
   create: taskProcedure('POST', BACKUPS_PATH, 'Back up a running or stopped VM')
+    .meta({ project: BY_VM })
     .input(TakeVmBackupInputSchema.strict())
     .output(VmBackupTaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vmBackups.create(input, toMutationContext(ctx, signal))),
@@ -76,6 +84,7 @@ export const vmBackupsRouter = t.router({
     `${BACKUPS_PATH}/scan`,
     'Scan storage pools and the object store for VM backups and update the backup list',
   )
+    .meta({ project: 'cluster-only' })
     .output(ScanVmBackupsOutputSchema)
     .mutation(({ ctx, signal }) => ctx.services.vmBackups.scan(toMutationContext(ctx, signal))),
   verify: taskProcedure(
@@ -83,26 +92,30 @@ export const vmBackupsRouter = t.router({
     `${BACKUP_PATH}/verify`,
     'Verify a VM backup by restoring it and booting it in a temporary VM',
   )
+    .meta({ project: BY_BACKUP_ID })
     .input(OneVmBackupSchema.strict())
     .output(VmBackupTaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vmBackups.verify(input.id, toMutationContext(ctx, signal))),
   restore: taskProcedure('POST', `${BACKUP_PATH}/restore`, 'Restore a VM backup, as the original VM or as a copy')
+    .meta({ project: { ...BY_BACKUP_ID, names: ['as'], findRestricted: findRestrictedNicSetting } })
     .input(RestoreVmBackupInputSchema.strict())
     .output(VmTaskSchema)
-    .mutation(({ ctx, input, signal }) => {
+    .mutation(async ({ ctx, input, signal }) => {
       const { name, role } = ctx.actor;
       if (input.allowUnauthenticated && role !== 'admin')
         throw new AppError('FORBIDDEN', {
           message: `restoring an unauthenticated backup requires the admin role, but ${name} has the ${role} role`,
           data: { neededRole: 'admin', role },
         });
-      return ctx.services.vms.restore(input, toMutationContext(ctx, signal));
+      return ctx.services.vms.restore(await withAntiSpoofing(input, ctx), toMutationContext(ctx, signal));
     }),
   copy: taskProcedure('POST', `${BACKUP_PATH}/copy`, 'Copy a VM backup to another destination')
+    .meta({ project: BY_BACKUP_ID })
     .input(CopyVmBackupInputSchema.strict())
     .output(VmBackupTaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vmBackups.copy(input, toMutationContext(ctx, signal))),
   delete: taskProcedure('DELETE', BACKUP_PATH, 'Delete a VM backup')
+    .meta({ project: BY_BACKUP_ID })
     .input(DeleteVmBackupInputSchema.strict())
     .output(VmBackupTaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vmBackups.remove(input, toMutationContext(ctx, signal))),
@@ -110,15 +123,18 @@ export const vmBackupsRouter = t.router({
 
 export const vmBackupRepositoriesRouter = t.router({
   list: readProcedure(REPOSITORIES_PATH, 'List the repositories that store VM backups')
+    .meta({ project: 'cluster-only' })
     .output(ListBackupRepositoriesOutputSchema)
     .query(({ ctx, signal }) => ctx.services.vmBackupRepositories.list(signal ?? ctx.closing)),
   check: taskProcedure('POST', `${REPOSITORIES_PATH}/{id}/check`, 'Check a backup repository for errors')
+    .meta({ project: 'cluster-only' })
     .input(CheckBackupRepositoryInputSchema.strict())
     .output(VmBackupTaskSchema)
     .mutation(({ ctx, input, signal }) =>
       ctx.services.vmBackupRepositories.check(input, toMutationContext(ctx, signal)),
     ),
   prune: taskProcedure('POST', `${REPOSITORIES_PATH}/{id}/prune`, 'Free the space of deleted VM backups')
+    .meta({ project: 'cluster-only' })
     .input(OneBackupRepositorySchema.strict())
     .output(VmBackupTaskSchema)
     .mutation(({ ctx, input, signal }) =>
@@ -126,6 +142,7 @@ export const vmBackupRepositoriesRouter = t.router({
     ),
   exportPassword: adminProcedure
     .meta({
+      project: 'cluster-only',
       record: 'audit-only',
       rest: {
         method: 'POST',

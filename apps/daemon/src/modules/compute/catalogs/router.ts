@@ -15,6 +15,7 @@ import {
   toMutationContext,
   viewerProcedure,
 } from '../../../platform/rpc/procedures';
+import { FILTERED } from '../projects/route-rules';
 import type { CatalogsService } from './service';
 
 declare module '../../../platform/rpc/services' {
@@ -28,18 +29,25 @@ const itemRest = { ...collectionRest, path: '/v1/image-catalogs/{name}' } as con
 
 export const imageCatalogsRouter = t.router({
   list: viewerProcedure
-    .meta({ rest: { ...collectionRest, method: 'GET', summary: 'List the image catalogs and their images' } })
+    .meta({
+      project: FILTERED,
+      rest: { ...collectionRest, method: 'GET', summary: 'List the image catalogs and their images' },
+    })
     .output(ListCatalogsOutputSchema)
     .query(({ ctx, signal }) => ctx.services.imageCatalogs.list(signal ?? ctx.closing)),
 
   set: adminProcedure
-    .meta({ rest: { ...itemRest, method: 'PUT', summary: 'Create or change an image catalog, or set its mirror' } })
+    .meta({
+      project: 'cluster-only',
+      rest: { ...itemRest, method: 'PUT', summary: 'Create or change an image catalog, or set its mirror' },
+    })
     .input(SetCatalogInputSchema.strict())
     .output(CatalogSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.imageCatalogs.set(input, toMutationContext(ctx, signal))),
 
   delete: adminProcedure
     .meta({
+      project: 'cluster-only',
       rest: { ...itemRest, method: 'DELETE', summary: 'Delete a custom image catalog, or reset a built-in one' },
     })
     .input(NamedCatalogSchema.strict())
@@ -50,6 +58,7 @@ export const imageCatalogsRouter = t.router({
 
   fetch: operatorProcedure
     .meta({
+      project: 'cluster-only',
       rest: {
         ...collectionRest,
         method: 'POST',

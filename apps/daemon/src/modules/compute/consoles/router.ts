@@ -10,6 +10,7 @@ import {
   VmTunnelInputSchema,
 } from '@quorate/core/api/vm-console';
 import { operatorProcedure } from '../../../platform/rpc/procedures';
+import { BY_NAME } from '../projects/route-rules';
 import type { Consoles } from './service';
 
 declare module '../../../platform/rpc/services' {
@@ -27,6 +28,7 @@ export const consolePurpose = ({ name, kind }: VmConsoleInput): string => `conso
 /** The route `vms.console`. It requires the operator role, because a console gives keyboard access to the guest. */
 export const openConsole = operatorProcedure
   .meta({
+    project: BY_NAME,
     rest: {
       method: 'POST',
       path: '/v1/vms/{name}/console',
@@ -59,6 +61,7 @@ export const tunnelPurpose = ({ name, port }: VmTunnelInput): string => `tunnel 
 /** The route `vms.tunnel`. It requires the same permission as the console. */
 export const openTunnel = operatorProcedure
   .meta({
+    project: BY_NAME,
     rest: {
       method: 'POST',
       path: '/v1/vms/{name}/tunnel',

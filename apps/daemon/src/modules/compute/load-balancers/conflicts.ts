@@ -13,6 +13,7 @@ import {
 } from '@quorate/core/compute/network';
 import type { Forward, VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import { describeResource } from '@quorate/core/resources/names';
 import type { LoadBalancersStore } from './store';
 
 type Balancers = LoadBalancersStore['cache'];
@@ -57,7 +58,7 @@ export const requireNoBalancerConflict = (
   if (nic !== undefined) throw nameInUseError(`load balancer ${vm}`, nic.network);
   for (const port of listTcpPorts(nics)) {
     const [balancer] = balancers.find('port', String(port));
-    if (balancer !== undefined) throw portInUseError(port, `load balancer ${balancer.name}`);
+    if (balancer !== undefined) throw portInUseError(port, describeResource('load balancer', balancer.name, vm));
   }
 };
 
@@ -78,9 +79,9 @@ export const requireFreeNameAndPort = ({ name, spec }: Request, { vms, balancers
   if (spec.published === null) return;
   const { port } = spec.published;
   const other = balancers.find('port', String(port)).find((balancer) => balancer.name !== name);
-  if (other !== undefined) throw portInUseError(port, `load balancer ${other.name}`);
+  if (other !== undefined) throw portInUseError(port, describeResource('load balancer', other.name, name));
   const vm = vms.find(({ nics }) => listTcpPorts(nics).includes(port));
-  if (vm !== undefined) throw portInUseError(port, `a port forward of VM ${vm.name}`);
+  if (vm !== undefined) throw portInUseError(port, `a port forward of ${describeResource('VM', vm.name, name)}`);
 };
 
 /**

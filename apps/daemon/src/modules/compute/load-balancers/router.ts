@@ -10,6 +10,7 @@ import {
 import { filterBySelector, SelectorInputSchema } from '@quorate/core/api/resources';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
+import { BY_NAME, FILTERED } from '../projects/route-rules';
 import type { LoadBalancersApi } from './service';
 
 declare module '../../../platform/rpc/services' {
@@ -23,33 +24,42 @@ const itemRest = { ...collectionRest, path: '/v1/load-balancers/{name}' } as con
 
 export const loadBalancersRouter = t.router({
   list: viewerProcedure
-    .meta({ rest: { ...collectionRest, method: 'GET', summary: 'List load balancers' } })
+    .meta({ project: FILTERED, rest: { ...collectionRest, method: 'GET', summary: 'List load balancers' } })
     .input(SelectorInputSchema)
     .output(ListLoadBalancersOutputSchema)
     .query(async ({ ctx, input, signal }) => ({
-      loadBalancers: filterBySelector(await ctx.services.loadBalancers.list(signal ?? ctx.closing), input?.selector),
+      loadBalancers: filterBySelector(
+        await ctx.services.loadBalancers.list(signal ?? ctx.closing),
+        input?.selector,
+      ).filter(({ name }) => ctx.projects.includesName(name)),
     })),
 
   get: viewerProcedure
-    .meta({ rest: { ...itemRest, method: 'GET', summary: 'Get a load balancer and the health of its backends' } })
+    .meta({
+      project: BY_NAME,
+      rest: { ...itemRest, method: 'GET', summary: 'Get a load balancer and the health of its backends' },
+    })
     .input(NamedLoadBalancerSchema.strict())
     .output(LoadBalancerSchema)
     .query(({ ctx, input, signal }) => ctx.services.loadBalancers.get(input.name, signal ?? ctx.closing)),
 
   create: operatorProcedure
-    .meta({ rest: { ...collectionRest, method: 'POST', status: 201, summary: 'Create a load balancer' } })
+    .meta({
+      project: BY_NAME,
+      rest: { ...collectionRest, method: 'POST', status: 201, summary: 'Create a load balancer' },
+    })
     .input(CreateLoadBalancerInputSchema.strict())
     .output(LoadBalancerSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.loadBalancers.create(input, toMutationContext(ctx, signal))),
 
   update: operatorProcedure
-    .meta({ rest: { ...itemRest, method: 'PUT', summary: 'Replace the spec of a load balancer' } })
+    .meta({ project: BY_NAME, rest: { ...itemRest, method: 'PUT', summary: 'Replace the spec of a load balancer' } })
     .input(UpdateLoadBalancerInputSchema.strict())
     .output(LoadBalancerSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.loadBalancers.update(input, toMutationContext(ctx, signal))),
 
   delete: operatorProcedure
-    .meta({ rest: { ...itemRest, method: 'DELETE', summary: 'Delete a load balancer' } })
+    .meta({ project: BY_NAME, rest: { ...itemRest, method: 'DELETE', summary: 'Delete a load balancer' } })
     .input(NamedLoadBalancerSchema.strict())
     .output(NamedLoadBalancerSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.loadBalancers.remove(input, toMutationContext(ctx, signal))),

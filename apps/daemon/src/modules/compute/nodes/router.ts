@@ -28,19 +28,23 @@ const rest = { status: 200, tag: 'nodes', path: '/v1/nodes/{name}' } as const;
 
 export const nodesRouter = t.router({
   list: viewerProcedure
-    .meta({ rest: { ...rest, method: 'GET', path: '/v1/nodes', summary: 'List nodes (hosts that run VMs)' } })
+    .meta({
+      project: 'cluster-only',
+      rest: { ...rest, method: 'GET', path: '/v1/nodes', summary: 'List nodes (hosts that run VMs)' },
+    })
     .input(ListNodesInputSchema.strict())
     .output(ListNodesOutputSchema)
     .query(({ ctx, input, signal }) => ctx.services.nodes.list(input, signal ?? ctx.closing)),
 
   get: viewerProcedure
-    .meta({ rest: { ...rest, method: 'GET', summary: 'Get a node' } })
+    .meta({ project: 'cluster-only', rest: { ...rest, method: 'GET', summary: 'Get a node' } })
     .input(NamedNodeSchema.strict())
     .output(NodeSchema)
     .query(({ ctx, input, signal }) => ctx.services.nodes.get(input.name, signal ?? ctx.closing)),
 
   drain: operatorProcedure
     .meta({
+      project: 'cluster-only',
       rest: {
         ...rest,
         method: 'POST',
@@ -54,6 +58,7 @@ export const nodesRouter = t.router({
 
   cordon: operatorProcedure
     .meta({
+      project: 'cluster-only',
       rest: {
         ...rest,
         method: 'POST',
@@ -67,6 +72,7 @@ export const nodesRouter = t.router({
 
   uncordon: operatorProcedure
     .meta({
+      project: 'cluster-only',
       rest: {
         ...rest,
         method: 'POST',
@@ -79,7 +85,10 @@ export const nodesRouter = t.router({
     .mutation(({ ctx, input, signal }) => ctx.services.nodes.uncordon(input.name, toMutationContext(ctx, signal))),
 
   remove: adminProcedure
-    .meta({ rest: { ...rest, method: 'DELETE', summary: 'Delete a node from the cluster and revoke its certificate' } })
+    .meta({
+      project: 'cluster-only',
+      rest: { ...rest, method: 'DELETE', summary: 'Delete a node from the cluster and revoke its certificate' },
+    })
     .input(RemoveNodeInputSchema.strict())
     .output(RemoveNodeOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.nodes.remove(input, toMutationContext(ctx, signal))),

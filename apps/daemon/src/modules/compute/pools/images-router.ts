@@ -7,6 +7,7 @@ import {
   DeleteImageInputSchema,
   ImageSchema,
   ImageTaskSchema,
+  imageFileName,
   ListImagesOutputSchema,
   NamedImageSchema,
   UpdateImageInputSchema,
@@ -17,6 +18,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { getLocalName } from '@quorate/core/resources/names';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
+import { BY_PRIVATE_IMAGE, FILTERED, isUploadOf, NEW_IMAGE } from '../projects/route-rules';
+import { BY_VISIBLE_IMAGE, listVisibleImages, redactImage } from '../projects/shared-resources';
 import type { PoolsService } from './service';
 
 declare module '../../../platform/rpc/services' {
@@ -29,22 +32,28 @@ const rest = { status: 200, tag: 'images', path: '/v1/images/{name}' } as const;
 
 export const imagesRouter = t.router({
   list: viewerProcedure
-    .meta({ rest: { ...rest, method: 'GET', path: '/v1/images', summary: 'List images and the VMs that use them' } })
+    .meta({
+      project: FILTERED,
+      rest: { ...rest, method: 'GET', path: '/v1/images', summary: 'List images and the VMs that use them' },
+    })
     .input(SelectorInputSchema)
     .output(ListImagesOutputSchema)
     .query(async ({ ctx, input, signal }) => {
-      const { images } = await ctx.services.images.list(signal ?? ctx.closing);
+      const images = await listVisibleImages(ctx, signal ?? ctx.closing);
       return { images: filterBySelector(images, input?.selector) };
     }),
 
   get: viewerProcedure
-    .meta({ rest: { ...rest, method: 'GET', summary: 'Get an image' } })
+    .meta({ project: BY_VISIBLE_IMAGE, rest: { ...rest, method: 'GET', summary: 'Get an image' } })
     .input(NamedImageSchema.strict())
     .output(ImageSchema)
-    .query(({ ctx, input, signal }) => ctx.services.images.get(input.name, signal ?? ctx.closing)),
+    .query(async ({ ctx, input, signal }) =>
+      redactImage(await ctx.services.images.get(input.name, signal ?? ctx.closing), ctx.projects),
+    ),
 
   add: operatorProcedure
     .meta({
+      project: NEW_IMAGE,
       rest: {
         ...rest,
         method: 'POST',
@@ -68,7 +77,8 @@ export const imagesRouter = t.router({
           message: `the API token ${mutation.actor.name} does not have the files scope`,
           data: { neededScope: 'files' },
         });
-      return ctx.services.images.add(input, mutation);
+      const upload = isUploadOf(input.name, input.file) && { file: imageFileName(input.name) };
+      return ctx.services.images.add({ ...input, ...upload }, mutation);
     }),
 
   update: operatorProcedure
@@ -82,6 +92,7 @@ export const imagesRouter = t.router({
 
   copy: operatorProcedure
     .meta({
+      project: BY_PRIVATE_IMAGE,
       rest: {
         ...rest,
         method: 'POST',
@@ -96,6 +107,7 @@ export const imagesRouter = t.router({
 
   delete: operatorProcedure
     .meta({
+      project: BY_PRIVATE_IMAGE,
       rest: { ...rest, method: 'DELETE', status: 202, summary: 'Delete an unused image from all storage pools' },
     })
     .input(DeleteImageInputSchema.strict())

@@ -16,6 +16,8 @@ import {
   toMutationContext,
   viewerProcedure,
 } from '../../../platform/rpc/procedures';
+import { FILTERED } from '../projects/route-rules';
+import { listVisiblePools } from '../projects/shared-resources';
 import type { PoolsService } from './service';
 
 declare module '../../../platform/rpc/services' {
@@ -33,6 +35,7 @@ const rest = { status: 200, tag: 'storage pools', path: '/v1/storage-pools/{name
 export const poolsRouter = t.router({
   list: viewerProcedure
     .meta({
+      project: FILTERED,
       rest: {
         ...rest,
         method: 'GET',
@@ -43,18 +46,22 @@ export const poolsRouter = t.router({
     .input(SelectorInputSchema)
     .output(ListPoolsOutputSchema)
     .query(async ({ ctx, input, signal }) => {
-      const { pools } = await ctx.services.pools.list(signal ?? ctx.closing);
+      const pools = await listVisiblePools(ctx, signal ?? ctx.closing);
       return { pools: filterBySelector(pools, input?.selector) };
     }),
 
   get: viewerProcedure
-    .meta({ rest: { ...rest, method: 'GET', summary: 'Get a storage pool with its volumes and their owners' } })
+    .meta({
+      project: 'cluster-only',
+      rest: { ...rest, method: 'GET', summary: 'Get a storage pool with its volumes and their owners' },
+    })
     .input(NamedPoolSchema.strict())
     .output(GetPoolOutputSchema)
     .query(({ ctx, input, signal }) => ctx.services.pools.get(input.name, signal ?? ctx.closing)),
 
   create: adminProcedure
     .meta({
+      project: 'cluster-only',
       rest: {
         ...rest,
         method: 'POST',
@@ -69,6 +76,7 @@ export const poolsRouter = t.router({
 
   edit: adminProcedure
     .meta({
+      project: 'cluster-only',
       rest: {
         ...rest,
         method: 'PATCH',
@@ -80,13 +88,17 @@ export const poolsRouter = t.router({
     .mutation(({ ctx, input, signal }) => ctx.services.pools.edit(input, toMutationContext(ctx, signal))),
 
   delete: adminProcedure
-    .meta({ rest: { ...rest, method: 'DELETE', summary: 'Delete an unused storage pool, keeping its data' } })
+    .meta({
+      project: 'cluster-only',
+      rest: { ...rest, method: 'DELETE', summary: 'Delete an unused storage pool, keeping its data' },
+    })
     .input(DeletePoolInputSchema.strict())
     .output(NamedPoolSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.pools.remove(input, toMutationContext(ctx, signal))),
 
   scan: operatorProcedure
     .meta({
+      project: 'cluster-only',
       rest: {
         ...rest,
         method: 'POST',

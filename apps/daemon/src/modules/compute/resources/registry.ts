@@ -76,6 +76,10 @@ const getLocalPoolView = (): ResourceView => ({
   status: { report: null, reportedAtMs: null, observedGeneration: 0, conditions: [] },
 });
 
+/** Reduces the pool of each volume to its name, because the location is a host path or the address of a Ceph cluster. */
+const withoutPoolLocations = (spec: ResourceView['spec']): ResourceView['spec'] =>
+  JSON.parse(JSON.stringify(spec, (key, value) => (key === 'pool' && value?.name ? { name: value.name } : value)));
+
 /** Creates the resource API of each kind. */
 export const createResourceRegistry = (
   context: RegistryContext,
@@ -89,6 +93,7 @@ export const createResourceRegistry = (
     vm: createResourceApi(deps, {
       kind: 'vm',
       store: vms,
+      redact: (vm) => ({ ...vm, spec: withoutPoolLocations(vm.spec) }),
       toView: (vm, status) => ({
         spec: { ...vm.value.spec, powerState: vm.value.wanted, node: vm.value.node },
         status: { ...status, conditions: getConditions({ store: vms, nodeRecords: nodes }, vm) },
@@ -154,6 +159,7 @@ const createNetworkApi = (deps: Parameters<typeof createResourceApi>[0], { resou
   const projects = createProjectsStore(resources);
   return createResourceApi(deps, {
     kind: 'network',
+    redact: (network) => (network.spec.type === 'bridge' ? undefined : network),
     store,
     dependency: {
       read: projects.read,

@@ -15,6 +15,7 @@ import { getLabelFields } from '@quorate/core/resources/metadata';
 import { requireFeature } from '@quorate/core/versions/features';
 import type { ServiceContext } from '../../../platform/context';
 import type { Resource } from '../../../platform/resources/resource-store';
+import { ALL_PROJECTS } from '../../../platform/rpc/project-scope';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
 import { createLoadBalancersStore } from '../load-balancers/store';
 import { createVmsStore } from '../vms/store';
@@ -70,7 +71,7 @@ export const createSecurityGroupsService = (context: GroupsContext, deps: Groups
       return ok || (await store.get(name, signal)) === null ? { name } : throwChanged(name);
     },
     /** Throws the errors of `explainConnection`. */
-    explain: async (input: ExplainConnectionInput, signal: AbortSignal) => {
+    explain: async (input: ExplainConnectionInput, signal: AbortSignal, projects = ALL_PROJECTS) => {
       const [vms, filter, stored] = await Promise.all([
         readVms(signal),
         deps.readFilter(signal),
@@ -82,7 +83,13 @@ export const createSecurityGroupsService = (context: GroupsContext, deps: Groups
         address: balancer.value.address,
         backends: listBackends(balancer, vmStore.cache.all()),
       }));
-      return explainConnection(input, { vms, filter, balancers, groups: store.definitions() });
+      const isVisible = ({ name }: { readonly name: string }) => projects.includesName(name);
+      return explainConnection(input, {
+        vms: vms.filter(isVisible),
+        filter,
+        balancers: balancers.filter(isVisible),
+        groups: store.definitions(),
+      });
     },
   };
 };

@@ -1,7 +1,7 @@
 // The tRPC and REST routes for site recovery.
 
 import { RestoreSiteInputSchema, SiteStatusSchema, SiteTaskSchema } from '@quorate/core/api/site';
-import { type RestMeta, t } from '../../../platform/rpc/init';
+import { type ProcedureMeta, type RestMeta, t } from '../../../platform/rpc/init';
 import { adminProcedure, operatorProcedure, toMutationContext } from '../../../platform/rpc/procedures';
 import type { SiteService } from './service';
 
@@ -11,7 +11,8 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
-const route = (method: 'GET' | 'POST', path: RestMeta['path'], summary: string): { rest: RestMeta } => ({
+const route = (method: 'GET' | 'POST', path: RestMeta['path'], summary: string): ProcedureMeta => ({
+  project: 'cluster-only',
   rest: { method, path, status: method === 'GET' ? 200 : 202, tag: 'backups', summary },
 });
 

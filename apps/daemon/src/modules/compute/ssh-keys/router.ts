@@ -8,6 +8,7 @@ import {
 } from '@quorate/core/api/cloud-init';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
+import { FILTERED } from '../projects/route-rules';
 import type { SshKeysService } from './service';
 
 declare module '../../../platform/rpc/services' {
@@ -20,18 +21,24 @@ const rest = { status: 200, tag: 'SSH keys', path: '/v1/ssh-keys' } as const;
 
 export const sshKeysRouter = t.router({
   list: viewerProcedure
-    .meta({ rest: { ...rest, method: 'GET', summary: 'List your saved SSH keys' } })
+    .meta({ project: FILTERED, rest: { ...rest, method: 'GET', summary: 'List your saved SSH keys' } })
     .output(ListSshKeysOutputSchema)
     .query(async ({ ctx, signal }) => ({ keys: await ctx.services.sshKeys.list(ctx.actor, signal ?? ctx.closing) })),
 
   create: operatorProcedure
-    .meta({ rest: { ...rest, method: 'POST', status: 201, summary: 'Save an SSH public key for your new VMs' } })
+    .meta({
+      project: FILTERED,
+      rest: { ...rest, method: 'POST', status: 201, summary: 'Save an SSH public key for your new VMs' },
+    })
     .input(CreateSshKeyInputSchema.strict())
     .output(SshKeySchema)
     .mutation(({ ctx, input, signal }) => ctx.services.sshKeys.create(input, toMutationContext(ctx, signal))),
 
   delete: operatorProcedure
-    .meta({ rest: { ...rest, method: 'DELETE', path: '/v1/ssh-keys/{name}', summary: 'Delete a saved SSH key' } })
+    .meta({
+      project: FILTERED,
+      rest: { ...rest, method: 'DELETE', path: '/v1/ssh-keys/{name}', summary: 'Delete a saved SSH key' },
+    })
     .input(NamedSshKeySchema.strict())
     .output(NamedSshKeySchema)
     .mutation(({ ctx, input, signal }) => ctx.services.sshKeys.remove(input, toMutationContext(ctx, signal))),

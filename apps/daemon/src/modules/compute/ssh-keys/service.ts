@@ -1,5 +1,6 @@
 /** Manages the SSH public keys that users save for their new VMs. Each caller can access only their own keys. */
 import { createHash } from 'node:crypto';
+import { roleAllows } from '@quorate/core/access/role-allows';
 import type { CreateSshKeyInput, SshKey } from '@quorate/core/api/cloud-init';
 import { parseAuthorizedKey, splitKeyLines } from '@quorate/core/compute/authorized-keys';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -8,6 +9,7 @@ import type { ServiceContext } from '../../../platform/context';
 import type { Actor } from '../../../platform/rpc/actor';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { createApiTokensStore } from '../../access/api-tokens/store';
+import { createUsersStore } from '../../access/users/store';
 import { createSshKeysStore } from './store';
 
 const MAX_KEYS = 20;
@@ -15,7 +17,7 @@ const MAX_KEYS = 20;
 const LOCAL_OWNER = 'local';
 
 /** A caller without `kind` is Quorate itself, which has no keys. */
-type Caller = Pick<Actor, 'name'> & Partial<Pick<Actor, 'id' | 'kind'>>;
+type Caller = Pick<Actor, 'name'> & Partial<Pick<Actor, 'id' | 'kind' | 'role'>>;
 type MutationContext = AuditedMutationContext<Caller>;
 
 /** Creates the service. An API token uses the keys of the user who owns the token. */
@@ -25,6 +27,7 @@ export const createSshKeysService = ({
   observer,
 }: Pick<ServiceContext, 'etcd' | 'clock' | 'observer'>) => {
   const store = createSshKeysStore(etcd);
+  const users = createUsersStore(etcd);
   const tokens = createApiTokensStore(etcd);
 
   const getOwner = async ({ kind, id = null }: Caller, signal: AbortSignal): Promise<string> => {
@@ -33,9 +36,21 @@ export const createSshKeysService = ({
     if (token === null) throw new AppError('UNAUTHENTICATED', { message: 'the API token no longer exists' });
     return token.value.ownerId ?? LOCAL_OWNER;
   };
+  /** The owner's keys open the owner's new VMs in every project, so a token for one project must not add a key. */
+  const requireOwnerRoles = async ({ kind, id, name, role = 'admin' }: Caller, signal: AbortSignal): Promise<void> => {
+    if (kind !== 'api-token' || roleAllows(role, 'operator')) return;
+    const token = (await tokens.get(id ?? '', signal))?.value;
+    const isPersonal = token?.inheritsProjectRoles === true && !token.parentId;
+    if (isPersonal && token.ownerId !== null && (await users.get(token.ownerId, signal))?.value.role === role) return;
+    throw new AppError('FORBIDDEN', {
+      message: `the API token ${name} cannot change its owner's SSH keys, because it does not have all of the owner's roles`,
+      hint: 'Change the keys in the dashboard, or pass the key when you create a VM.',
+    });
+  };
   const list = async (caller: Caller, signal: AbortSignal): Promise<SshKey[]> =>
     caller.kind === undefined ? [] : ((await store.get(await getOwner(caller, signal), { signal }))?.value.keys ?? []);
   const update = async ({ actor, signal }: MutationContext, change: (keys: SshKey[]) => SshKey[]): Promise<void> => {
+    await requireOwnerRoles(actor, signal);
     const owner = await getOwner(actor, signal);
     for (;;) {
       const found = await store.get(owner, { signal });

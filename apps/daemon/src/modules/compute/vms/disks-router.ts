@@ -9,12 +9,13 @@ import {
 import { VmChangeSchema, VmTaskSchema } from '@quorate/core/api/vms';
 import type { RestMeta } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext } from '../../../platform/rpc/procedures';
+import { BY_NAME } from '../projects/route-rules';
 
 const DISKS_PATH = '/v1/vms/{name}/disks';
 const DISK_PATH = `${DISKS_PATH}/{disk}`;
 
 const procedure = (method: RestMeta['method'], path: RestMeta['path'], summary: string) =>
-  operatorProcedure.meta({ rest: { method, path, status: 202, tag: 'vms', summary } });
+  operatorProcedure.meta({ project: BY_NAME, rest: { method, path, status: 202, tag: 'vms', summary } });
 
 export const diskRoutes = {
   addDisk: procedure('POST', DISKS_PATH, 'Create a disk and attach it to a running or stopped VM')

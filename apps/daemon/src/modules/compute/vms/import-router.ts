@@ -5,6 +5,7 @@ import { ImportVmInputSchema, PlanVmImportInputSchema, VmImportPlanSchema } from
 import { VmTaskSchema } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import { operatorProcedure, toMutationContext } from '../../../platform/rpc/procedures';
+import { CLUSTER_ROLE_BY_NAME } from '../projects/route-rules';
 
 type Caller = { readonly name: string; readonly scopes: Parameters<typeof scopeAllows>[0] };
 
@@ -22,6 +23,7 @@ const requireFilesScope = ({ name, scopes }: Caller): void => {
 export const importProcedures = {
   planImport: operatorProcedure
     .meta({
+      project: CLUSTER_ROLE_BY_NAME,
       rest: { ...rest, path: '/v1/vm-imports/plan', status: 200, summary: 'Preview the import of an OVA file' },
     })
     .input(PlanVmImportInputSchema.strict())
@@ -32,6 +34,7 @@ export const importProcedures = {
     }),
   import: operatorProcedure
     .meta({
+      project: CLUSTER_ROLE_BY_NAME,
       rest: { ...rest, path: '/v1/vm-imports', status: 202, summary: 'Create a VM from an uploaded OVA file' },
     })
     .input(ImportVmInputSchema.strict())

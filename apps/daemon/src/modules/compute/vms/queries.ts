@@ -16,9 +16,10 @@ import { compileSelector } from '@quorate/core/resources/label-selector';
 import { withCondition } from '@quorate/core/resources/metadata';
 import { withTimeout } from '@quorate/kit/abort';
 import { findPosition } from '../../../platform/resources/indexed-copy';
+import { ALL_PROJECTS, type ProjectFilter } from '../../../platform/rpc/project-scope';
 import { getOpenChange, toConvergedCondition } from './change-state';
 import type { VmsDeps } from './deps';
-import { getQuota, trackUsedAmounts } from './quota';
+import { getQuota, getUsedAmounts, trackUsedAmounts } from './quota';
 import { describeSshAccess } from './ssh-forward';
 import { toReadyCondition } from './status';
 import { toStorageFields } from './storage-fields';
@@ -220,6 +221,10 @@ const getSearchTerms = (deps: StatusSources, vm: VmResource) => [
   ]),
 ];
 
+/** Returns the VMs of the projects that a request covers. */
+export const filterByProject = (vms: readonly VmResource[], projects: ProjectFilter): readonly VmResource[] =>
+  projects.isAll ? vms : vms.filter(({ metadata }) => projects.includes(metadata.project));
+
 /** Returns the cached VMs that match a request's filters, sorted by name. Without filters, no VM is examined. */
 const findMatching = (deps: VmsDeps, { node, selector, state, search }: ListVmsInput): readonly VmResource[] => {
   const { cache } = deps.store;
@@ -264,11 +269,13 @@ export const createVmQueries = (deps: VmsDeps) => {
     return { node, id: spec.id };
   };
   return {
-    list: async (input: ListVmsInput, signal: AbortSignal): Promise<ListVmsOutput> => {
+    list: async (input: ListVmsInput, signal: AbortSignal, projects = ALL_PROJECTS): Promise<ListVmsOutput> => {
       const { limit, cursor = '' } = input;
       await readCaches(deps, signal);
-      const matching = findMatching(deps, input);
-      const used = getUsed();
+      const matching = filterByProject(findMatching(deps, input), projects);
+      const used = projects.isRestricted
+        ? getUsedAmounts(filterByProject(deps.store.cache.all(), projects).map(({ value }) => value))
+        : getUsed();
       const position = findPosition(matching, cursor);
       const start = matching[position]?.name === cursor ? position + 1 : position;
       const page = matching.slice(start, start + limit);
@@ -277,7 +284,7 @@ export const createVmQueries = (deps: VmsDeps) => {
         total: matching.length,
         nextCursor: matching.length > start + limit ? (page.at(-1)?.name ?? null) : null,
         used,
-        quota: getQuota(deps.config),
+        quota: projects.isRestricted ? { vms: 0, cpus: 0, memoryBytes: 0, diskBytes: 0 } : getQuota(deps.config),
       };
     },
     /** Returns one VM. Throws `NOT_FOUND`, or `RECORD_UNREADABLE`. */

@@ -35,10 +35,12 @@ import {
   WatchVmsInputSchema,
 } from '@quorate/core/api/vms';
 import { type TrackedEnvelope, tracked } from '@trpc/server';
-import { type RestMeta, t } from '../../../platform/rpc/init';
+import { type ProcedureMeta, type RestMeta, t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
 import { streamUntil } from '../../../platform/rpc/stream';
 import { openConsole, openTunnel } from '../consoles/router';
+import { findRestrictedNicSetting, withAntiSpoofing } from '../projects/nic-rules';
+import { BY_NAME, CLUSTER_ROLE_BY_NAME, FILTERED } from '../projects/route-rules';
 import { diskRoutes } from './disks-router';
 import { importProcedures } from './import-router';
 import type { VmsService } from './service';
@@ -54,39 +56,59 @@ const SNAPSHOT_PATH = `${VM_PATH}/snapshots/{snapshot}`;
 const VmNameInput = NamedVmSchema.strict();
 const SnapshotInput = VmSnapshotInputSchema.strict();
 
-const readMeta = (path: RestMeta['path'], summary: string) => ({
+const readMeta = (
+  path: RestMeta['path'],
+  summary: string,
+  project: NonNullable<ProcedureMeta['project']> = BY_NAME,
+) => ({
+  project,
   rest: { method: 'GET', path, status: 200, tag: 'vms', summary } as const,
 });
 /** Builds a route that responds with 202 as soon as its job is enqueued. */
 const taskProcedure = (method: RestMeta['method'], path: RestMeta['path'], summary: string) =>
-  operatorProcedure.meta({ rest: { method, path, status: 202, tag: 'vms', summary } }).output(VmTaskSchema);
+  operatorProcedure
+    .meta({ project: BY_NAME, rest: { method, path, status: 202, tag: 'vms', summary } })
+    .output(VmTaskSchema);
 /** Like `taskProcedure`, for a request that can contain cloud-init user data. */
 const cloudInitProcedure = (method: RestMeta['method'], path: RestMeta['path'], summary: string) =>
   operatorProcedure
-    .meta({ rest: { method, path, status: 202, tag: 'vms', summary, bodyLimitBytes: CLOUD_INIT_BODY_MAX_BYTES } })
+    .meta({
+      project: BY_NAME,
+      rest: { method, path, status: 202, tag: 'vms', summary, bodyLimitBytes: CLOUD_INIT_BODY_MAX_BYTES },
+    })
     .output(VmTaskSchema);
 /** Builds a route that responds with 202 as soon as the VM's spec is changed. */
 const changeProcedure = (method: RestMeta['method'], path: RestMeta['path'], summary: string) =>
-  operatorProcedure.meta({ rest: { method, path, status: 202, tag: 'vms', summary } }).output(VmChangeSchema);
+  operatorProcedure
+    .meta({ project: BY_NAME, rest: { method, path, status: 202, tag: 'vms', summary } })
+    .output(VmChangeSchema);
 
 export const vmsRouter = t.router({
   list: viewerProcedure
-    .meta(readMeta('/v1/vms', 'List VMs with their current state'))
+    .meta(readMeta('/v1/vms', 'List VMs with their current state', FILTERED))
     .input(ListVmsInputSchema.strict())
     .output(ListVmsOutputSchema)
-    .query(({ ctx, input, signal }) => ctx.services.vms.list(input, signal ?? ctx.closing)),
+    .query(({ ctx, input, signal }) => ctx.services.vms.list(input, signal ?? ctx.closing, ctx.projects)),
   // These two paths are not below /v1/vms/, where they would hide VMs that are named "summary" or "watch".
   summary: viewerProcedure
-    .meta(readMeta('/v1/vm-summary', 'Get the number of VMs by state, their resource usage and their running tasks'))
+    .meta(
+      readMeta(
+        '/v1/vm-summary',
+        'Get the number of VMs by state, their resource usage and their running tasks',
+        FILTERED,
+      ),
+    )
     .output(VmSummarySchema)
-    .query(({ ctx, signal }) => ctx.services.vms.summary(signal ?? ctx.closing)),
+    .query(({ ctx, signal }) => ctx.services.vms.summary(signal ?? ctx.closing, ctx.projects)),
   watch: viewerProcedure
     .meta({
+      project: BY_NAME,
       rest: { ...readMeta('/v1/vm-watch', 'Stream all VMs, and then their changes').rest, events: VmsMessageSchema },
     })
     .input(WatchVmsInputSchema.strict().optional())
     .subscription(async function* ({ ctx, input, signal }): AsyncGenerator<TrackedEnvelope<VmsMessage>, void, unknown> {
-      const watch = (streamSignal: AbortSignal) => ctx.services.vms.watch(streamSignal, input);
+      const watch = (streamSignal: AbortSignal) =>
+        ctx.services.vms.watch(streamSignal, { ...input, projects: ctx.projects });
       let count = 0;
       for await (const message of streamUntil({ closing: ctx.closing, signal }, watch)) {
         count += 1;
@@ -119,17 +141,30 @@ export const vmsRouter = t.router({
   console: openConsole,
   tunnel: openTunnel,
   explain: viewerProcedure
-    .meta(readMeta(`${VM_PATH}/placement`, 'Explain which nodes can run a VM and why the others cannot'))
+    .meta(
+      readMeta(
+        `${VM_PATH}/placement`,
+        'Explain which nodes can run a VM and why the others cannot',
+        CLUSTER_ROLE_BY_NAME,
+      ),
+    )
     .input(VmNameInput)
     .output(ExplainVmOutputSchema)
     .query(({ ctx, input, signal }) => ctx.services.vms.explain(input.name, signal ?? ctx.closing)),
   planRebalance: viewerProcedure
-    .meta(readMeta('/v1/placement/rebalance-plan', 'Plan migrations that fix violated rules and even out memory'))
+    .meta(
+      readMeta(
+        '/v1/placement/rebalance-plan',
+        'Plan migrations that fix violated rules and even out memory',
+        'cluster-only',
+      ),
+    )
     .input(PlanRebalanceInputSchema.strict())
     .output(RebalancePlanSchema)
     .query(({ ctx, input, signal }) => ctx.services.vms.planRebalance(input, signal ?? ctx.closing)),
   simulateFailure: viewerProcedure
     .meta({
+      project: 'cluster-only',
       rest: {
         method: 'POST',
         path: '/v1/placement/simulate',
@@ -143,9 +178,13 @@ export const vmsRouter = t.router({
     .query(({ ctx, input, signal }) => ctx.services.vms.simulateFailure(input, signal ?? ctx.closing)),
 
   create: cloudInitProcedure('POST', '/v1/vms', 'Create a VM and, by default, start it')
+    .meta({ project: { ...BY_NAME, findRestricted: findRestrictedNicSetting } })
     .input(CreateVmInputSchema.strict())
-    .mutation(({ ctx, input, signal }) => ctx.services.vms.create(input, toMutationContext(ctx, signal))),
+    .mutation(async ({ ctx, input, signal }) =>
+      ctx.services.vms.create(await withAntiSpoofing(input, ctx), toMutationContext(ctx, signal)),
+    ),
   clone: taskProcedure('POST', `${VM_PATH}/clone`, 'Clone a stopped VM')
+    .meta({ project: { names: ['name', 'as'] } })
     .input(CloneVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.clone(input, toMutationContext(ctx, signal))),
   ...importProcedures,
@@ -161,8 +200,11 @@ export const vmsRouter = t.router({
     VM_PATH,
     "Update a VM's configuration (changes to a running VM take effect at its next start)",
   )
+    .meta({ project: { ...BY_NAME, findRestricted: findRestrictedNicSetting } })
     .input(EditVmInputSchema.strict())
-    .mutation(({ ctx, input, signal }) => ctx.services.vms.edit(input, toMutationContext(ctx, signal))),
+    .mutation(async ({ ctx, input, signal }) =>
+      ctx.services.vms.edit(await withAntiSpoofing(input, ctx), toMutationContext(ctx, signal)),
+    ),
   setCloudInit: cloudInitProcedure(
     'PATCH',
     `${VM_PATH}/cloud-init`,

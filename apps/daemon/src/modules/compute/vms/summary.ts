@@ -3,9 +3,10 @@ import type { Pool } from '@quorate/core/api/pools';
 import type { VmSummary } from '@quorate/core/api/vm-summary';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
+import { ALL_PROJECTS } from '../../../platform/rpc/project-scope';
 import { getOpenChange } from './change-state';
 import type { VmsDeps } from './deps';
-import { getSilence, getUsage, getVmState, readCaches, USAGE_WAIT_MS } from './queries';
+import { filterByProject, getSilence, getUsage, getVmState, readCaches, USAGE_WAIT_MS } from './queries';
 import type { VmResource } from './store';
 import { getPendingJob, isJobActive } from './tasks';
 
@@ -16,29 +17,30 @@ const MAX_LISTED_TASKS = 100;
 const JOB_READS_PER_BATCH = 50;
 const POWER_KINDS = { running: 'vm.start', stopped: 'vm.stop' } as const;
 
-/** Creates the API method that returns the summary. */
+/** Creates the API method that returns the summary. A caller with only project roles gets no cluster totals. */
 export const createVmSummary = (deps: VmsDeps) => {
   const getStorage = createStorageCache(deps);
-  return async (signal: AbortSignal): Promise<VmSummary> => {
-    const cache = await readCaches(deps, signal);
+  return async (signal: AbortSignal, projects = ALL_PROJECTS): Promise<VmSummary> => {
+    const vms = filterByProject((await readCaches(deps, signal)).all(), projects);
     const nodes = deps.nodeRecords.cache.all().flatMap(({ value }) => (value.isAlive ? [value] : []));
     const nodeNames = nodes.map(({ name }) => name);
     const [storage, tasks] = await Promise.all([
-      getStorage(),
-      findRunningTasks(deps, cache.all(), signal),
+      projects.isRestricted ? { used: null, total: null } : getStorage(),
+      findRunningTasks(deps, vms, signal),
       deps.usage.update(nodeNames, { waitMs: USAGE_WAIT_MS }),
     ]);
+    const capacities = projects.isRestricted ? [] : nodes.map(({ facts }) => facts);
     const summary: VmSummary = {
-      total: cache.all().length,
+      total: vms.length,
       byState: {},
       stale: 0,
-      cpus: { allocated: 0, used: 0, total: sum(nodes.map(({ facts }) => facts.cpus)) },
-      memoryBytes: { allocated: 0, used: 0, total: sum(nodes.map(({ facts }) => facts.memoryBytes)) },
+      cpus: { allocated: 0, used: 0, total: sum(capacities.map(({ cpus }) => cpus)) },
+      memoryBytes: { allocated: 0, used: 0, total: sum(capacities.map(({ memoryBytes }) => memoryBytes)) },
       storageBytes: { allocated: 0, ...storage },
       taskCount: tasks.length,
       tasks: tasks.slice(0, MAX_LISTED_TASKS),
     };
-    for (const vm of cache.all()) {
+    for (const vm of vms) {
       const { spec, node, wanted } = vm.value;
       const state = getVmState(deps, vm);
       summary.byState[state] = (summary.byState[state] ?? 0) + 1;

@@ -1,10 +1,15 @@
 /** Streams all VMs, and then their changes, from this replica's cache. */
 import type { VmsMessage } from '@quorate/core/api/vms';
 import { createAlarm } from '@quorate/kit/alarm';
+import { ALL_PROJECTS, type ProjectFilter } from '../../../platform/rpc/project-scope';
 import type { VmsDeps } from './deps';
-import { readCaches, toVm, USAGE_WAIT_MS } from './queries';
+import { filterByProject, readCaches, toVm, USAGE_WAIT_MS } from './queries';
 
-export type WatchOptions = { readonly changesOnly?: boolean | undefined; readonly name?: string | undefined };
+export type WatchOptions = {
+  readonly changesOnly?: boolean | undefined;
+  readonly name?: string | undefined;
+  readonly projects?: ProjectFilter;
+};
 
 const VMS_PER_MESSAGE = 200;
 /** Changes within this time are combined into one message. */
@@ -25,17 +30,19 @@ const QUORUM_CHECK_INTERVAL_MS = 10_000;
 export async function* watchVms(
   deps: VmsDeps,
   signal: AbortSignal,
-  { changesOnly = false, name: onlyName }: WatchOptions = {},
+  { changesOnly = false, name: onlyName, projects = ALL_PROJECTS }: WatchOptions = {},
 ): AsyncGenerator<VmsMessage, void, void> {
   const { clock } = deps;
   const cache = await readCaches(deps, signal);
-  const initial = selectVms(cache, onlyName).filter(({ value }) => !changesOnly || value.task?.isDone === false);
+  const initial = filterByProject(selectVms(cache, onlyName), projects).filter(
+    ({ value }) => !changesOnly || value.task?.isDone === false,
+  );
   const changed = new Set(initial.map(({ name }) => name));
   /** The job IDs of the VMs that the client knows as busy, by VM name. */
   const busy = new Map<string, string>();
   const alarm = createAlarm(signal, clock);
   const markChanged = ({ name }: { readonly name: string }): void => {
-    if (onlyName !== undefined && name !== onlyName) return;
+    if ((onlyName !== undefined && name !== onlyName) || !projects.includesName(name)) return;
     changed.add(name);
     alarm.ring();
   };

@@ -18,6 +18,7 @@ import type { ByteRange, TransferDirection, TransferTickets } from '@quorate/kit
 import type { ServiceContext } from '../../../platform/context';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import type { BlobStore } from './blob-store';
+import { createContentCheck } from './content-check';
 import {
   type ContentRange,
   countBytesOn,
@@ -43,6 +44,8 @@ export type FilesDeps = Pick<ServiceContext, 'clock' | 'config'> & {
 };
 /** The parameters of a content URL. The ticket authorizes the transfer. */
 type ContentAccess = { readonly name: string; readonly sha256: string; readonly ticket: string };
+/** `needsContent` requires the whole content in one request, even if the cluster already has that content. */
+type UploadRequest = FileContent & { readonly needsContent?: boolean };
 type UploadBody = { readonly offset: number; readonly content: AsyncIterator<Uint8Array> };
 
 /** The maximum number of files. The limit exists because all records are read and listed in one request. */
@@ -81,7 +84,7 @@ export const createFiles = (deps: FilesDeps) => {
      * Reserves the name and the quota for a file, or resumes an upload of the same content under that name.
      * @throws AppError `CONFLICT`, `PAYLOAD_TOO_LARGE`, `QUOTA_EXCEEDED` or `DISK_FULL`.
      */
-    upload: (requested: FileContent, mutation: AuditedMutationContext): Promise<FileUpload> =>
+    upload: (requested: UploadRequest, mutation: AuditedMutationContext): Promise<FileUpload> =>
       beginUpload(deps, requested, mutation),
     /**
      * Receives content, starting at the body's offset.
@@ -248,7 +251,7 @@ const authorizeTransfer = (
 
 const beginUpload = async (
   deps: FilesDeps,
-  requested: FileContent,
+  requested: UploadRequest,
   { actor, audit, signal }: Omit<AuditedMutationContext, 'idempotency'>,
 ): Promise<FileUpload> => {
   const { store, peers, clock } = deps;
@@ -259,7 +262,8 @@ const beginUpload = async (
     const replicas = await peers.queryAll(signal);
     const file = snapshot.files.find((candidate) => candidate.name === name);
     if (file?.sha256 === sha256 && file.sizeBytes === sizeBytes) {
-      const offset = Math.min(sizeBytes, Math.max(0, ...replicas.map((candidate) => countBytesOn(candidate, file))));
+      const storedBytes = Math.max(0, ...replicas.map((candidate) => countBytesOn(candidate, file)));
+      const offset = file.record.needsContent ? 0 : Math.min(sizeBytes, storedBytes);
       return { file: describeFile(file, replicas), content: createContentUrl(deps, 'upload', file), offset };
     }
     if (file !== undefined || snapshot.unreadable.has(name))
@@ -277,12 +281,13 @@ const beginUpload = async (
       phase: 'uploading',
       atMs: Math.round(clock.now()),
       by: actor.name,
+      ...(requested.needsContent && { needsContent: true as const }),
     } as const;
     await store.create({ name, record, snapshot }, { signal });
   }
 };
 
-const requireLimits = ({ config }: FilesDeps, requested: FileContent, { files }: FilesSnapshot): void => {
+const requireLimits = ({ config }: FilesDeps, requested: UploadRequest, { files }: FilesSnapshot): void => {
   const { max_bytes: maxBytes, quota_bytes: quotaBytes } = config.files;
   const { name, sha256, sizeBytes } = requested;
   if (sizeBytes > maxBytes)
@@ -293,7 +298,7 @@ const requireLimits = ({ config }: FilesDeps, requested: FileContent, { files }:
   const sameChecksum = files.find((candidate) => candidate.sha256 === sha256 && candidate.sizeBytes !== sizeBytes);
   if (sameChecksum !== undefined)
     throw new AppError('CONFLICT', {
-      message: `file ${sameChecksum.name} has the same SHA-256 checksum but a different size`,
+      message: `${requested.needsContent ? 'another file' : `file ${sameChecksum.name}`} has the same SHA-256 checksum but a different size`,
       hint: 'Check the size and checksum of the file that you are uploading.',
     });
   if (files.length >= FILES_MAX)
@@ -326,7 +331,7 @@ const requireDiskSpace = (requested: FileContent, replicas: readonly ReplicaHold
 
 const receive = async (
   deps: FilesDeps,
-  { file, offset, content }: UploadBody & { readonly file: FileRecord },
+  { file, offset, content: body }: UploadBody & { readonly file: FileRecord },
   signal: AbortSignal,
 ): Promise<StoredFile> => {
   const { store, blobs, peers, clock } = deps;
@@ -334,6 +339,8 @@ const receive = async (
     throw new AppError('INVALID_INPUT', {
       message: `the upload offset is ${offset}, but ${file.name} is only ${file.sizeBytes} bytes long`,
     });
+  const check = file.record.needsContent ? createContentCheck(file, body) : null;
+  const content = check?.content ?? body;
   const source = async function* (from: number, sourceSignal: AbortSignal): AsyncGenerator<Uint8Array> {
     // Behind a load balancer, the start of the upload may have gone to another replica.
     if (from < offset) {
@@ -350,10 +357,13 @@ const receive = async (
     )
       yield next.value;
   };
-  const isComplete = await blobs.fill(file, { keepBytes: offset, source }, signal).finally(() => {
-    void content.return?.().catch(() => undefined);
-    deps.wake();
-  });
+  const isComplete = await blobs
+    .fill(file, { keepBytes: offset, source }, signal)
+    .then(async (isStored) => isStored && (await check?.finish(signal)) !== false)
+    .finally(() => {
+      void body.return?.().catch(() => undefined);
+      deps.wake();
+    });
   // Update the record even if the file is already stored. The write tells replicas without a copy that one is available
   // now.
   for (let isAnnounced = !isComplete; !isAnnounced; ) {

@@ -8,7 +8,8 @@ import {
   NamedFileSchema,
   UploadFileInputSchema,
 } from '@quorate/core/api/files';
-import { t } from '../../../platform/rpc/init';
+import { PROJECT_PATTERN } from '@quorate/core/resources/names';
+import { type ProjectRule, t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
 import type { Files } from './files';
 
@@ -19,6 +20,19 @@ declare module '../../../platform/rpc/services' {
 }
 
 const rest = { status: 200, tag: 'files', path: '/v1/files/{name}' } as const;
+
+const IMAGE_FILE_NAME = new RegExp(`^[^@]+(@${PROJECT_PATTERN})?\\.image$`);
+const isClusterFile = (name: unknown): boolean => typeof name !== 'string' || !IMAGE_FILE_NAME.test(name);
+
+/** Files belong to the cluster, except for the upload of an image (`IMAGE.image`), which is in the image's project. */
+const IMAGE_UPLOAD: ProjectRule = {
+  role: 'developer',
+  names: ['name'],
+  kind: 'images',
+  suffix: '.image',
+  isShared: isClusterFile,
+  findRestricted: ({ input }) => (isClusterFile(input.name) ? 'access to a cluster file' : null),
+};
 
 export const filesRouter = t.router({
   list: viewerProcedure
@@ -34,13 +48,20 @@ export const filesRouter = t.router({
     .query(({ ctx, signal }) => ctx.services.files.list(signal ?? ctx.closing)),
 
   get: viewerProcedure
-    .meta({ rest: { ...rest, method: 'GET', summary: "Get a file's details and a temporary download URL" } })
+    .meta({
+      project: IMAGE_UPLOAD,
+      rest: { ...rest, method: 'GET', summary: "Get a file's details and a temporary download URL" },
+    })
     .input(NamedFileSchema.strict())
     .output(GetFileOutputSchema)
-    .query(({ ctx, input, signal }) => ctx.services.files.get(input.name, signal ?? ctx.closing)),
+    .query(async ({ ctx, input, signal }) => {
+      const found = await ctx.services.files.get(input.name, signal ?? ctx.closing);
+      return ctx.projects.isRestricted ? { file: found.file, content: '' } : found;
+    }),
 
   upload: operatorProcedure
     .meta({
+      project: IMAGE_UPLOAD,
       rest: {
         ...rest,
         method: 'POST',
@@ -52,10 +73,17 @@ export const filesRouter = t.router({
     })
     .input(UploadFileInputSchema.strict())
     .output(FileUploadSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.files.upload(input, toMutationContext(ctx, signal))),
+    .mutation(async ({ ctx, input, signal }) => {
+      const mutation = toMutationContext(ctx, signal);
+      if (!ctx.projects.isRestricted) return ctx.services.files.upload(input, mutation);
+      return ctx.services.files.upload({ ...input, needsContent: true }, mutation);
+    }),
 
   delete: operatorProcedure
-    .meta({ rest: { ...rest, method: 'DELETE', summary: 'Delete a file from all replicas, or cancel its upload' } })
+    .meta({
+      project: IMAGE_UPLOAD,
+      rest: { ...rest, method: 'DELETE', summary: 'Delete a file from all replicas, or cancel its upload' },
+    })
     .input(DeleteFileInputSchema.strict())
     .output(NamedFileSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.files.remove(input, toMutationContext(ctx, signal))),

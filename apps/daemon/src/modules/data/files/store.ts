@@ -22,6 +22,11 @@ const StoredRecordSchema = z.object({
   phase: FilePhaseSchema,
   atMs: z.number(),
   by: z.string(),
+  /**
+   * Set until the uploader has sent the whole content. Files with the same checksum share their content, so a developer
+   * could otherwise obtain another project's image by knowing its checksum.
+   */
+  needsContent: z.literal(true).optional(),
 });
 type StoredRecord = z.infer<typeof StoredRecordSchema>;
 export const fileCodec = createCodec(StoredRecordSchema);
@@ -105,7 +110,10 @@ export const createFilesStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGran
       (
         await commit(
           { etcd },
-          { compares: [unchanged(name, modRevision)], then: [put(name, { ...record, phase })] },
+          {
+            compares: [unchanged(name, modRevision)],
+            then: [put(name, { ...record, phase, needsContent: undefined })],
+          },
           write,
         )
       ).ok,

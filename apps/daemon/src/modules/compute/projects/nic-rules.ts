@@ -1,0 +1,85 @@
+/**
+ * Keeps a developer's VM from impersonating other devices on a bridge network, which projects share with each other and
+ * with the hosts. A developer can keep the settings that an operator gave a NIC.
+ */
+import { type NicRequest, NicRequestSchema, type Vm } from '@quorate/core/api/vms';
+import { ipv4ToNumber } from '@quorate/core/compute/network';
+import { MAX_NICS } from '@quorate/core/compute/vm';
+import { toFullName } from '@quorate/core/resources/names';
+import type { ProjectCall } from '../../../platform/rpc/init';
+import { findOrNull } from './route-rules';
+
+type Nic = { readonly [Field in 'network' | 'mac' | 'address' | 'antiSpoofing']?: NicRequest[Field] | undefined } & {
+  readonly slot?: unknown;
+};
+type NicInput = {
+  readonly nics?: readonly Nic[] | undefined;
+  readonly addNic?: Nic | undefined;
+  readonly setNic?: Nic | undefined;
+};
+
+/** Accepts every NIC that the routes accept, so a NIC that fails here is rejected by the route's own schema. */
+const NicSchema = NicRequestSchema.pick({ network: true, mac: true, address: true, antiSpoofing: true })
+  .partial()
+  .loose();
+
+const readCurrentNics = async ({ input, services, signal }: ProjectCall): Promise<Vm['nics']> =>
+  typeof input.name === 'string' ? ((await findOrNull(services.vms.get(input.name, signal)))?.nics ?? []) : [];
+
+const getNetworkName = (nic: Nic, current: Vm['nics']): string =>
+  nic.network ?? current.find(({ slot }) => slot === nic.slot)?.network ?? '';
+
+/** Returns true if the VM already has a NIC without anti-spoofing in the same bridge network. */
+const isExempt = (nic: Nic, current: Vm['nics']): boolean =>
+  current.some(
+    ({ network, antiSpoofing, dnsName }) =>
+      // Only NICs in overlay networks have a DNS name.
+      dnsName === undefined && !antiSpoofing && [network, `${network}.default`].includes(getNetworkName(nic, current)),
+  );
+
+/** Other devices own the addresses of a bridge network that are outside its range. */
+const isOutsideRange = async (nic: Nic, current: Vm['nics'], call: ProjectCall): Promise<boolean> => {
+  if (nic.address === undefined) return false;
+  const name = getNetworkName(nic, current);
+  const { networks } = await call.services.networks.list(call.signal);
+  const find = (fullName: string) => networks.find((entry) => entry.name === fullName);
+  // The network of an existing NIC is already a full name.
+  const network = (nic.network === undefined ? undefined : find(toFullName(name, call.projects.current))) ?? find(name);
+  if (network?.type !== 'bridge' || network.range === null) return false;
+  if (current.some((entry) => entry.network === network.name && entry.address === nic.address)) return false;
+  const address = ipv4ToNumber(nic.address);
+  return address < ipv4ToNumber(network.range.first) || address > ipv4ToNumber(network.range.last);
+};
+
+/** Implements `findRestricted` for the routes that accept NICs. */
+export const findRestrictedNicSetting = async (call: ProjectCall): Promise<string | null> => {
+  const { nics, addNic, setNic } = call.input;
+  const requested = [nics, addNic, setNic].flat().flatMap((nic): Nic[] => [NicSchema.safeParse(nic).data ?? []].flat());
+  if (requested.length === 0) return null;
+  const current = await readCurrentNics(call);
+  // The schemas reject a longer list, and each NIC can cost a request to the nodes.
+  for (const nic of requested.slice(0, MAX_NICS + 2)) {
+    // This also applies to overlay networks, because a NIC keeps its MAC address when it changes to a bridge.
+    if (nic.mac !== undefined && !current.some(({ mac }) => mac === nic.mac)) return 'choosing a MAC address';
+    if (nic.antiSpoofing === false && !isExempt(nic, current)) return 'turning off anti-spoofing';
+    if (await isOutsideRange(nic, current, call)) return 'an address outside the range of a bridge network';
+  }
+  return null;
+};
+
+/** Turns on anti-spoofing, which is off by default on a bridge, for the NICs in a developer's request. */
+export const withAntiSpoofing = async <Input extends NicInput>(
+  input: Input,
+  ctx: Pick<ProjectCall, 'services' | 'projects'> & { readonly closing: AbortSignal },
+): Promise<Input> => {
+  const { nics, addNic, setNic } = input;
+  if (!ctx.projects.isRestricted || (nics ?? addNic ?? setNic) === undefined) return input;
+  const current = await readCurrentNics({ ...ctx, input, signal: ctx.closing });
+  const protect = (nic: Nic): Nic => (isExempt(nic, current) ? nic : { ...nic, antiSpoofing: true });
+  return {
+    ...input,
+    ...(nics && { nics: nics.map(protect) }),
+    ...(addNic && { addNic: protect(addNic) }),
+    ...(setNic && { setNic: protect(setNic) }),
+  };
+};

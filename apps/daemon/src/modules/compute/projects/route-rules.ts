@@ -1,0 +1,86 @@
+/**
+ * The project rules that the compute routes declare in `meta.project`. The functions in a rule receive input that has not
+ * been validated. See `platform/rpc/DESIGN.md`.
+ */
+import { imageFileName } from '@quorate/core/api/images';
+import { VmBackupIdSchema } from '@quorate/core/api/vm-backups';
+import { isAppError } from '@quorate/core/errors/app-error';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { getLocalName, getProjectOf, toFullName } from '@quorate/core/resources/names';
+import type { ProjectCall, ProjectRule } from '../../../platform/rpc/init';
+
+/** The rule of a route that names no resource. The route must filter its response with `ctx.projects`. */
+export const FILTERED: ProjectRule = {};
+/** The rule of a route whose field `name` is a VM, a security group, a load balancer or a backup policy. */
+export const BY_NAME: ProjectRule = { names: ['name'] };
+/** The rule of a route whose field `vm` is a VM. */
+export const BY_VM: ProjectRule = { names: ['vm'] };
+/** Resolves the field `name` in the request's project, for a route that requires its cluster role. */
+export const CLUSTER_ROLE_BY_NAME: ProjectRule = { names: ['name'], role: 'cluster-only' };
+
+/** The rule of a route whose field `id` is a VM backup. */
+export const BY_BACKUP_ID: ProjectRule = {
+  findOwner: async ({ input, services, signal }) => {
+    const id = VmBackupIdSchema.safeParse(input.id);
+    const vm = id.success ? await services.vmBackups.findVmName(id.data, signal) : null;
+    return vm === null ? null : getProjectOf(vm);
+  },
+};
+
+/** Resolves to null instead of rejecting with `NOT_FOUND`. */
+export const findOrNull = <T>(read: Promise<T>): Promise<T | null> =>
+  read.catch((error: unknown) => (isAppError(error, 'NOT_FOUND') ? null : Promise.reject(error)));
+
+const isPublicImage = async ({ input, services, projects, signal }: ProjectCall): Promise<boolean> =>
+  projects.current === DEFAULT_PROJECT &&
+  (await services.images.list(signal)).images.some(({ name, isPublic }) => isPublic && name === input.name);
+
+/** The rule of a route that changes an image. Public images are in the default project, but all projects use them. */
+export const BY_PRIVATE_IMAGE: ProjectRule = {
+  names: ['name'],
+  kind: 'images',
+  findRestricted: async (call) => ((await isPublicImage(call)) ? 'changing a public image' : null),
+};
+
+/** Returns true if `file` is the upload of an image. A client may have used the image's local name for the file. */
+export const isUploadOf = (image: string, file: unknown): boolean => {
+  const localName = getLocalName(image, 'images');
+  return file === imageFileName(localName) || file === imageFileName(`${localName}@${getProjectOf(image, 'images')}`);
+};
+
+/** The rule of `images.add`. A URL would let the caller send requests from a host's own address. */
+export const NEW_IMAGE: ProjectRule = {
+  names: ['name', 'vm'],
+  kind: 'images',
+  findRestricted: async (call) => {
+    const { name, url, file, isPublic } = call.input;
+    if (url !== undefined) return 'importing an image from a URL instead of uploading it';
+    if (file !== undefined && typeof name === 'string' && !isUploadOf(name, file)) return 'importing a cluster file';
+    return isPublic || (await isPublicImage(call)) ? 'creating a public image' : null;
+  },
+};
+
+const findNetwork = (name: unknown, { services, signal }: ProjectCall) =>
+  typeof name === 'string' ? findOrNull(services.resources.network.get(name, signal)) : null;
+
+/** The rule of a route for an existing network. The name of a bridge network has no project. */
+export const BY_NETWORK: ProjectRule = {
+  names: ['name'],
+  isShared: async (name, call) =>
+    !call.projects.isRestricted &&
+    call.projects.current !== DEFAULT_PROJECT &&
+    (await findNetwork(name, call))?.spec.type === 'bridge' &&
+    (await findNetwork(toFullName(name, call.projects.current), call)) === null,
+  findRestricted: async (call) =>
+    (await findNetwork(call.input.name, call))?.spec.type === 'bridge' ? 'managing a bridge network' : null,
+};
+
+/** The rule of `networks.create`. Nodes forward the guests' DNS queries to the servers in `dns`. */
+export const NEW_NETWORK: ProjectRule = {
+  names: ['name'],
+  isShared: (_name, { input }) => input.type === 'bridge',
+  findRestricted: ({ input: { type, dns } }) => {
+    if (type === 'bridge') return 'creating a bridge network';
+    return Array.isArray(dns) && dns.length > 0 ? 'choosing DNS servers' : null;
+  },
+};
