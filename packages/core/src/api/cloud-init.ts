@@ -1,7 +1,7 @@
 /** API schemas for the cloud-init settings of a VM and for the SSH keys that users save. */
 import { z } from 'zod';
 import { findKeyProblem } from '../compute/authorized-keys';
-import { ComputeNameSchema } from '../compute/vm';
+import { ComputeNameSchema, FullNameSchema } from '../compute/vm';
 
 /** The limits keep all settings of a VM within one job payload. */
 export const MAX_USER_DATA_BYTES = 128 * 1024;
@@ -63,7 +63,7 @@ export type CloudInit = z.output<typeof CloudInitSchema>;
 
 /** A change of a VM's cloud-init settings. A field that is absent keeps its value. */
 export const SetCloudInitInputSchema = CloudInitSchema.extend({
-  name: ComputeNameSchema,
+  name: FullNameSchema,
   user: CloudInitSchema.shape.user.describe("Name of the guest user. Default: the VM's current user."),
   sshKeys: SshKeysSchema.optional().meta({
     secret: true,

@@ -77,7 +77,9 @@ const createDecoder = (name: string, type: unknown): Decode => {
   }
 };
 
-const getSchemaType = (schema: unknown): unknown =>
-  typeof schema === 'object' && schema !== null && 'type' in schema ? schema.type : undefined;
+const getSchemaType = (schema: z.core.JSONSchema.JSONSchema | boolean): unknown => {
+  if (typeof schema === 'boolean') return undefined;
+  return schema.anyOf?.every(({ type }) => type === 'string') ? 'string' : schema.type;
+};
 
 const sanitizeName = (name: string): string => name.slice(0, 64).replaceAll(/[^\w.-]/g, '?');
