@@ -96,12 +96,20 @@ const authenticatedProcedure = t.procedure
     });
     const guard = type === 'subscription' ? createStreamGuard({ ...ctx, ...services.authenticate }) : null;
     const result = await options.next({
-      ctx: { services, actor, projects, sentInput: await getRawInput(), closing: guard?.closing ?? ctx.closing },
-      getRawInput: async () => input,
+      ctx: {
+        services,
+        actor,
+        projects,
+        resolvedInput: input,
+        sentInput: await getRawInput(),
+        closing: guard?.closing ?? ctx.closing,
+      },
     });
     if (!result.ok) throw withStatus(result.error);
     return guard === null ? result : { ...result, data: guard.watch(result.data) };
   })
+  // The input schemas and the audit entry get the input with full names.
+  .use(({ ctx, next }) => next({ getRawInput: async () => ctx.resolvedInput }))
   .use(mutationMiddleware);
 
 /** The base for procedures that need no authentication, such as sign-in and setup. */

@@ -102,7 +102,9 @@ const resolveNames = async (
     if (!ProjectNameSchema.safeParse(project).success)
       throw new AppError('INVALID_INPUT', { message: `${field}: the name does not end with a valid project name` });
     requireRole(project);
-    if (owner !== null && project !== owner)
+    // A cluster operator can restore a backup under a full name in another project.
+    const mayDiffer = knownOwner !== null && !call.projects.isRestricted;
+    if (owner !== null && project !== owner && !mayDiffer)
       throw new AppError('INVALID_INPUT', {
         message: `${field} must be in project ${owner}, because one request cannot span two projects`,
       });
@@ -130,5 +132,5 @@ const findVisibleOwner = async (actor: Actor, rule: ProjectRule, call: ProjectCa
   const owner = await rule.findOwner(call);
   if (!call.projects.isRestricted) return owner;
   if (owner !== null && canViewProject(actor, owner)) return owner;
-  throw new AppError('NOT_FOUND', { message: 'nothing with this ID exists in your projects' });
+  throw new AppError('NOT_FOUND', { message: 'the resource does not exist, or you have no role in its project' });
 };

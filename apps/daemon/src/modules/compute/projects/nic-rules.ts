@@ -5,6 +5,7 @@
 import { type NicRequest, NicRequestSchema, type Vm } from '@quorate/core/api/vms';
 import { ipv4ToNumber } from '@quorate/core/compute/network';
 import { MAX_NICS } from '@quorate/core/compute/vm';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { toFullName } from '@quorate/core/resources/names';
 import type { ProjectCall } from '../../../platform/rpc/init';
 import { findOrNull } from './route-rules';
@@ -26,25 +27,24 @@ const NicSchema = NicRequestSchema.pick({ network: true, mac: true, address: tru
 const readCurrentNics = async ({ input, services, signal }: ProjectCall): Promise<Vm['nics']> =>
   typeof input.name === 'string' ? ((await findOrNull(services.vms.get(input.name, signal)))?.nics ?? []) : [];
 
-const getNetworkName = (nic: Nic, current: Vm['nics']): string =>
-  nic.network ?? current.find(({ slot }) => slot === nic.slot)?.network ?? '';
+/** Returns the name that the NIC's network has if it is a bridge network. Bridges take precedence over overlays. */
+const getBridgeName = (nic: Nic, current: Vm['nics']): string =>
+  toFullName(nic.network ?? current.find(({ slot }) => slot === nic.slot)?.network ?? '', DEFAULT_PROJECT);
 
 /** Returns true if the VM already has a NIC without anti-spoofing in the same bridge network. */
 const isExempt = (nic: Nic, current: Vm['nics']): boolean =>
   current.some(
     ({ network, antiSpoofing, dnsName }) =>
       // Only NICs in overlay networks have a DNS name.
-      dnsName === undefined && !antiSpoofing && [network, `${network}.default`].includes(getNetworkName(nic, current)),
+      dnsName === undefined && !antiSpoofing && network === getBridgeName(nic, current),
   );
 
 /** Other devices own the addresses of a bridge network that are outside its range. */
 const isOutsideRange = async (nic: Nic, current: Vm['nics'], call: ProjectCall): Promise<boolean> => {
   if (nic.address === undefined) return false;
-  const name = getNetworkName(nic, current);
+  const name = getBridgeName(nic, current);
   const { networks } = await call.services.networks.list(call.signal);
-  const find = (fullName: string) => networks.find((entry) => entry.name === fullName);
-  // The network of an existing NIC is already a full name.
-  const network = (nic.network === undefined ? undefined : find(toFullName(name, call.projects.current))) ?? find(name);
+  const network = networks.find((entry) => entry.name === name);
   if (network?.type !== 'bridge' || network.range === null) return false;
   if (current.some((entry) => entry.network === network.name && entry.address === nic.address)) return false;
   const address = ipv4ToNumber(nic.address);

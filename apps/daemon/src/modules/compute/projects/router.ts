@@ -1,5 +1,6 @@
 // The tRPC and REST routes for projects.
 
+import { canViewProject } from '@quorate/core/access/project-access';
 import {
   CreateProjectInputSchema,
   ListProjectsOutputSchema,
@@ -10,6 +11,7 @@ import {
 import { filterBySelector, SelectorInputSchema } from '@quorate/core/api/resources';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
+import { FILTERED } from './route-rules';
 import type { ProjectsService } from './service';
 
 declare module '../../../platform/rpc/services' {
@@ -23,34 +25,39 @@ const PROJECT = { ...PROJECTS, path: '/v1/projects/{name}' } as const;
 
 export const projectsRouter = t.router({
   list: viewerProcedure
-    .meta({ rest: { ...PROJECTS, summary: 'List projects with their limits and usage' } })
+    .meta({ project: FILTERED, rest: { ...PROJECTS, summary: 'List projects with their limits and usage' } })
     .input(SelectorInputSchema)
     .output(ListProjectsOutputSchema)
     .query(async ({ ctx, input, signal }) => {
       const projects = await ctx.services.projects.list(signal ?? ctx.closing);
-      return { projects: filterBySelector(projects, input?.selector) };
+      // The header does not apply, because clients use this list to switch projects.
+      const visible = projects.filter(({ name }) => canViewProject(ctx.actor, name));
+      return { projects: filterBySelector(visible, input?.selector) };
     }),
 
   get: viewerProcedure
-    .meta({ rest: { ...PROJECT, summary: 'Get the limits and the usage of a project' } })
+    .meta({
+      project: { findOwner: async ({ input }) => NamedProjectSchema.safeParse(input).data?.name ?? null },
+      rest: { ...PROJECT, summary: 'Get the limits and the usage of a project' },
+    })
     .input(NamedProjectSchema.strict())
     .output(ProjectSchema)
     .query(({ ctx, input, signal }) => ctx.services.projects.get(input.name, signal ?? ctx.closing)),
 
   create: adminProcedure
-    .meta({ rest: { ...PROJECTS, method: 'POST', status: 201, summary: 'Create a project' } })
+    .meta({ project: 'cluster-only', rest: { ...PROJECTS, method: 'POST', status: 201, summary: 'Create a project' } })
     .input(CreateProjectInputSchema.strict())
     .output(ProjectSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.projects.create(input, toMutationContext(ctx, signal))),
 
   update: adminProcedure
-    .meta({ rest: { ...PROJECT, method: 'PUT', summary: 'Replace the limits of a project' } })
+    .meta({ project: 'cluster-only', rest: { ...PROJECT, method: 'PUT', summary: 'Replace the limits of a project' } })
     .input(UpdateProjectInputSchema.strict())
     .output(ProjectSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.projects.update(input, toMutationContext(ctx, signal))),
 
   delete: adminProcedure
-    .meta({ rest: { ...PROJECT, method: 'DELETE', summary: 'Delete an empty project' } })
+    .meta({ project: 'cluster-only', rest: { ...PROJECT, method: 'DELETE', summary: 'Delete an empty project' } })
     .input(NamedProjectSchema.strict())
     .output(NamedProjectSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.projects.remove(input.name, toMutationContext(ctx, signal))),

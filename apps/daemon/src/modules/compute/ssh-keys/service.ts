@@ -41,7 +41,8 @@ export const createSshKeysService = ({
     if (kind !== 'api-token' || roleAllows(role, 'operator')) return;
     const token = (await tokens.get(id ?? '', signal))?.value;
     const isPersonal = token?.inheritsProjectRoles === true && !token.parentId;
-    if (isPersonal && token.ownerId !== null && (await users.get(token.ownerId, signal))?.value.role === role) return;
+    if (isPersonal && token.ownerId !== null && (await users.get(token.ownerId, signal))?.user.value.role === role)
+      return;
     throw new AppError('FORBIDDEN', {
       message: `the API token ${name} cannot change its owner's SSH keys, because it does not have all of the owner's roles`,
       hint: 'Change the keys in the dashboard, or pass the key when you create a VM.',

@@ -1,0 +1,52 @@
+// Checks the project rules that the routes declare. `main/project-access.int.test.ts` tests them on a real replica.
+
+import { describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { computeRoutes } from '../modules/compute/routes';
+import { t } from '../platform/rpc/init';
+import { listProcedures, type ProcedureDeclaration } from '../platform/rpc/introspect';
+import { operatorProcedure } from '../platform/rpc/procedures';
+import { getRequiredProjectRole } from '../platform/rpc/project-access';
+import { getInputSchema, isNeutralField, listTextFields, REFERENCE_FIELDS } from './testing/input-fields';
+
+const findProblems = (declaration: ProcedureDeclaration): string[] => {
+  const { procedure, meta, type } = declaration;
+  const rule = meta.project;
+  if (rule === undefined) return [`${procedure} does not declare meta.project`];
+  const role = getRequiredProjectRole(meta);
+  if (rule === 'cluster-only' || role === null) return [];
+  const fields = listTextFields(getInputSchema(declaration));
+  const ownerField = procedure.startsWith('projects.') ? 'name' : 'id';
+  const subjects = [...(rule.names ?? []), ...(rule.findOwner ? [ownerField] : [])];
+  const isReference = (name = '') => subjects.length > 0 && REFERENCE_FIELDS.includes(name);
+  const problems = fields
+    .filter(
+      (path) => !subjects.includes(path.join('.')) && !isReference(path.at(-1)) && !isNeutralField(procedure, path),
+    )
+    .map((path) => `${procedure} has no project check for ${path.join('.')}`);
+  for (const subject of subjects)
+    if (!fields.some((path) => path.join('.') === subject)) problems.push(`${procedure} has no field ${subject}`);
+  if (type === 'mutation' && (role !== 'developer' || (subjects.length === 0 && !procedure.startsWith('sshKeys.'))))
+    problems.push(`${procedure} must require the developer role for a named resource`);
+  return problems;
+};
+
+describe('project rules', () => {
+  it('cover every compute route and every text field that members can send (see "Add a route" in CONTRIBUTING.md)', () => {
+    const procedures = listProcedures(t.router(computeRoutes));
+    expect(procedures.length).toBeGreaterThan(100);
+    expect(procedures.flatMap(findProblems)).toEqual([]);
+  });
+
+  it('are reported as incomplete for a route without a rule and for an unchecked field', () => {
+    const base = operatorProcedure.input(z.object({ name: z.string(), disks: z.array(z.object({ vm: z.string() })) }));
+    const router = t.router({
+      undeclared: base.mutation(() => null),
+      partial: base.meta({ project: { names: ['name'] } }).mutation(() => null),
+    });
+    expect(listProcedures(router).flatMap(findProblems)).toEqual([
+      'undeclared does not declare meta.project',
+      'partial has no project check for disks.vm',
+    ]);
+  });
+});
