@@ -74,6 +74,8 @@ const useSchedules = (schedules: readonly Schedule[], unreadable: readonly strin
     ...services,
     jobs: { ...services.jobs, ...fakeJobs({ jobs: [job({ phase: 'failed', error: { code: 'E', message: 'no' } })] }) },
     schedules: {
+      check: async () => ({ isSamePayload: false }),
+      listRecords: async () => [],
       put: async (input) => {
         puts.push(input);
         return { before: null, after: schedule({ name: input.name }) };

@@ -53,7 +53,12 @@ export const ChannelSchema = z.object({
 export type Channel = z.infer<typeof ChannelSchema>;
 
 /** The stored record of a channel. `sealed` is its `ChannelTarget` as encrypted JSON. */
-export const ChannelRecordSchema = ChannelSchema.extend({ v: z.literal(1), sealed: z.string() });
+export const ChannelRecordSchema = ChannelSchema.extend({
+  v: z.literal(1),
+  sealed: z.string(),
+  /** The manifest set that created the channel and may prune it. */
+  createdBySet: z.string().optional(),
+});
 export type ChannelRecord = z.infer<typeof ChannelRecordSchema>;
 
 export const ChannelTargetSchema = z.object({ url: z.string(), secret: z.string().nullable() });

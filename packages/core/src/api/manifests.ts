@@ -6,7 +6,7 @@ import { JobIdSchema } from './jobs';
 import { SelectorSchema } from './resources';
 import { WarningsSchema } from './warnings';
 
-const MAX_DOCUMENTS = 5_000;
+export const MAX_DOCUMENTS = 5_000;
 export const MANIFEST_BODY_MAX_BYTES = 8 * 2 ** 20;
 
 /** The position of a field in a document, such as `['spec', 'nics', 0, 'network']`. */

@@ -15,11 +15,13 @@ import { CreateVmBackupPolicyInputSchema } from '../api/vm-backup-policies';
 import { MemberNameSchema } from '../cluster/member';
 import { LoadBalancerSpecSchema } from '../compute/load-balancer';
 import { NetworkRulesSchema } from '../compute/network-rules';
+import { CephConnectionSchema } from '../compute/rbd';
 import { SecurityGroupSpecSchema } from '../compute/security-rules';
 import { ComputeNameSchema } from '../compute/vm';
 import { DescriptionSchema, LabelsSchema } from '../resources/metadata';
 import { ProjectNameSchema } from '../resources/names';
 import { MANIFEST_API_VERSION, type ManifestKind } from './kinds';
+import { ScheduleManifestSpecSchema } from './schedule-spec';
 import { sizeSchema } from './size';
 import { VmManifestSpecSchema } from './vm-spec';
 
@@ -55,6 +57,11 @@ const ProjectManifestSpecSchema = ProjectSpecSchema.extend({
     .prefault({}),
 });
 
+/** An existing pool keeps the values of the optional fields. The built-in pool has none of them. */
+const PoolManifestSpecSchema = withoutName(CreatePoolInputSchema)
+  .extend({ ceph: CephConnectionSchema.partial({ secret: true }).strict().describe('Required for the type rbd.') })
+  .partial({ path: true, nodes: true, ceph: true });
+
 const NetworkManifestSpecSchema = withoutName(CreateNetworkInputSchema).extend({
   type: z
     .enum(['overlay', 'bridge'])
@@ -83,7 +90,7 @@ const ImageManifestSpecSchema = withoutName(AddImageInputSchema).extend({
 /** The schema of a whole document, by kind. */
 export const DOCUMENT_SCHEMAS = {
   Node: defineDocument('Node', labeled(MemberNameSchema), z.strictObject({}).prefault({})),
-  StoragePool: defineDocument('StoragePool', labeled(ComputeNameSchema), withoutName(CreatePoolInputSchema)),
+  StoragePool: defineDocument('StoragePool', labeled(ComputeNameSchema), PoolManifestSpecSchema),
   ImageCatalog: defineDocument(
     'ImageCatalog',
     named(SetCatalogInputSchema.shape.name),
@@ -95,7 +102,7 @@ export const DOCUMENT_SCHEMAS = {
     named(PutChannelInputSchema.shape.name),
     withoutName(PutChannelInputSchema),
   ),
-  Schedule: defineDocument('Schedule', named(PutScheduleInputSchema.shape.name), withoutName(PutScheduleInputSchema)),
+  Schedule: defineDocument('Schedule', named(PutScheduleInputSchema.shape.name), ScheduleManifestSpecSchema),
   Project: defineDocument('Project', labeled(ProjectNameSchema), ProjectManifestSpecSchema.prefault({})),
   Network: defineDocument('Network', inProject(ComputeNameSchema), NetworkManifestSpecSchema.prefault({})),
   SecurityGroup: defineDocument('SecurityGroup', inProject(ComputeNameSchema), SecurityGroupSpecSchema),

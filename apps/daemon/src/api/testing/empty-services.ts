@@ -57,6 +57,8 @@ const noSchedule = async (): Promise<never> => {
 };
 const noSchedules: Schedules = {
   put: noSchedule,
+  check: noSchedule,
+  listRecords: async () => [],
   get: noSchedule,
   list: async () => ({ schedules: [], unreadable: [], nextCursor: null }),
   pause: noSchedule,

@@ -172,7 +172,7 @@ const createChannelOperations = (context: AlertsContext, store: AlertsStore) => 
       const record = buildChannelRecord(input, { ...buildOptions, before });
       builtRecords.push(record);
       audit.change({ target: input.name, before: before && toApiChannel(before), after: toApiChannel(record) });
-      return { value: record };
+      return { value: before === undefined ? { ...record, createdBySet: actor.manifestSet } : record };
     };
     await store.changeChannel(input.name, decide, { signal });
     const record = builtRecords.at(-1) ?? throwChannelNotFound(input.name);

@@ -199,7 +199,7 @@ const startFetch = async (
 const setCatalog = async (
   deps: CatalogsDeps,
   { name, url: requestedUrl, images }: SetCatalogInput,
-  { audit, signal }: AuditedMutationContext,
+  { actor, audit, signal }: AuditedMutationContext,
 ): Promise<Catalog> => {
   const { store } = deps;
   requireFeature('image-catalogs', deps.observer.feed.get().members);
@@ -222,6 +222,7 @@ const setCatalog = async (
       name,
       url: url === builtInUrl ? null : url,
       images: images ?? found?.value.images ?? [],
+      createdBySet: found === null ? actor.manifestSet : found.value.createdBySet,
     };
     audit.change({ target: name, before: found?.value, after: record });
     const txn = { compares: [store.unchanged(name, found?.modRevision ?? 0n)], then: [store.put(name, record)] };

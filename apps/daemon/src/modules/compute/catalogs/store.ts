@@ -7,6 +7,8 @@ import { createRecordStore } from '../pools/store';
 const CatalogRecordSchema = z.object({
   v: z.literal(1),
   name: CatalogNameSchema,
+  /** The manifest set that created the record and may prune it. */
+  createdBySet: z.string().optional(),
   /** Null for a built-in catalog without a mirror. */
   url: z.string().nullable(),
   // Unlike a request, a record may have fields that a later version has added.

@@ -171,6 +171,7 @@ const create = async (
   const save = async (locksHold: boolean | null, cephFields: CephFields = {}): Promise<void> => {
     const record: PoolRecord = {
       v: 1,
+      metadata: { createdBySet: actor.manifestSet },
       place: location,
       nodes,
       isShared,

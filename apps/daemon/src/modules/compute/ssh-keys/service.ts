@@ -10,14 +10,14 @@ import type { Actor } from '../../../platform/rpc/actor';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { createApiTokensStore } from '../../access/api-tokens/store';
 import { createUsersStore } from '../../access/users/store';
-import { createSshKeysStore } from './store';
+import { createSshKeysStore, type StoredSshKey } from './store';
 
 const MAX_KEYS = 20;
 /** The owner for the admin socket, and for the API tokens that were created on it. */
 const LOCAL_OWNER = 'local';
 
 /** A caller without `kind` is Quorate itself, which has no keys. */
-type Caller = Pick<Actor, 'name'> & Partial<Pick<Actor, 'id' | 'kind' | 'role'>>;
+type Caller = Pick<Actor, 'name'> & Partial<Pick<Actor, 'id' | 'kind' | 'manifestSet' | 'role'>>;
 type MutationContext = AuditedMutationContext<Caller>;
 
 /** Creates the service. An API token uses the keys of the user who owns the token. */
@@ -48,7 +48,7 @@ export const createSshKeysService = ({
       hint: 'Change the keys in the dashboard, or pass the key when you create a VM.',
     });
   };
-  const list = async (caller: Caller, signal: AbortSignal): Promise<SshKey[]> =>
+  const list = async (caller: Caller, signal: AbortSignal): Promise<StoredSshKey[]> =>
     caller.kind === undefined ? [] : ((await store.get(await getOwner(caller, signal), { signal }))?.value.keys ?? []);
   const update = async ({ actor, signal }: MutationContext, change: (keys: SshKey[]) => SshKey[]): Promise<void> => {
     await requireOwnerRoles(actor, signal);
@@ -74,7 +74,7 @@ export const createSshKeysService = ({
       context.audit.change({ target: input.name });
       requireFeature('cloud-init', observer.feed.get().members);
       const key = toSshKey(input, new Date(clock.now()));
-      await update(context, (keys) => withKey(keys, key));
+      await update(context, (keys) => withKey(keys, { ...key, createdBySet: context.actor.manifestSet }));
       context.audit.change({ after: { name: key.name, fingerprint: key.fingerprint } });
       return key;
     },
@@ -110,7 +110,7 @@ export const toSshKey = ({ name, publicKey: text }: CreateSshKeyInput, createdAt
   return { name, publicKey, fingerprint: `SHA256:${digest}`, createdAt: createdAt.toISOString() };
 };
 
-const withKey = (keys: SshKey[], key: SshKey): SshKey[] => {
+const withKey = (keys: SshKey[], key: StoredSshKey): StoredSshKey[] => {
   const existing = keys.find(({ name, fingerprint }) => name === key.name || fingerprint === key.fingerprint);
   if (existing?.name === key.name && existing.publicKey === key.publicKey) return keys;
   const hint = 'Delete a key with "quorate ssh-key delete NAME".';

@@ -4,7 +4,12 @@ import { z } from 'zod';
 import { keysForKind } from '../../../platform/store/keys';
 import { createCodec, createRecords, type RecordsEtcd } from '../../../platform/store/records';
 
-const SshKeysRecordSchema = z.object({ v: z.literal(1), keys: z.array(SshKeySchema) });
+const StoredSshKeySchema = SshKeySchema.extend({
+  /** The manifest set that created the key and may prune it. */
+  createdBySet: z.string().optional(),
+});
+export type StoredSshKey = z.infer<typeof StoredSshKeySchema>;
+const SshKeysRecordSchema = z.object({ v: z.literal(1), keys: z.array(StoredSshKeySchema) });
 export const sshKeysCodec = createCodec(SshKeysRecordSchema);
 
 /** Creates the store. The ID of a record is the ID of its user. */

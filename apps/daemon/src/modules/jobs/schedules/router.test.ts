@@ -38,6 +38,8 @@ const checkEtag = (ifMatch: string | undefined): void => {
     throw new AppError('STALE_EDIT', { message: 'the schedule was changed meanwhile' });
 };
 const fakeSchedules: Schedules = {
+  check: async () => ({ isSamePayload: false }),
+  listRecords: async () => [],
   put: async (input) => {
     receivedInputs.push(input);
     checkEtag(input.ifMatch);

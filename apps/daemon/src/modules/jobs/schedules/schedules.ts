@@ -30,6 +30,7 @@ type SchedulesDeps = {
   readonly requireReplica: RequireReplica;
   readonly clock: Pick<Clock, 'now'>;
 };
+type Author = JobCaller & MutationContext['actor'];
 type ListInput = z.output<typeof ListSchedulesInputSchema> & {
   /** Hides the schedules whose job kind the caller may not read. */
   readonly isKindVisible?: (kind: string) => boolean;
@@ -51,7 +52,21 @@ export const createSchedules = (deps: SchedulesDeps) => ({
    * Creates or replaces a schedule. An identical schedule keeps its ETag. Throws `INVALID_INPUT`, `PAYLOAD_TOO_LARGE`
    * or `STALE_EDIT`.
    */
-  put: (input: PutSchedule, mutation: MutationContext<JobCaller>) => putSchedule(deps, input, mutation),
+  put: (input: PutSchedule, mutation: MutationContext<Author>) => putSchedule(deps, input, mutation),
+  /** Runs the checks of `put` without a write. `isSamePayload` compares the payload and its secrets with the record. */
+  check: async (input: PutSchedule, { actor, signal }: Omit<MutationContext<JobCaller>, 'idempotency'>) => {
+    requireCreateJob(actor, input.job);
+    const old = (await deps.store.find(input.name, signal))?.stored?.value ?? null;
+    if (old !== null) requireChangeSchedule(actor, old.job.kind);
+    const job = await validateSchedule(deps, { ...input, job: withKnownSecrets(input.job, old) }, signal);
+    return { isSamePayload: old?.job.kind === job.kind && deps.jobs.isSamePayload(job.kind, old.job, job) };
+  },
+  /** Returns all readable records, including their encrypted secrets. */
+  listRecords: async (signal: AbortSignal): Promise<ScheduleRecord[]> => {
+    const load = (cached: FoundSchedule | string) =>
+      typeof cached === 'string' ? deps.store.find(cached, signal) : cached;
+    return (await Promise.all((await deps.store.all(signal)).map(load))).flatMap((found) => found?.stored?.value ?? []);
+  },
   get: async (name: string, signal: AbortSignal): Promise<Schedule> =>
     toSchedule((await requireSchedule(deps, name, signal)).value, deps.clock.now()),
   list: createList(deps),
@@ -87,7 +102,7 @@ export const createSchedules = (deps: SchedulesDeps) => ({
 const putSchedule = async (
   deps: SchedulesDeps,
   input: PutSchedule,
-  { actor, idempotency, signal }: MutationContext<JobCaller>,
+  { actor, idempotency, signal }: MutationContext<Author>,
 ): Promise<ScheduleChanged> => {
   requireCreateJob(actor, input.job);
   const etag = deriveEtag(idempotency.seed('put schedule'));
@@ -104,7 +119,7 @@ const putSchedule = async (
         hint: 'Delete an unused schedule with "quorate schedule delete NAME".',
       });
     const job = await validateSchedule(deps, { ...input, job: withKnownSecrets(input.job, old) }, signal);
-    const record = buildRecord({ ...input, job }, { old, nowMs, by: actor.name, edit: etag });
+    const record = buildRecord({ ...input, job }, { old, nowMs, actor, edit: etag });
     if (old !== null && isSame(deps, old, record))
       return { before: toSchedule(old, nowMs), after: toSchedule(old, nowMs) };
     const outcome = await deps.store.put(record, found?.modRevision ?? 0n, { signal, deferTxn: idempotency.deferTxn });
@@ -147,7 +162,7 @@ const validateSchedule = async (
 type BuildOptions = {
   readonly old: ScheduleRecord | null;
   readonly nowMs: number;
-  readonly by: string;
+  readonly actor: Author;
   readonly edit: string;
 };
 
@@ -157,7 +172,7 @@ type BuildOptions = {
  */
 const buildRecord = (
   input: Omit<PutSchedule, 'job'> & Pick<ScheduleRecord, 'job'>,
-  { old, nowMs, by, edit: etag }: BuildOptions,
+  { old, nowMs, actor, edit: etag }: BuildOptions,
 ): ScheduleRecord => {
   const timing = toStoredTiming(input);
   const keepsPosition = old !== null && !old.isPaused && JSON.stringify(old.timing) === JSON.stringify(timing);
@@ -172,7 +187,8 @@ const buildRecord = (
     overlap: input.overlap,
     isPaused: input.isPaused,
     createdAtMs: old?.createdAtMs ?? nowMs,
-    createdBy: old?.createdBy ?? by,
+    createdBy: old?.createdBy ?? actor.name,
+    createdBySet: old === null ? actor.manifestSet : old.createdBySet,
     edit: etag,
     doneMs: keepsPosition ? old.doneMs : nowMs,
     last: old?.last ?? null,

@@ -42,6 +42,8 @@ export const ScheduleRecordSchema = z.object({
   /** The creation time, from which intervals are counted. */
   createdAtMs: z.number().int(),
   createdBy: z.string(),
+  /** The manifest set that created the schedule and may prune it. */
+  createdBySet: z.string().optional(),
   /** The ETag. It gets a new unique value with each change by a user. */
   edit: z.string(),
   /** The time up to which all ticks have been processed, in Unix milliseconds. */
