@@ -38,6 +38,7 @@ export type CallDeps = {
   readonly selector: ReplicaSelector;
   readonly watchdog: Watchdog;
   readonly credentials: Credentials;
+  readonly project?: string | null | undefined;
 };
 export type CallOptions = {
   readonly signal: AbortSignal;
@@ -146,7 +147,7 @@ export const ensureFreshToken = async (credentials: Credentials, rejected: strin
 type Attempt = { readonly url: string; readonly token: string | null; readonly signal: AbortSignal };
 
 const attemptOnce = async (
-  { ports, selector, watchdog }: CallDeps,
+  { ports, selector, watchdog, project }: CallDeps,
   request: ApiRequest,
   { url, token, signal }: Attempt,
 ): Promise<unknown> => {
@@ -159,7 +160,7 @@ const attemptOnce = async (
   const subscriptions = [signal, failoverSignal].map((source) => onAbort(source, () => attempt.abort(source.reason)));
   const watch = watchdog.watch(url);
   try {
-    const output = await sendRequest(ports, request, { url, token, signal: attempt.signal });
+    const output = await sendRequest(ports, request, { url, token, project, signal: attempt.signal });
     watch.recordResponse();
     selector.recordResponse(url);
     const discovered = readReplicas(output);

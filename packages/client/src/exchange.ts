@@ -13,6 +13,8 @@ import { readErrorBody, readErrorShape, readResult, tryParseJson } from './parse
 import type { ClientPorts, FetchInit } from './ports';
 import { createSseParser, type ServerEvent } from './server-events';
 
+/** `core/resources/names` has the same constant, but importing that file would load zod. */
+const PROJECT_HEADER = 'quorate-project';
 const TRPC_PATH = '/trpc/';
 
 export type ApiRequest = {
@@ -28,6 +30,8 @@ export type RequestTarget = {
   readonly url: string;
   /** The bearer token, or null to send none. A same-origin cookie may authenticate the request instead. */
   readonly token: string | null;
+  /** The value of the `Quorate-Project` header, if any. */
+  readonly project?: string | null | undefined;
   readonly signal: AbortSignal;
 };
 
@@ -124,7 +128,7 @@ const fetchTrpc = async (
   try {
     return await ports.fetch(target.url + TRPC_PATH + path, {
       ...rest,
-      headers: { ...headers, ...(target.token === null ? {} : { authorization: `Bearer ${target.token}` }) },
+      headers: { ...headers, ...(target.token === null ? {} : { authorization: `Bearer ${target.token}` }), ...(target.project ? { [PROJECT_HEADER]: target.project } : {}) },
       cache: 'no-store',
       credentials: 'same-origin',
       redirect: 'error',

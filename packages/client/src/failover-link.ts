@@ -17,6 +17,8 @@ import { type OutcomeCheck, sendUntilKnown } from './unknown-outcome';
 
 /** The options that the link reads from a call's context: `api.vms.create.mutate(input, { context })`. */
 export type CallContext = {
+  /** Overrides the client's `project` option for this call. Null selects no project. */
+  readonly project?: string | null | undefined;
   /** Mutations with the same key are applied only once. By default, each mutation gets a new key. */
   readonly idempotencyKey?: string;
   /** Marks the call that renews the access token. If this call is rejected, the link does not renew the token. */
@@ -39,8 +41,9 @@ export const failoverLink =
   () =>
   ({ op }) =>
     observable((observer) => {
-      if (op.type === 'subscription') return subscribe(deps, op, observer);
-      void send(deps, op).then(
+      const { project = deps.project }: CallContext = op.context;
+      if (op.type === 'subscription') return subscribe({ ...deps, project }, op, observer);
+      void send({ ...deps, project }, op).then(
         (data) => {
           observer.next({ result: { type: 'data', data } });
           observer.complete();

@@ -27,6 +27,8 @@ export type QuorateClientOptions = {
   readonly known?: readonly string[];
   /** An API token, or a provider of the current token. */
   readonly credentials: string | Credentials;
+  /** The project in which local names resolve, and to which lists are limited. By default, no project is selected. */
+  readonly project?: string | null | undefined;
   readonly ports?: Partial<ClientPorts>;
   /**
    * Whether to discover other replicas. If false, the client uses only the given endpoints, as is needed for an admin
@@ -73,6 +75,7 @@ export const createQuorateClient = <Router extends AnyRouter>({
   endpoints,
   known = [],
   credentials,
+project,
   ports: portOverrides,
   learns = true,
 }: QuorateClientOptions): QuorateClient<Router> => {
@@ -81,6 +84,7 @@ export const createQuorateClient = <Router extends AnyRouter>({
   const selector = createReplicaSelector(ports, createEndpointList(endpoints, known), prober);
   const deps: CallDeps = {
     ports,
+project,
     selector: learns ? selector : { ...selector, addReplicas: () => undefined },
     watchdog: createWatchdog(ports, selector, prober),
     credentials: typeof credentials === 'string' ? { get: () => credentials } : credentials,

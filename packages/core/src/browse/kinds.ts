@@ -69,6 +69,7 @@ const KINDS = {
   // A restore deletes all sessions, because some may have been revoked after the snapshot was created.
   'access/sessions': { refusal: CREDENTIAL_REASON, secrets: ['sha256', 'idToken'], restored: 'ends' },
   'access/api-tokens': { refusal: CREDENTIAL_REASON, secrets: ['sha256'] },
+  'access/groups': { refusal: 'grants access to projects; use "quorate project grant" instead' },
   'access/account-pauses': { is: 'own' },
   'access/address-counts': { is: 'own' },
   'access/spent': { is: 'own' },

@@ -53,7 +53,7 @@ export const OidcConfigSchema = z.strictObject({
       'Maps claim values to roles. If several values match, the highest role applies. Roles are updated at each sign-in, except for linked local accounts.',
     ),
   default_role: RoleSchema.optional().describe(
-    'Role for users who match no entry in role_map. If not set, these users cannot sign in.',
+    'Role for users who match no entry in role_map. If not set, these users can sign in only if one of their groups has a project role.',
   ),
   allow_insecure_issuer: z
     .boolean()

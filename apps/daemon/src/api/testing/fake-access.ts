@@ -213,7 +213,7 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
 /** Creates the stateless fakes for the caller's account and for managing users, sessions and API tokens. */
 const fakeUserServices = (
   record: <T>(name: string, args: unknown[], result: T) => T,
-): Pick<AccessPorts, 'account' | 'users' | 'sessions' | 'apiTokens'> => {
+): Pick<AccessPorts, 'account' | 'users' | 'sessions' | 'apiTokens' | 'projectMembers'> => {
   return {
     account: {
       confirm: async (input) => {
@@ -255,6 +255,11 @@ const fakeUserServices = (
     sessions: {
       list: () => ({ sessions: [session], nextCursor: null }),
       revoke: async (id, { actor: caller }) => record('revokeSession', [id, caller], { revoked: 1 }),
+    },
+    projectMembers: {
+      list: async () => [{ kind: 'user', name: 'grace', displayName: 'Grace', role: 'developer' }],
+      setRole: async (change) => record('setProjectRole', [change], null),
+      revokeOrphanedRoles: async () => undefined,
     },
     apiTokens: {
       list: () => ({ tokens: [token], nextCursor: null }),

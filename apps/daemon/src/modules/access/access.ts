@@ -27,6 +27,8 @@ import type { PasswordHasher } from './users/password-hash';
 import type { SetupStore } from './users/setup-store';
 import type { UsersStore } from './users/store';
 import { createUserServices } from './users/user-services';
+import { createRoleCheck, type ReplicaVersions } from './project-members/role-check';
+import { createProjectMembersService } from './project-members/service';
 
 export type AccessDeps = {
   readonly stores: AccessStores;
@@ -39,6 +41,8 @@ export type AccessDeps = {
   readonly memberName: string;
   /** Lists the replicas on which a client can continue its session. */
   readonly replicas: () => SessionResponse['replicas'];
+  /** Lists the versions of the replicas, for the feature gate of projects. */
+  readonly replicaVersions: ReplicaVersions;
   /** The identity provider's configuration, or undefined if single sign-on is disabled. */
   readonly oidc?: OidcConfig | undefined;
   /** The proxy settings for requests to the identity provider. */
@@ -75,6 +79,7 @@ export const createAccessService = (deps: AccessDeps) => {
     view,
     announce: deps.announceSetup,
   });
+const checkRoles = createRoleCheck(stores.projectMembers, deps.replicaVersions);
   let watchLoop: ReturnType<typeof view.start> | null = null;
   return {
     authenticate: createAuthenticator({
@@ -93,10 +98,12 @@ export const createAccessService = (deps: AccessDeps) => {
       key,
       clock,
       logger,
+checkRoles,
       replicas: deps.replicas,
       ...toSignInDeps(deps),
     }),
-    apiTokens: createApiTokensService({ view, store: apiTokens, lastUsed, clock }),
+    apiTokens: createApiTokensService({ view, store: apiTokens, lastUsed, clock, checkRoles }),
+projectMembers: createProjectMembersService({ view, stores, clock, checkRoles }),
     /** Loads the view from the cache file, so that callers can be authenticated before etcd is available. */
     loadCache: cache.load,
     /** Starts watching etcd, updating the cache file and saving last-used times, until `signal` aborts. */
@@ -218,5 +225,5 @@ const createSetupSecretManager = (deps: SetupSecretDeps) => {
 /** The part of the module that the API exposes. */
 export type AccessPorts = Pick<
   AccessService,
-  'account' | 'apiTokens' | 'authenticate' | 'session' | 'sessions' | 'users'
+  'account' | 'apiTokens' | 'authenticate' | 'projectMembers' | 'session' | 'sessions' | 'users'
 >;

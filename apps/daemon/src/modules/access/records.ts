@@ -4,6 +4,7 @@ import { sessionCodec } from './sessions/store';
 import { accountLockoutCodec } from './sessions/throttle-store';
 import { SetupRecordSchema } from './users/setup-store';
 import { adminsCodec, credentialsCodec, idCodec, userCodec } from './users/store';
+import { groupCodec } from './project-members/store';
 
 /** The decoders of the records that the access module stores, by record kind. */
 export const accessRecords = {
@@ -15,5 +16,6 @@ export const accessRecords = {
   'access/setup': createDecoder(SetupRecordSchema),
   'access/sessions': sessionCodec.decode,
   'access/api-tokens': apiTokenCodec.decode,
+  'access/groups': groupCodec.decode,
   'access/account-pauses': accountLockoutCodec.decode,
 } satisfies RecordDecoders;

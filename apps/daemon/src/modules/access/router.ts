@@ -6,6 +6,7 @@ import { adminProcedure, toMutationContext } from '../../platform/rpc/procedures
 import { tokensRouter } from './api-tokens/router';
 import { sessionsRouter } from './sessions/router';
 import { usersRouter } from './users/router';
+import { projectMembersRouter } from './project-members/router';
 
 /**
  * Creates the first administrator through the admin socket, without the setup secret. For automation, the same request
@@ -31,5 +32,6 @@ export const accessRouter = t.router({
   users: usersRouter,
   sessions: sessionsRouter,
   tokens: tokensRouter,
+  projectMembers: projectMembersRouter,
   init: initAccess,
 });

@@ -5,6 +5,7 @@ import { createSessionsStore } from './sessions/store';
 import { createThrottleStore } from './sessions/throttle-store';
 import { createSetupStore } from './users/setup-store';
 import { createUsersStore } from './users/store';
+import { createProjectMembersStore } from './project-members/store';
 
 /** Creates all etcd stores of the access module. */
 export const createAccessStores = (etcd: EtcdClient) => ({
@@ -12,6 +13,7 @@ export const createAccessStores = (etcd: EtcdClient) => ({
   users: createUsersStore(etcd),
   sessions: createSessionsStore(etcd),
   apiTokens: createApiTokensStore(etcd),
+  projectMembers: createProjectMembersStore(etcd),
   setup: createSetupStore(etcd),
   throttle: createThrottleStore(etcd),
 });

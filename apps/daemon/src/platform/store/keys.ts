@@ -74,6 +74,7 @@ export const keys = {
   sessions: `${ROOT}/access/sessions/`,
   session: (id: string) => `${ROOT}/access/sessions/${id}`,
   apiToken: (id: string) => `${ROOT}/access/api-tokens/${id}`,
+  group: (id: string) => `${ROOT}/access/groups/${id}`,
   accountLockout: (id: string) => `${ROOT}/access/account-pauses/${id}`,
   addressCount: (id: string) => `${ROOT}/access/address-counts/${id}`,
   /** Exists if a single-use secret has been used. */

@@ -43,6 +43,7 @@ export const startFakeUsers = async ({ isSetUp, extraUsers, ...deps }: FakeUsers
   const stopped = new AbortController();
   const stores = createMemoryAccessStores();
   const service = createAccessService({
+replicaVersions: () => [],
     proxySettings: DIRECT,
     ...deps,
     stores,
@@ -58,7 +59,7 @@ export const startFakeUsers = async ({ isSetUp, extraUsers, ...deps }: FakeUsers
   await service.catchUp(stopped.signal);
   await service.ensureSetup(stopped.signal);
   const setupSecret = (await readFile(join(dataDir, 'setup-secret'), 'utf8')).trim();
-  const { authenticate, session, account, users, sessions, apiTokens } = service;
+  const { authenticate, session, account, users, sessions, apiTokens, projectMembers } = service;
   const setUp = async (): Promise<string> => {
     const { name: userName, password } = ADMINISTRATOR;
     await session.setup(
@@ -87,7 +88,7 @@ export const startFakeUsers = async ({ isSetUp, extraUsers, ...deps }: FakeUsers
     ).plaintext;
   };
   return {
-    ports: { authenticate, session, account, users, sessions, apiTokens },
+    ports: { authenticate, session, account, users, sessions, apiTokens, projectMembers },
     apiToken: isSetUp ? await setUp() : '',
     setupSecret: isSetUp ? '' : setupSecret,
     close: async () => {

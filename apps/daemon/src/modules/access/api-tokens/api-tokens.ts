@@ -17,10 +17,12 @@ import type { LastUsedTracker } from '../authentication/last-used';
 import { newestFirst } from '../authentication/ordered-table';
 import { createListing, describeApiToken, type PageInfo, type PageRequest, paginate } from '../users/describe';
 import type { ApiTokenRecord, ApiTokensStore } from './store';
+import type { CheckRoles } from '../project-members/role-check';
 
 type ApiTokensDeps = {
   readonly view: AccessView;
   readonly store: ApiTokensStore;
+  readonly checkRoles: CheckRoles;
   readonly lastUsed: LastUsedTracker;
   readonly clock: Pick<Clock, 'now'>;
 };
@@ -66,7 +68,8 @@ export const createApiTokensService = (deps: ApiTokensDeps) => {
      * Creates a token, which expires no later than its parent token. A retry with the same idempotency key returns the
      * same token and plaintext.
      *
-     * @throws AppError `FORBIDDEN` if the token would have a higher role or more scopes than the caller.
+     * @throws AppError `FORBIDDEN` if the token would have a higher role or more scopes than the caller, and the
+     *   errors of `CheckRoles`.
      */
     create: async (
       input: CreateApiTokenInput,
@@ -74,6 +77,7 @@ export const createApiTokensService = (deps: ApiTokensDeps) => {
     ): Promise<{ token: ApiToken; plaintext: string }> => {
       const { actor, idempotency, signal } = mutation;
       requireWithinCallerPermissions(input, actor);
+await deps.checkRoles({ after: input }, signal);
       const parent = getParentToken(view, actor);
       const id = formatTokenId(idempotency.seed('api-token id').subarray(0, TOKEN_ID_BYTES));
       const plaintext = formatStoredSecret('api', { id, secret: idempotency.seed('api-token secret') });

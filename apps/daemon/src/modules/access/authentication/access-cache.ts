@@ -16,6 +16,7 @@ import { ApiTokenRecordSchema } from '../api-tokens/store';
 import { SessionRecordSchema } from '../sessions/store';
 import { UserRecordSchema } from '../users/store';
 import type { AccessSnapshot, AccessView } from './access-view';
+import { GroupRecordSchema } from '../project-members/store';
 
 const CacheSchema = z.object({
   v: z.literal(1),
@@ -39,6 +40,7 @@ const CacheSchema = z.object({
   ),
   sessions: z.array(SessionRecordSchema),
   apiTokens: z.array(ApiTokenRecordSchema),
+  groups: z.array(GroupRecordSchema).optional(),
   changed: z.array(z.string()).optional(),
 });
 

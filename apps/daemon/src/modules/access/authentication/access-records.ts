@@ -14,6 +14,7 @@ import {
   type UserRecord,
   userCodec,
 } from '../users/store';
+import { type GroupRecord, groupCodec } from '../project-members/store';
 
 /**
  * A record that the view tracks. `id` is the last segment of the key, and `stored` is null if the record was deleted. A
@@ -24,6 +25,7 @@ export type AccessRecord =
   | { readonly kind: 'credentials'; readonly id: string; readonly stored: Stored<CredentialsRecord> | null }
   | { readonly kind: 'session'; readonly id: string; readonly stored: Stored<SessionRecord> | null }
   | { readonly kind: 'api-token'; readonly id: string; readonly stored: Stored<ApiTokenRecord> | null }
+  | { readonly kind: 'group'; readonly id: string; readonly stored: Stored<GroupRecord> | null }
   | { readonly kind: 'pause'; readonly id: string; readonly stored: Stored<AccountLockoutRecord> | null }
   | { readonly kind: 'admins'; readonly id: ''; readonly stored: Stored<AdminsRecord> | null };
 
@@ -106,6 +108,8 @@ const decode = ({ kind, kv }: Change): AccessRecord | null => {
       return { kind: 'session', id, stored: isPut ? sessionCodec.decode(kv) : null };
     case keys.apiToken(id):
       return { kind: 'api-token', id, stored: isPut ? apiTokenCodec.decode(kv) : null };
+    case keys.group(id):
+      return { kind: 'group', id, stored: isPut ? groupCodec.decode(kv) : null };
     case keys.accountLockout(id):
       return { kind: 'pause', id, stored: isPut ? accountLockoutCodec.decode(kv) : null };
     default:

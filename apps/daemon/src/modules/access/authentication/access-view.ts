@@ -18,6 +18,7 @@ import type { AccountLockoutRecord } from '../sessions/throttle-store';
 import type { CredentialsRecord, UserRecord } from '../users/store';
 import type { AccessChanges, AccessRecord, AccessRecords } from './access-records';
 import { byUserName, createOrderedTable, newestFirst } from './ordered-table';
+import type { GroupRecord } from '../project-members/store';
 
 /** The facts about a user's credentials that are not secret. The field names are part of the cache file format. */
 export type CredentialSummary = {
@@ -34,6 +35,7 @@ export type AccessSnapshot = {
   readonly marks: readonly (readonly [id: string, marks: CredentialSummary])[];
   readonly sessions: readonly SessionRecord[];
   readonly apiTokens: readonly ApiTokenRecord[];
+  readonly groups?: readonly GroupRecord[] | undefined;
   readonly hasAdmin: boolean;
   /** Only in a set of changes: the IDs that changed. An ID without a record in this line was deleted. */
   readonly changed?: readonly string[] | undefined;
@@ -57,6 +59,7 @@ const emptyTables = () => ({
   marks: new Map<string, CredentialSummary>(),
   sessions: createOrderedTable<SessionRecord>(newestFirst),
   apiTokens: createOrderedTable<ApiTokenRecord>(newestFirst),
+  groups: new Map<string, GroupRecord>(),
   lockouts: new Map<string, Stored<AccountLockoutRecord>>(),
   hasAdmin: false,
 });
@@ -125,6 +128,7 @@ export const createAccessView = (deps: ViewDeps) => {
     credentialSummary: (userId: string): CredentialSummary | null => tables.marks.get(userId) ?? null,
     sessions: (): ReadonlyMap<string, Stored<SessionRecord>> => tables.sessions.byId,
     apiTokens: (): ReadonlyMap<string, Stored<ApiTokenRecord>> => tables.apiTokens.byId,
+    groups: (): ReadonlyMap<string, GroupRecord> => tables.groups,
     lockouts: (): ReadonlyMap<string, Stored<AccountLockoutRecord>> => tables.lockouts,
     /** Returns true once the first administrator exists. */
     hasAdmin: (): boolean => tables.hasAdmin,
@@ -185,6 +189,7 @@ const toSnapshot = (
     marks: selectEntries(marks),
     sessions: selectRecords(sessions),
     apiTokens: selectRecords(apiTokens),
+    groups: selectEntries(tables.groups).map(([, group]) => group),
     hasAdmin,
   };
 };
@@ -192,15 +197,17 @@ const toSnapshot = (
 const buildTables = (snapshots: readonly AccessSnapshot[]): Tables => {
   const tables = emptyTables();
   const stored = <T>(value: T): Stored<T> => ({ value, modRevision: 0n, createRevision: 0n, lease: 0n });
-  for (const { changed = [], users, marks, sessions, apiTokens, hasAdmin } of snapshots) {
+  for (const { changed = [], groups = [], users, marks, sessions, apiTokens, hasAdmin } of snapshots) {
     for (const id of changed) {
       for (const table of [tables.users, tables.sessions, tables.apiTokens]) table.put(id, null);
       tables.marks.delete(id);
+tables.groups.delete(id);
     }
     for (const record of users) tables.users.put(record.id, stored(record));
     for (const [id, summary] of marks) tables.marks.set(id, summary);
     for (const record of sessions) tables.sessions.put(record.id, stored(record));
     for (const record of apiTokens) tables.apiTokens.put(record.id, stored(record));
+for (const record of groups) tables.groups.set(record.id, record);
     tables.hasAdmin = hasAdmin;
   }
   return tables;
@@ -220,6 +227,9 @@ const apply = (tables: Tables, record: AccessRecord): void => {
     case 'api-token':
       tables.apiTokens.put(record.id, record.stored);
       return;
+    case 'group':
+ put(tables.groups, record.id, record.stored?.value ?? null);
+return;
     case 'pause':
       put(tables.lockouts, record.id, record.stored);
       return;

@@ -4,7 +4,6 @@
  */
 
 import { hash, timingSafeEqual } from 'node:crypto';
-import { intersectRoles, mergeProjectRoles } from '@quorate/core/access/project-access';
 import { parseStoredSecret } from '@quorate/core/access/secret';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
@@ -16,6 +15,7 @@ import type { SessionRecord, SessionsStore } from '../sessions/store';
 import { signTicket, TICKET_MS, type Ticket, ticketId, verifyTicket } from '../sessions/tickets';
 import type { AccessView } from './access-view';
 import type { LastUsedTracker } from './last-used';
+import { getTokenRoles, getUserRoles } from '../project-members/effective-roles';
 
 /** A session expires when it has not been used for this long. */
 export const SESSION_IDLE_TIMEOUT_MS = 12 * 3_600_000;
@@ -28,7 +28,7 @@ const USED_TICKET_SECONDS = 10 * 60;
 export type AuthenticatorDeps = {
   readonly view: Pick<
     AccessView,
-    'isKnown' | 'revision' | 'version' | 'users' | 'credentialSummary' | 'sessions' | 'apiTokens'
+    'isKnown' | 'revision' | 'version' | 'users' | 'credentialSummary' | 'sessions' | 'apiTokens' | 'groups'
   >;
   readonly key: AccessKeyGetter;
   readonly clock: Pick<Clock, 'now'>;
@@ -85,7 +85,7 @@ export const createAuthenticator = (deps: AuthenticatorDeps) => {
       kind: 'api-token',
       name: record.name,
       from: origin.from,
-      ...getTokenRoles(view, record),
+      ...getTokenRoles(view, record, getAncestorTokens(view, record) ?? []),
       scopes: record.scopes,
       id: record.id,
       sessionId: null,
@@ -177,27 +177,12 @@ const toSessionActor = (
     kind: 'session',
     name: user.userName,
     from: origin.from,
-    role: user.role,
-    projectRoles: user.projectRoles ?? {},
+...getUserRoles(view, user),
     scopes: null,
     id: user.id,
     sessionId: session.id,
     mustChangePassword,
   };
-};
-
-/** Returns the roles of an active token, limited to the current roles of its ancestor tokens and its owner. */
-const getTokenRoles = (
-  view: Pick<AccessView, 'users' | 'apiTokens'>,
-  record: ApiTokenRecord,
-): Pick<Actor, 'role' | 'projectRoles'> => {
-  const owner = record.ownerId === null ? LOCAL_ADMINISTRATOR : view.users().get(record.ownerId)?.value;
-  let roles = { role: owner?.role ?? 'member', projectRoles: owner?.projectRoles ?? {} };
-  for (const token of [record, ...(getAncestorTokens(view, record) ?? [])].reverse()) {
-    const projectRoles = mergeProjectRoles([token.projectRoles, token.inheritsProjectRoles ? roles.projectRoles : {}]);
-    roles = intersectRoles(roles, { role: token.role, projectRoles });
-  }
-  return roles;
 };
 
 /** Returns true if the token's owner is deleted or disabled. */

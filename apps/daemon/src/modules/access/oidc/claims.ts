@@ -16,16 +16,19 @@ export const getClaim = (claims: Claims, name: string): unknown => {
   return current;
 };
 
+/** Returns the values of the role claim, which are usually the names of the user's groups. */
+export const getGroups = (claims: Claims, config: Pick<OidcConfig, 'role_claim'>): ReadonlySet<string> =>
+  new Set([getClaim(claims, config.role_claim)].flat().filter((value) => typeof value === 'string'));
+
 /**
  * Returns the highest role that `role_map` assigns to the role claim, or else the default role. Returns null if neither
- * applies, in which case the user may not sign in.
+ * applies, in which case only a group with a project role lets the user sign in.
  */
 export const resolveRole = (
   claims: Claims,
   config: Pick<OidcConfig, 'role_claim' | 'role_map' | 'default_role'>,
 ): Role | null => {
-  const claim = getClaim(claims, config.role_claim);
-  const values = new Set(Array.isArray(claim) ? claim : [claim]);
+  const values = getGroups(claims, config);
   const mapped = Object.entries(config.role_map ?? {}).flatMap(([value, role]) => (values.has(value) ? [role] : []));
   return ROLES.findLast((role) => mapped.includes(role)) ?? config.default_role ?? null;
 };

@@ -48,7 +48,7 @@ export const diagnoseMissingRole = (
     return {
       ...fields,
       reason: `no value of the claim "${config.role_claim}" is listed in access.oidc.role_map`,
-      hint: 'Add a received value to access.oidc.role_map (case and slashes must match), add the user to a listed group, or set access.oidc.default_role.',
+      hint: 'Add a received value to access.oidc.role_map (case and slashes must match), add the user to a listed group, grant the group a project role, or set access.oidc.default_role.',
     };
   // Distributed claims: OpenID Connect Core 1.0, 5.6.2. Microsoft Entra ID uses them for users with many groups.
   if (getClaim(claims, `_claim_names.${config.role_claim}`) !== undefined)

@@ -14,10 +14,14 @@ import type { Logger } from '@quorate/kit/logger';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
 import type { AccessKeyGetter } from '../sessions/signed-secrets';
 import type { SessionsStore } from '../sessions/store';
-import { resolveRole } from './claims';
+import { getGroups, resolveRole } from './claims';
 import { diagnoseMissingRole, logRejection } from './diagnosis';
 import { createProviderClient, type OidcIdentity } from './provider';
 import { decryptTicket, encryptTicket, type OidcTicket, TICKET_MS } from './ticket';
+import { getGroupId } from '../project-members/store';
+import type { AccessView } from '../authentication/access-view';
+import type { UsersStore } from '../users/store';
+import { removeGroups } from './provision-user';
 
 type ExchangeDeps = {
   /** The identity provider's configuration, or undefined if single sign-on is disabled. */
@@ -26,6 +30,8 @@ type ExchangeDeps = {
   readonly publicUrls: () => readonly string[];
   readonly proxySettings: ProxySettings;
   readonly sessions: Pick<SessionsStore, 'markUsed'>;
+  readonly view: Pick<AccessView, 'groups' | 'waitForRevision'>;
+  readonly users: UsersStore;
   readonly key: AccessKeyGetter;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -34,8 +40,8 @@ type ExchangeDeps = {
 export type CallbackInput = { readonly callbackUrl: string; readonly ticket: string };
 /** A provider response (its query string) that matches its ticket and has not been redeemed yet. */
 export type ProviderResponse = { readonly ticket: OidcTicket; readonly search: string };
-/** An identity that the provider has authenticated, and the role from its claims. */
-export type AuthorizedIdentity = { readonly identity: OidcIdentity; readonly role: Role };
+/** An identity that the provider has authenticated, its cluster role, and its groups that have project roles. */
+export type AuthorizedIdentity = { readonly identity: OidcIdentity; readonly role: Role; readonly groups: string[] };
 
 /** How long a used ticket is remembered. This is twice its lifetime, to allow for clock skew. */
 const USED_TICKET_SECONDS = (2 * TICKET_MS) / 1_000;
@@ -102,7 +108,9 @@ export const createOidcExchange = (deps: ExchangeDeps) => {
       await markTicketUsed(deps, ticket, signal);
       const identity = await provider.redeem(ticket, search, signal);
       const role = resolveRole(identity.claims, config);
-      if (role !== null) return { identity, role };
+      const groups = [...getGroups(identity.claims, config)].filter((name) => deps.view.groups().has(getGroupId(name))).sort();
+      if (role !== null || groups.length > 0) return { identity, role: role ?? 'member', groups };
+      await removeGroups(deps, identity.subject, signal);
       logRejection(deps.logger, diagnoseMissingRole(identity.claims, config));
       throw new AppError('OIDC_REFUSED', {
         message: 'you signed in at the identity provider, but none of your groups has a role in this cluster',

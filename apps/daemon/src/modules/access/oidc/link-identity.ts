@@ -127,7 +127,7 @@ export const createIdentityLink = (deps: LinkDeps) => ({
 });
 
 /** Returns a copy of the user record without its link to the identity provider. */
-export const withoutIdentityLink = ({ linkedAtMs: _, ...record }: UserRecord): UserRecord => ({
+export const withoutIdentityLink = ({ linkedAtMs: _, groups: _groups, ...record }: UserRecord): UserRecord => ({
   ...record,
   oidcSubject: null,
 });

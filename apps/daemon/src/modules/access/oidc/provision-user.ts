@@ -17,10 +17,13 @@ import type { StoredUser, UserRecord, UsersStore } from '../users/store';
 import { deriveDisplayName, deriveUserName } from './claims';
 import { logRejection } from './diagnosis';
 import type { OidcIdentity } from './provider';
+import type { CheckRoles } from '../project-members/role-check';
+import { isDeepStrictEqual } from 'node:util';
 
 export type ProvisionDeps = {
   readonly view: Pick<AccessView, 'waitForRevision'>;
   readonly users: UsersStore;
+  readonly checkRoles: CheckRoles;
   readonly clock: Pick<Clock, 'now'>;
   readonly logger: Pick<Logger, 'warn'>;
   readonly recordEvent: RecordEvent;
@@ -29,9 +32,9 @@ export type ProvisionDeps = {
 };
 /**
  * An authenticated identity and the role from its claims. If `syncsRole` is true, that role also replaces the role of
- * an existing user.
+ * an existing user. `groups` lists the identity's groups that have project roles, sorted by name.
  */
-export type ProvisionRequest = { readonly identity: OidcIdentity; readonly role: Role; readonly syncsRole: boolean };
+export type ProvisionRequest = { readonly identity: OidcIdentity; readonly role: Role; readonly groups: string[]; readonly syncsRole: boolean };
 /** The provisioned user. `change` is null if nothing was written, and `change.before` is null for a new user. */
 export type ProvisionResult = {
   readonly stored: StoredUser;
@@ -77,6 +80,16 @@ export const provisionUser = async (
   throw new AppError('CONFLICT', { message: 'the account is being modified by another request; try again' });
 };
 
+/** Clears the groups of a user whose sign-in was rejected, so that existing sessions and tokens lose their roles too. */
+export const removeGroups = async ({ users, view }: Pick<ProvisionDeps, 'users' | 'view'>, subject: string, signal: AbortSignal): Promise<void> => {
+  for (;;) {
+    const stored = (await users.byOidcSubject(subject, signal))?.user;
+    if (stored === undefined || (stored.value.groups ?? []).length === 0) return;
+    const saved = await users.save(stored, { user: { ...stored.value, groups: [] } }, { signal });
+    if (saved.ok) return view.waitForRevision(saved.revision, signal);
+  }
+};
+
 /** Creates the user. Returns null if the username or the subject is already taken. */
 const createOidcUser = async (
   deps: ProvisionDeps,
@@ -101,11 +114,13 @@ const createOidcUser = async (
     userName,
     displayName: deriveDisplayName(identity.claims) ?? userName,
     role,
+...(request.groups.length === 0 ? {} : { groups: request.groups }),
     isDisabled: false,
     oidcSubject: identity.subject,
     createdAtMs: deps.clock.now(),
     createdBy: deps.label,
   };
+await deps.checkRoles({ after: user }, signal);
   const admins = await planAdminsChange(deps, { before: null, after: user }, signal);
   const created = await deps.users.create(
     { user, credentials: newCredentials(user.id, { password: null, mustChange: false }), ...admins },
@@ -122,17 +137,19 @@ const createOidcUser = async (
   return stored && { stored, change: { before: null, after: user } };
 };
 
-/** Updates the user's role from the claims. Returns null if the user was modified concurrently. */
+/** Updates the user's role and groups from the claims. Returns null if the user was modified concurrently. */
 const syncRole = async (
   deps: ProvisionDeps,
   { request, stored }: { request: ProvisionRequest; stored: StoredUser },
   signal: AbortSignal,
 ): Promise<ProvisionResult | null> => {
   const before = stored.user.value;
-  // A user who linked an existing account keeps the role that an administrator assigned.
-  if (!request.syncsRole || before.linkedAtMs !== undefined || before.role === request.role)
-    return { stored, change: null };
-  const after: UserRecord = { ...before, role: request.role };
+  // A user who linked an existing account keeps the roles that an administrator assigned.
+  if (before.linkedAtMs !== undefined) return { stored, change: null };
+  const role = request.syncsRole ? request.role : before.role;
+  if (role === before.role && isDeepStrictEqual(request.groups, before.groups ?? [])) return { stored, change: null };
+  const after: UserRecord = { ...before, role, groups: request.groups };
+  await deps.checkRoles({ before, after }, signal);
   try {
     const admins = await planAdminsChange(deps, { before, after }, signal);
     const saved = await deps.users.save(stored.user, { user: after, ...admins }, { signal });
@@ -144,7 +161,7 @@ const syncRole = async (
       { user: before.userName, role: after.role },
       'ignoring the role from the identity provider, because this user is the last administrator',
     );
-    return { stored, change: null };
+    return syncRole(deps, { request: { ...request, syncsRole: false }, stored }, signal);
   }
   const updated = await deps.users.get(before.id, signal);
   return updated && { stored: updated, change: { before, after } };

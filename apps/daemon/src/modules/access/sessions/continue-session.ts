@@ -69,7 +69,7 @@ export const createContinueSession = (deps: ContinueDeps) => ({
       role: actor.role,
       projectRoles: actor.projectRoles,
       scopes: actor.scopes === null ? null : [...actor.scopes],
-      user: user ? describeSessionUser(user, deps.view.credentialSummary(user.id)) : null,
+      user: user ? describeSessionUser(deps.view, user, deps.view.credentialSummary(user.id)) : null,
       sessionId: actor.sessionId,
       replicas: deps.replicas(),
     };

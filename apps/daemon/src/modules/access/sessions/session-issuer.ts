@@ -30,7 +30,7 @@ export type SignInResult = {
 };
 
 type SessionIssuerDeps = {
-  readonly view: Pick<AccessView, 'waitForRevision'>;
+  readonly view: Pick<AccessView, 'waitForRevision' | 'groups'>;
   readonly users: Pick<UsersStore, 'saveCredentials'>;
   readonly sessions: Pick<SessionsStore, 'grantLease'>;
   readonly key: AccessKeyGetter;
@@ -62,7 +62,7 @@ export const createSessionIssuer = (deps: SessionIssuerDeps) => {
     const payload = { sessionId: session.id, userId: session.userId, expiresAtMs, revision: owner.revision };
     return {
       response: {
-        user: describeSessionUser(owner.user, owner.credentialSummary),
+        user: describeSessionUser(deps.view, owner.user, owner.credentialSummary),
         sessionId: session.id,
         accessToken: signSecret(deps.key, 'access', payload),
         accessTokenExpiresAt: new Date(expiresAtMs).toISOString(),

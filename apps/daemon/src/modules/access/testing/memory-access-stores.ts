@@ -25,7 +25,7 @@ export const createMemoryAccessStores = (): AccessStores & { readonly seedUser: 
   const addresses = new Map<string, Stored<AddressCountRecord>>();
   const usedBy = new Map<string, string>();
   let setup: Awaited<ReturnType<AccessStores['setup']['get']>> = null;
-  const replace = <K extends 'session' | 'api-token'>(
+  const replace = <K extends 'session' | 'api-token' | 'group'>(
     kind: K,
     read: ReadRecord,
     value: RecordOfKind<K>,
@@ -62,6 +62,11 @@ export const createMemoryAccessStores = (): AccessStores & { readonly seedUser: 
       create: async (row) => replace('api-token', null, row),
       replace: async (read, row) => replace('api-token', read, row),
       revoke: async (read, row) => replace('api-token', read, row),
+    },
+    projectMembers: {
+      getGroup: async (id) => table.find('group', id),
+      saveGroup: async (read, row) => replace('group', read, row),
+      hasProject: async () => true,
     },
     setup: {
       get: async () => setup,

@@ -15,6 +15,7 @@ import type { PageOrder } from '../authentication/ordered-table';
 import type { SessionRecord } from '../sessions/store';
 import { getLockoutId } from '../sessions/throttle';
 import type { UserRecord } from './store';
+import { getUserRoles } from '../project-members/effective-roles';
 
 type DescribeContext = {
   readonly view: Pick<AccessView, 'lockouts' | 'users' | 'credentialSummary' | 'apiTokens'>;
@@ -60,14 +61,14 @@ export const describeUser = (
 
 /** Converts a user record into the summary that session responses contain. */
 export const describeSessionUser = (
+view: Pick<AccessView, 'groups'>,
   record: UserRecord,
   credentialSummary: CredentialSummary | null,
 ): SessionResponse['user'] => ({
   id: record.id,
   userName: record.userName,
   displayName: record.displayName,
-  role: record.role,
-  projectRoles: record.projectRoles ?? {},
+...getUserRoles(view, record),
   hasTwoFactor: credentialSummary?.hasSecondFactor ?? false,
   mustChangePassword: credentialSummary?.mustChangePassword ?? false,
   hasPassword: credentialSummary?.hasPassword ?? false,

@@ -17,12 +17,14 @@ import { describeUser } from './describe';
 import { deriveTemporaryPassword, newCredentials, newUserId, requireStrongPassword } from './new-user';
 import type { PasswordHasher } from './password-hash';
 import type { AdminsChange, UserRecord, UsersStore } from './store';
+import type { CheckRoles } from '../project-members/role-check';
 
 export type EditDeps = {
   readonly view: AccessView;
   readonly users: UsersStore;
   readonly store: SessionsStore;
   readonly apiTokens: Pick<ApiTokensStore, 'revoke'>;
+  readonly checkRoles: CheckRoles;
   readonly hasher: PasswordHasher;
   readonly clock: Pick<Clock, 'now'>;
 };
@@ -71,6 +73,7 @@ export const createUser = async (
 ): Promise<{ user: User; password: string | null }> => {
   const { signal, idempotency } = mutation;
   requireUnscoped(mutation.actor, input);
+await deps.checkRoles({ after: input }, signal);
   const id = newUserId(idempotency.seed('user id'));
   const password = input.password === undefined ? null : requireStrongPassword(input.password, input.userName);
   const generatedPassword = password === null ? deriveTemporaryPassword(idempotency.seed('user password')) : null;
@@ -126,6 +129,7 @@ export const updateUser = async (
     if (idempotency.isRetry && hasSameEditableFields(stored.value, user)) return getUser(deps, input.id, stored);
     requireMatch(stored, input.ifMatch);
     if (hasSameEditableFields(stored.value, user)) return getUser(deps, input.id, stored);
+await deps.checkRoles({ before: stored.value, after: user }, signal);
     const admins = await planAdminsChange(deps, { before: stored.value, after: user }, signal);
     const result = await deps.users.save(stored, { user, ...admins }, { signal });
     if (!result.ok) continue;

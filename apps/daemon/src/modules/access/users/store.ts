@@ -23,6 +23,8 @@ export const UserRecordSchema = z.object({
   displayName: z.string(),
   role: RoleSchema,
   projectRoles: ProjectRolesSchema.optional(),
+  /** The OIDC groups of the last sign-in that had a project role at that time. */
+  groups: z.array(z.string()).optional(),
   isDisabled: z.boolean(),
   /** The OIDC identity as "<issuer> <subject>", or null if the user has none. */
   oidcSubject: z.string().nullable(),

@@ -28,10 +28,12 @@ import { createPasswordHasher, type PasswordHasher } from './password-hash';
 import { createSetup } from './setup';
 import type { UsersStore } from './store';
 import { createUsersService } from './users';
+import type { CheckRoles } from '../project-members/role-check';
 
 type UserServicesDeps = {
   readonly stores: AccessStores;
   readonly view: AccessView;
+  readonly checkRoles: CheckRoles;
   readonly lastUsed: LastUsedTracker;
   readonly key: AccessKeyGetter;
   readonly clock: Clock;
@@ -50,7 +52,7 @@ export const createUserServices = (deps: UserServicesDeps) => {
   const hasher = deps.hasher ?? createPasswordHasher();
   const throttle = createThrottle({ store: stores.throttle, clock, logger });
   const sessionIssuer = createSessionIssuer({ ...deps, users, sessions: stores.sessions });
-  const commonDeps = { view, users, hasher, throttle, key, clock };
+  const commonDeps = { view, users, hasher, throttle, key, clock, checkRoles: deps.checkRoles };
   const setup = createSetup({ ...commonDeps, setup: stores.setup, sessionIssuer });
   const { end, list, revoke } = createSessions({ view, store: stores.sessions, users, lastUsed, clock });
   const accountDeps = {

@@ -22,6 +22,8 @@ import {
 } from './edit-users';
 import { deriveTemporaryPassword } from './new-user';
 import type { createSetup } from './setup';
+import { getUserRoles } from '../project-members/effective-roles';
+import { formatProjectRoles } from '@quorate/core/access/project-access';
 
 type UsersDeps = EditDeps & {
   readonly throttle: Pick<Throttle, 'unlock'>;
@@ -33,7 +35,7 @@ export const createUsersService = (deps: UsersDeps) => {
   const { view } = deps;
   const searchUsers = createListing(deps, () => ({
     rows: view.inOrder().users(),
-    getSearchTexts: ({ value }) => [value.userName, value.displayName, value.role, value.id],
+    getSearchTexts: ({ value }) => [value.userName, value.displayName, value.role, value.id, formatProjectRoles(value.projectRoles)],
   }));
   return {
     /** Lists users, ordered by username. */
@@ -71,7 +73,7 @@ export const createUsersService = (deps: UsersDeps) => {
       for (;;) {
         const stored = await deps.users.get(input.id, signal);
         if (!stored) throw userNotFoundError(input.id);
-        requireUnscoped(actor, stored.user.value);
+        requireUnscoped(actor, getUserRoles(view, stored.user.value));
         const before = stored.credentials.value;
         if (before.resetTag === resetTag) return { user: getUser(deps, input.id, stored.user), password };
         const twoFactorReset = input.disableTwoFactor ? { secondFactor: null, pending: null } : {};
