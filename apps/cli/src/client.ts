@@ -31,6 +31,8 @@ type CallOptions = { readonly signal: AbortSignal; readonly context: { readonly 
 
 /** The operations that commands can perform on a cluster. */
 export type QuorateClient = {
+  /** The project that `--project`, QUORATE_PROJECT or the context selects, if any. */
+  readonly project: string | undefined;
   /** Makes one API call and validates the response against `schema`. */
   readonly request: <S extends z.ZodType>(
     schema: S,
@@ -76,7 +78,15 @@ export type ClientOptions = Omit<Connection, 'contextName' | 'token'> & {
  *
  * @throws AppError `INVALID_INPUT` if the CA options are invalid.
  */
-export const createClient = ({ targets, known, trust, token, signal, checkOutcome }: ClientOptions): QuorateClient => {
+export const createClient = ({
+  targets,
+  known,
+  trust,
+  token,
+  project,
+  signal,
+  checkOutcome,
+}: ClientOptions): QuorateClient => {
   const socket = targets.find((target) => target.kind === 'socket');
   const resolveTlsOptions = createTlsOptionsResolver(trust);
   const socketPath = socket === undefined ? null : endpointPath(toEndpoint(socket));
@@ -85,6 +95,7 @@ export const createClient = ({ targets, known, trust, token, signal, checkOutcom
   const { api, serving } = createQuorateClient<AppRouter>({
     endpoints: targets.map(toEndpoint),
     known,
+    project,
     credentials: { get: getToken },
     ports: { fetch },
     learns: socket === undefined,
@@ -101,6 +112,7 @@ export const createClient = ({ targets, known, trust, token, signal, checkOutcom
   const listAudit = (): Promise<ListAuditOutput> =>
     request(ListAuditOutputSchema, (trpc, callOptions) => trpc.audit.list.query({ limit: 1 }, callOptions));
   return Object.freeze({
+    project,
     request,
     status: () =>
       request(ClusterStatusSchema, (trpc, callOptions) => trpc.cluster.status.query(undefined, callOptions)),

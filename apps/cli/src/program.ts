@@ -136,6 +136,7 @@ Environment variables:
   QUORATE_TOKEN           default for --token
   QUORATE_CA_FINGERPRINT  default for --ca-fingerprint
   QUORATE_CONTEXT         default for --context
+  QUORATE_PROJECT         default for --project
   NO_COLOR                disables colored output
 Options override environment variables, and environment variables override the context.
 
@@ -168,4 +169,8 @@ const withGlobalOptions = (command: Command): Command =>
     )
     .option('--ca-file <file>', 'PEM file with the CA certificate used to verify the endpoints')
     .option('--ca-fingerprint <sha256:…>', 'fingerprint of the cluster CA, used to verify the endpoints')
+    .option(
+      '--project <name>',
+      'project in which names resolve and to which lists are limited (see "quorate project use")',
+    )
     .option('--context <name>', 'context to use instead of the current context (see "quorate config list")');

@@ -128,7 +128,11 @@ const fetchTrpc = async (
   try {
     return await ports.fetch(target.url + TRPC_PATH + path, {
       ...rest,
-      headers: { ...headers, ...(target.token === null ? {} : { authorization: `Bearer ${target.token}` }), ...(target.project ? { [PROJECT_HEADER]: target.project } : {}) },
+      headers: {
+        ...headers,
+        ...(target.token === null ? {} : { authorization: `Bearer ${target.token}` }),
+        ...(target.project ? { [PROJECT_HEADER]: target.project } : {}),
+      },
       cache: 'no-store',
       credentials: 'same-origin',
       redirect: 'error',

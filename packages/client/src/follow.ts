@@ -80,7 +80,7 @@ const prepareReconnect = async (
 
 /** Yields the messages of one connection to one replica. */
 async function* readConnection(
-  { ports, selector, watchdog }: CallDeps,
+  { ports, selector, watchdog, project }: CallDeps,
   stream: Stream,
   target: { readonly url: string; readonly token: string | null },
 ) {
@@ -106,7 +106,7 @@ async function* readConnection(
           stream.onOpen();
         },
       },
-      { ...target, signal: AbortSignal.any([stream.signal, failoverSignal, silence.signal]) },
+      { ...target, project, signal: AbortSignal.any([stream.signal, failoverSignal, silence.signal]) },
     );
     for await (const event of events) {
       if (event.type === 'return') throw unreachableError(target.url, 'ended');

@@ -33,7 +33,8 @@ export const readReplicas = (
   const fields = asObject(output);
   if (fields === null) return null;
   const servedBy = asObject(fields.servedBy)?.name;
-  if (typeof servedBy === 'string' && Array.isArray(fields.members))
+  // For a caller with the member role, the cluster status has an empty `members` list and lists `replicas` instead.
+  if (typeof servedBy === 'string' && Array.isArray(fields.members) && fields.replicas === undefined)
     return { self: servedBy, replicas: fields.members.flatMap(readReplica) };
   if (!Array.isArray(fields.replicas)) return null;
   const self = fields.replicas.map(asObject).find((replica) => replica?.isSelf === true)?.name;

@@ -24,6 +24,8 @@ export type CallOptions = {
    */
   readonly context?: {
     readonly idempotencyKey?: string;
+    /** Overrides the client's `project` option for this call. Null selects no project. */
+    readonly project?: string | null;
     /**
      * If the outcome of a change is unknown, resends the change with the same key for up to `forMs` milliseconds.
      * Without this option, or after that time, the call throws an error whose `data.mayBeApplied` is true.
@@ -65,6 +67,8 @@ export type QuorateClientOptions = {
   readonly credentials:
     | string
     | { readonly get: () => string | null; readonly renew?: (rejectedToken: string | null) => Promise<boolean> };
+  /** The project in which local names resolve, and to which lists are limited. By default, no project is selected. */
+  readonly project?: string | undefined;
   /** Whether to discover other replicas. If false, the client uses only `endpoints`. Default: true. */
   readonly learns?: boolean;
 };

@@ -75,7 +75,7 @@ export const createQuorateClient = <Router extends AnyRouter>({
   endpoints,
   known = [],
   credentials,
-project,
+  project,
   ports: portOverrides,
   learns = true,
 }: QuorateClientOptions): QuorateClient<Router> => {
@@ -84,7 +84,7 @@ project,
   const selector = createReplicaSelector(ports, createEndpointList(endpoints, known), prober);
   const deps: CallDeps = {
     ports,
-project,
+    project,
     selector: learns ? selector : { ...selector, addReplicas: () => undefined },
     watchdog: createWatchdog(ports, selector, prober),
     credentials: typeof credentials === 'string' ? { get: () => credentials } : credentials,

@@ -60,7 +60,7 @@ type EventsOptions = ListOptions & EventFilter & { readonly follow?: boolean };
 export const eventsCommand: CommandFactory = (run) =>
   withPaging(defineCommand('events', 'List cluster events, newest first.'))
     .option('--type <types>', 'filter by comma-separated event types or categories, such as leader,member.removed')
-    .option('--subject <name>', 'filter by the affected resource, such as a member or token name')
+    .option('--subject <name>', 'filter by the affected resource, such as a replica name or the full name of a VM')
     .option('--replica <member>', 'filter by the replica that reported the event')
     .option('--text <text>', 'show only events that contain this text (case-insensitive)')
     .option('--follow', 'print recent events, then stream new events until interrupted')

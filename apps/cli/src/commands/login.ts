@@ -62,11 +62,15 @@ const login = async (session: Session, options: LoginOptions): Promise<void> => 
   const endpoints = destination.targets.flatMap((target) => (target.kind === 'endpoint' ? [toEndpoint(target)] : []));
   const token = await readTokenOption(session.options);
   const save = async ({ credential, client }: Login): Promise<Credential> => {
+    const previous = destination.context;
     const context: Context = {
       endpoints,
       known: client.knownUrls().filter((url) => !endpoints.includes(url)),
       caFingerprint: destination.trust.caFingerprint ?? null,
       caFile: destination.trust.caFile === undefined ? null : path.resolve(destination.trust.caFile),
+      // Another user may not have access to the project that was selected before.
+      project:
+        session.options.project ?? (previous?.credential?.name === credential.name ? previous.project : undefined),
       credential,
     };
     const latestConfig = await session.contexts.read();
@@ -115,7 +119,14 @@ const loginWithPassword = async (
         hint: `Run "quorate account password --user ${user.userName}" with the same endpoint, then sign in again.`,
       });
     }
-    const input = { name: `quorate login on ${hostname()}`.slice(0, 80), role: user.role, ttl: options.ttl };
+    // A 0.3.2 replica rejects this field, so it is sent only for users who rely on project roles.
+    const inheritsProjectRoles = user.role === 'member' || Object.keys(user.projectRoles).length > 0 || undefined;
+    const input = {
+      name: `quorate login on ${hostname()}`.slice(0, 80),
+      role: user.role,
+      inheritsProjectRoles,
+      ttl: options.ttl,
+    };
     const { token, plaintext } = await client.request(CreateApiTokenOutputSchema, (api, callOptions) =>
       api.access.tokens.create.mutate(input, callOptions),
     );

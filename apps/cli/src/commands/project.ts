@@ -26,6 +26,7 @@ import {
   validateInput,
 } from './command';
 import { parseLabelChange, SELECTOR_OPTION, type SelectorOptions } from './labels';
+import { projectGrantCommand, projectMembersCommand, projectRevokeCommand, projectUseCommand } from './project-access';
 import { parseSize, YES_OPTION } from './vm-task';
 
 const TEXT_OPTIONS = [
@@ -195,10 +196,14 @@ const deleteCommand: CommandFactory = (run) =>
     );
 
 /** The `quorate project` command group. */
-export const projectCommand = defineCommandGroup('project', 'Manage projects and their quotas.', [
+export const projectCommand = defineCommandGroup('project', 'Manage projects, their quotas and their members.', [
   listCommand,
   showCommand,
   createCommand,
   setCommand,
   deleteCommand,
+  projectUseCommand,
+  projectMembersCommand,
+  projectGrantCommand,
+  projectRevokeCommand,
 ]);

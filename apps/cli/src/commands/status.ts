@@ -73,7 +73,8 @@ export const statusCommand: CommandFactory = (run) =>
         const read = () => readStatus(session, client);
         const view = ({ cluster, nodes, vms }: Awaited<ReturnType<typeof read>>): string => {
           const compute = formatKeyValues([
-            ['Nodes', formatSummary(nodes)],
+            // Only callers with the member role get `replicas`, and they cannot list nodes.
+            ['Nodes', cluster.replicas === undefined ? formatSummary(nodes) : null],
             ['VMs', formatSummary(vms)],
           ]);
           return `${formatClusterStatus(cluster, session.terminal)}\n${compute}`;

@@ -1,6 +1,14 @@
 // Implements `quorate token`, which creates, lists and revokes API tokens.
 
-import { escalatingScopes, ROLES, type Role, SCOPES, type Scope, ScopeSchema } from '@quorate/core/access/role';
+import {
+  escalatingScopes,
+  type ProjectRoles,
+  ROLES,
+  type Role,
+  SCOPES,
+  type Scope,
+  ScopeSchema,
+} from '@quorate/core/access/role';
 import {
   CreateApiTokenOutputSchema,
   ListApiTokensOutputSchema,
@@ -23,11 +31,11 @@ import {
   promptForSecret,
 } from './command';
 import { type ListOptions, printPages, withPagingAndSearch } from './paging';
+import { createProjectRoleOption, parseRoleOptions, type RoleOptions } from './role-options';
 import { revokeUndelivered, showSecret } from './show-secret';
 
-type CreateOptions = {
+type CreateOptions = RoleOptions & {
   readonly name?: string;
-  readonly role: Role;
   readonly scope?: string;
   readonly ttl?: string;
   readonly expiry: boolean;
@@ -40,10 +48,9 @@ const tokenCreateCommand: CommandFactory = (run) =>
     .argument('[name]', 'name that describes the purpose of the token')
     .option('--name <name>', 'token name, as an alternative to the [name] argument')
     .addOption(
-      new Option('--role <role>', 'role of the token, which cannot exceed your own role')
-        .choices([...ROLES])
-        .makeOptionMandatory(),
+      new Option('--role <role>', 'cluster role of the token, which cannot exceed your own role').choices([...ROLES]),
     )
+    .addOption(createProjectRoleOption())
     .option('--scope <scopes>', `restrict the token to these comma-separated scopes: ${SCOPES.join(', ')}`)
     .option('--ttl <duration>', 'lifetime of the token, from 5m to 366d (default: 90d)')
     .option('--no-expiry', 'create a token that never expires (signed-in users must enter their password)')
@@ -62,18 +69,24 @@ ${Object.entries(escalatingScopes)
 
 Examples:
   quorate token create "CI" --role operator --ttl 30d
+  quorate token create "OpenTofu" --project-role shop=developer
   quorate token create "join tokens only" --role admin --scope join-tokens --to ci-token
   quorate token create "monitoring" --role viewer --no-expiry --json | jq -r .plaintext`,
     )
     .action(
       run(async (session, options: CreateOptions, [nameArgument]) => {
-        const { name = nameArgument, role, ttl, to } = options;
+        const { name = nameArgument, ttl, to } = options;
         if (name === undefined)
           throw new AppError('INVALID_INPUT', {
             message: 'a token name is required',
             hint: 'Specify a name, as in: quorate token create "CI" --role operator',
           });
-        const input = { name, role, scopes: parseScopes(options.scope), ttl: options.expiry ? ttl : null };
+        const input = {
+          name,
+          ...parseRoleOptions(options),
+          scopes: parseScopes(options.scope),
+          ttl: options.expiry ? ttl : null,
+        };
         const client = await session.connect();
         const delivery = {
           create: () => createToken(session, client, input),
@@ -110,6 +123,7 @@ export const revokeApiToken = (client: QuorateClient, id: string): Promise<strin
 type CreateTokenInput = {
   readonly name: string;
   readonly role: Role;
+  readonly projectRoles?: ProjectRoles;
   readonly scopes?: Scope[] | undefined;
   readonly ttl?: string | null | undefined;
 };

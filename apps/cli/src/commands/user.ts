@@ -18,6 +18,7 @@ import {
   readSecretLines,
 } from './command';
 import { type ListOptions, printPages, withPagingAndSearch } from './paging';
+import { createProjectRoleOption, parseRoleOptions, type RoleOptions } from './role-options';
 import { showSecret } from './show-secret';
 
 const PAGE_SIZE = 200;
@@ -44,7 +45,7 @@ const findUser = async (client: QuorateClient, idOrName: string): Promise<User> 
   });
 };
 
-type CreateOptions = { readonly role: Role; readonly displayName?: string; readonly passwordStdin?: boolean };
+type CreateOptions = RoleOptions & { readonly displayName?: string; readonly passwordStdin?: boolean };
 
 const userCreateCommand: CommandFactory = (run) =>
   defineCommand(
@@ -52,17 +53,20 @@ const userCreateCommand: CommandFactory = (run) =>
     'Create a user with a temporary password, which must be changed at first sign-in. By default, a password is generated and shown once.',
     [
       'quorate user create grace --role operator',
+      'quorate user create linus --project-role shop=developer',
       'quorate user create grace --role viewer --display-name "Grace Hopper" --json | jq -r .password',
     ],
   )
     .argument('<user>', 'username (lowercase letters, digits, ".", "_", "-" and "@")')
-    .addOption(new Option('--role <role>', 'role of the user').choices([...ROLES]).makeOptionMandatory())
+    .addOption(new Option('--role <role>', 'cluster role of the user').choices([...ROLES]))
+    .addOption(createProjectRoleOption())
     .option('--display-name <name>', 'display name of the user')
     .option('--password-stdin', 'read the temporary password from standard input')
     .action(
-      run(async (session, { role, displayName, passwordStdin }: CreateOptions, [userName = '']) => {
+      run(async (session, { displayName, passwordStdin, ...options }: CreateOptions, [userName = '']) => {
+        const roles = parseRoleOptions(options);
         const [password] = passwordStdin === true ? await readSecretLines(session, ['password']) : [];
-        const input = { userName, role, displayName, password };
+        const input = { userName, ...roles, displayName, password };
         const client = await session.connect();
         await showSecret(session, {
           create: () =>
@@ -213,7 +217,7 @@ const userUpdateCommand: CommandFactory = (run) =>
     ['quorate user set grace --role admin', 'quorate user set grace --disable'],
   )
     .argument('<user>', 'username or ID, as shown by "quorate user list"')
-    .addOption(new Option('--role <role>', 'role of the user').choices([...ROLES]))
+    .addOption(new Option('--role <role>', 'cluster role of the user').choices([...ROLES]))
     .option('--display-name <name>', 'display name of the user')
     .addOption(new Option('--disable', "disable the account and revoke the user's sessions").conflicts('enable'))
     .option('--enable', 'enable a disabled account')

@@ -83,7 +83,7 @@ export const vmWaitCommand: CommandFactory = (run) =>
         const { metadata } = await client.request(ResourceSchema, (api, callOptions) =>
           api.resources.vms.get.query(input, callOptions),
         );
-        const change = { name, generation: metadata.generation };
+        const change = { name: metadata.name, generation: metadata.generation };
         const vm = await client.request(VmSchema, (api, callOptions) => api.vms.get.query(input, callOptions));
         const hasChangeJob = CHANGE_JOB_KINDS.includes((vm.task ?? vm.failure)?.kind ?? '');
         // `vms.wait` would report an old change as superseded if a job such as a reboot has run since.
@@ -123,12 +123,14 @@ const waitForChange = async (session: Session, client: QuorateClient, change: Ch
 
 /** Runs one long poll. `silentNode` is the VM's node if the change waits for that node to respond, otherwise null. */
 const readProgress = async (client: QuorateClient, change: ChangeId) => {
+  // The name is a full name. With a selected project, the name of a VM in the default project would resolve again.
+  const context = { project: null };
   const progress = await client.request(VmChangeProgressSchema, (api, callOptions) =>
-    api.vms.wait.query({ ...change, waitMs: POLL_MS }, callOptions),
+    api.vms.wait.query({ ...change, waitMs: POLL_MS }, { ...callOptions, context }),
   );
   if (progress.state !== 'pending') return { progress, silentNode: null };
   const vm = await client.request(VmSchema, (api, callOptions) =>
-    api.vms.get.query({ name: change.name }, callOptions),
+    api.vms.get.query({ name: change.name }, { ...callOptions, context }),
   );
   const isSilent = vm.isStale || findUnmetSpec(vm)?.reason === 'NodeUnreachable';
   return { progress, silentNode: isSilent ? vm.node : null };

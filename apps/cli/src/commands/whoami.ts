@@ -1,3 +1,4 @@
+import { formatProjectRoles } from '@quorate/core/access/project-access';
 import { WhoAmISchema } from '@quorate/core/api/session';
 import { formatKeyValues } from '../view/table';
 import { type CommandFactory, defineCommand, printResult } from './command';
@@ -8,7 +9,8 @@ export const whoamiCommand: CommandFactory = (run) =>
     'quorate whoami --json | jq -r .role',
   ]).action(
     run(async (session) => {
-      const identity = await (await session.connect()).request(WhoAmISchema, (api, callOptions) =>
+      const client = await session.connect();
+      const identity = await client.request(WhoAmISchema, (api, callOptions) =>
         api.session.whoAmI.query(undefined, callOptions),
       );
       printResult(session, identity, () =>
@@ -16,6 +18,8 @@ export const whoamiCommand: CommandFactory = (run) =>
           ['name', identity.name],
           ['authenticated by', identity.kind],
           ['role', identity.role],
+          ['project roles', formatProjectRoles(identity.projectRoles) || null],
+          ['selected project', client.project ?? null],
           ['scopes', identity.scopes === null ? 'all' : identity.scopes.join(', ')],
           [
             'replicas',

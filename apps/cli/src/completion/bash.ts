@@ -18,12 +18,13 @@ complete -o nosort -F _quorate quorate 2> /dev/null || complete -F _quorate quor
  * In the script, `at` is the current command path, and `takes` is the option whose value comes next.
  */
 export const bashFunction = (tree: readonly TreeCommand[]): string => `_quorate() {
-  local cur=\${COMP_WORDS[COMP_CWORD]} at="" takes="" context="" choices="" list="" i word
+  local cur=\${COMP_WORDS[COMP_CWORD]} at="" takes="" context="" project="" choices="" list="" i word
   COMPREPLY=()
   for ((i = 1; i < COMP_CWORD; i++)); do
     word=\${COMP_WORDS[i]}
     if [[ -n $takes ]]; then
       [[ $takes == --context ]] && context=$word
+      [[ $takes == --project ]] && project=$word
       takes=""
       continue
     fi
@@ -48,7 +49,7 @@ ${wordCases(tree)}
     esac
   fi
   if [[ -n $list ]]; then
-    choices=$(quorate __complete "$list" \${context:+--context "$context"} 2> /dev/null)
+    choices=$(quorate __complete "$list" \${context:+--context "$context"} \${project:+--project "$project"} 2> /dev/null)
   fi
   COMPREPLY=($(compgen -W "$choices" -- "$cur"))
 }`;

@@ -10,6 +10,7 @@ import { ListJoinTokensOutputSchema } from '@quorate/core/api/join-tokens';
 import { ListNetworksOutputSchema } from '@quorate/core/api/networks';
 import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
 import { ListPoolsOutputSchema } from '@quorate/core/api/pools';
+import { ListProjectsOutputSchema } from '@quorate/core/api/projects';
 import { ListSchedulesOutputSchema } from '@quorate/core/api/schedules';
 import { ListVmsOutputSchema } from '@quorate/core/api/vms';
 import type { QuorateClient } from '../client';
@@ -22,12 +23,16 @@ export const COMPLETE_COMMAND = '__complete';
 const TIMEOUT_MS = 1_000;
 const PAGE = { limit: 200 };
 
-/** Prints one candidate per line. `args` has the form `__complete KIND [--context NAME]`. */
+/** Prints one candidate per line. `args` has the form `__complete KIND [--context NAME] [--project NAME]`. */
 export const printCandidates = async (args: readonly string[], deps: SessionDeps): Promise<void> => {
-  const [, kind, flag, context] = args;
+  const [, kind] = args;
+  const getOption = (flag: string) => (args.includes(flag) ? args[args.indexOf(flag) + 1] : undefined);
   if (!isKind(kind)) return;
   const signal = AbortSignal.any([deps.signal, AbortSignal.timeout(TIMEOUT_MS)]);
-  const session = createSession({ ...deps, signal }, flag === '--context' && context !== undefined ? { context } : {});
+  const session = createSession(
+    { ...deps, signal },
+    { context: getOption('--context'), project: getOption('--project'), allProjects: kind === 'projects' },
+  );
   try {
     const candidates =
       kind === 'contexts'
@@ -46,6 +51,10 @@ export const printCandidates = async (args: readonly string[], deps: SessionDeps
 };
 
 const LISTERS: Readonly<Record<Exclude<CandidateKind, 'contexts'>, (client: QuorateClient) => Promise<string[]>>> = {
+  projects: async (client) =>
+    (
+      await client.request(ListProjectsOutputSchema, (api, callOptions) => api.projects.list.query({}, callOptions))
+    ).projects.map(({ name }) => name),
   vms: async (client) =>
     (await client.request(ListVmsOutputSchema, (api, callOptions) => api.vms.list.query(PAGE, callOptions))).vms.map(
       ({ name }) => name,

@@ -6,6 +6,7 @@ import type { Argument, Command, Option } from 'commander';
 
 /** The kinds of resources whose names `quorate __complete` can list. See `candidates.ts`. */
 export const CANDIDATE_KINDS = [
+  'projects',
   'vms',
   'nodes',
   'pools',
@@ -96,6 +97,8 @@ const optionValues = (option: Option): ValueCompletion => {
 
 const BY_OPTION: Readonly<Record<string, CandidateKind>> = {
   '--context': 'contexts',
+  '--project': 'projects',
+  '--token-id': 'tokens',
   '--user': 'users',
   '--down': 'members',
   '--replica': 'members',
@@ -124,6 +127,7 @@ const BY_ARGUMENT: Readonly<Record<string, CandidateKind>> = {
 };
 const BY_NOUN: Readonly<Record<string, CandidateKind>> = {
   'join-token': 'join-tokens',
+  project: 'projects',
   token: 'tokens',
   session: 'sessions',
 };

@@ -5,6 +5,7 @@
 import { readFile } from 'node:fs/promises';
 import { normalizeEndpointUrl } from '@quorate/client/endpoints';
 import { AppError } from '@quorate/core/errors/app-error';
+import { ProjectNameSchema } from '@quorate/core/resources/names';
 import type { Environment } from '@quorate/kit/environment';
 import { chooseTargets, splitEndpoints, type Target } from '../transport/target';
 import type { TrustChoice } from '../transport/trust';
@@ -19,6 +20,9 @@ export type ConnectionOptions = {
   readonly caFile?: string;
   readonly caFingerprint?: string;
   readonly context?: string;
+  readonly project?: string;
+  /** Only commands that list resources have this option. */
+  readonly allProjects?: boolean;
 };
 
 /** The resolved settings with which a command connects to a cluster. */
@@ -29,6 +33,8 @@ export type Connection = {
   readonly trust: TrustChoice;
   /** The API token, or null for an admin socket, which needs none. */
   readonly token: string | null;
+  /** The selected project, if any. */
+  readonly project?: string | undefined;
   /** The context in which to save discovered replicas, or null if the endpoints do not come from a context. */
   readonly contextName: string | null;
 };
@@ -80,6 +86,7 @@ export const chooseDestination = async (
     targets,
     known: usesContextEndpoints ? context.known : [],
     trust: chooseTrust(options, env, context),
+    project: chooseProject(options, env, context),
     contextName: usesContextEndpoints ? contextName : null,
     context,
   };
@@ -97,6 +104,16 @@ const findApplicableContext = (
     contextUrls.includes(normalizeEndpointUrl(url) ?? ''),
   );
   return belongsToContext ? current : null;
+};
+
+const chooseProject = (options: ConnectionOptions, env: Environment, context: Context | null): string | undefined => {
+  if (options.allProjects) return undefined;
+  const project = options.project ?? nonEmpty(env.QUORATE_PROJECT) ?? context?.project;
+  if (project === undefined || ProjectNameSchema.safeParse(project).success) return project;
+  throw new AppError('INVALID_INPUT', {
+    message: `${JSON.stringify(project)} is not a valid project name`,
+    hint: 'Check --project and QUORATE_PROJECT. Run "quorate project list" to see your projects.',
+  });
 };
 
 const NO_TRUST: TrustChoice = { caFile: undefined, caFingerprint: undefined };

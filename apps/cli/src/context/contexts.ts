@@ -36,6 +36,8 @@ const ContextSchema = z.object({
   caFingerprint: z.string().nullable(),
   /** The absolute path of the CA certificate. */
   caFile: z.string().nullable(),
+  /** The project that `quorate project use` selected. */
+  project: z.string().optional(),
   /** Null if the user is signed out. */
   credential: CredentialSchema.nullable(),
 });

@@ -26,6 +26,22 @@ const SHORT_FLAGS: readonly (readonly [long: string, short: string])[] = [
 /** Commands of these nouns accept `--yes` even if they never prompt, so scripts can pass it to all of them. */
 const NOUNS_THAT_ACCEPT_YES = ['vm', 'node', 'pool', 'image', 'network', 'security-group'];
 
+/** The commands that show only the selected project, unless `--all-projects` is set. */
+const PROJECT_LISTS = [
+  'status',
+  'vm list',
+  'vm backup list',
+  'vm backup policy list',
+  'image list',
+  'network list',
+  'security-group list',
+  'load-balancer list',
+  'resource list',
+  'resource watch',
+  'job list',
+  'cluster events',
+];
+
 /** Adds the standard aliases and short options to a complete command tree. */
 export const applyConventions = (program: Command): void => {
   for (const command of flattenCommands(program)) {
@@ -34,6 +50,8 @@ export const applyConventions = (program: Command): void => {
       if (child !== undefined && findSubcommand(command, alias) === undefined) child.alias(alias);
     }
     if (needsIgnoredYes(command)) command.addOption(new Option('--yes').hideHelp());
+    if (PROJECT_LISTS.includes(commandPath(command).slice(1).join(' ')))
+      command.option('-A, --all-projects', 'ignore the selected project, and include all projects that you can see');
     addShortFlags(command);
   }
 };

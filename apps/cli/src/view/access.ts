@@ -1,5 +1,6 @@
 // Formats users, sessions, API tokens and recovery codes as text for the access management commands.
 
+import { formatProjectRoles, type RoleHolder } from '@quorate/core/access/project-access';
 import type { ApiToken, Session, User } from '@quorate/core/api/access';
 import { formatTime } from '@quorate/core/text/format';
 import { formatTimeAgo, formatTimeUntil } from './format';
@@ -13,7 +14,7 @@ export const formatUsers = (users: readonly User[], nowMs: number): string =>
         [
           { title: 'NAME', cell: (user) => user.userName },
           { title: 'DISPLAY NAME', cell: (user) => (user.displayName === user.userName ? '' : user.displayName) },
-          { title: 'ROLE', cell: (user) => user.role },
+          { title: 'ROLE', cell: formatRoles },
           { title: 'STATE', cell: formatState },
           { title: '2FA', cell: (user) => (user.hasTwoFactor ? 'yes' : 'no') },
           { title: 'SSO', cell: (user) => (user.oidcSubject === null ? 'no' : 'yes') },
@@ -29,7 +30,7 @@ export const formatUser = (user: User, nowMs: number): string =>
     ['name', user.userName],
     ['display name', user.displayName],
     ['id', user.id],
-    ['role', user.role],
+    ['role', formatRoles(user)],
     ['state', formatState(user)],
     ['password', formatPassword(user)],
     ['2FA', user.hasTwoFactor ? 'yes' : 'no'],
@@ -75,7 +76,7 @@ export const formatApiTokens = (tokens: readonly ApiToken[], nowMs: number): str
           { title: 'ID', cell: (token) => token.id },
           { title: 'NAME', cell: (token) => token.name },
           { title: 'STATE', cell: (token) => token.state },
-          { title: 'ROLE', cell: (token) => token.role },
+          { title: 'ROLE', cell: formatRoles },
           { title: 'SCOPES', cell: formatScopes },
           { title: 'EXPIRES', cell: (token) => formatExpiry(token, nowMs) },
           {
@@ -99,7 +100,7 @@ export const formatCreatedApiToken = (token: ApiToken, plaintext: string, nowMs:
   const details = formatKeyValues([
     ['id', token.id],
     ['name', token.name],
-    ['role', token.role],
+    ['role', formatRoles(token)],
     ['scopes', formatScopes(token)],
     ['expires', formatExpiry(token, nowMs)],
     ['token', plaintext],
@@ -123,3 +124,12 @@ const formatExpiry = (token: ApiToken, nowMs: number): string =>
 /** Formats new 2FA recovery codes, which are shown only once. */
 export const formatRecoveryCodes = (codes: readonly string[]): string =>
   `Use these single-use recovery codes if you lose your authenticator app:\n\n${codes.map((code) => `  ${sanitizeLine(code)}\n`).join('')}\nStore the codes in a safe place. They are shown only once.\n`;
+
+const formatRoles = ({
+  role,
+  projectRoles,
+  inheritsProjectRoles,
+}: RoleHolder & { readonly inheritsProjectRoles?: boolean }): string =>
+  [role, formatProjectRoles(projectRoles), inheritsProjectRoles ? "creator's project roles" : '']
+    .filter((part) => part !== '')
+    .join(', ');

@@ -14,6 +14,7 @@ type RedactedContext = {
   readonly known: readonly string[];
   readonly caFingerprint: string | null;
   readonly caFile: string | null;
+  readonly project?: string | undefined;
   /** The signed-in user, or null if the context is signed out. */
   readonly user: {
     readonly name: string;
@@ -64,6 +65,7 @@ export const formatContext = (context: RedactedContext, nowMs: number): string =
     ['discovered', context.known.length === 0 ? null : context.known.join(', ')],
     ['cluster CA', context.caFingerprint ?? context.caFile ?? 'system trust store'],
     ['user', formatUser(context)],
+    ['project', context.project ?? null],
     ['token expires', context.user === null ? null : formatExpiry(context, nowMs)],
   ]);
 

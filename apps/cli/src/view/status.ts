@@ -14,9 +14,11 @@ const SEVERITY_STYLES = { info: 'bold', warning: 'yellow', critical: 'red' } as 
  */
 export const formatClusterStatus = (status: ClusterStatus, terminal: DisplayOptions): string => {
   const leader = status.members.find((member) => member.id === status.leaderId);
+  // Callers with the member role do not see the etcd members.
+  const noLeader = status.replicas === undefined ? 'none' : null;
   const head = formatKeyValues([
     ['cluster', `${status.clusterId}, generation ${status.generation}`],
-    ['leader', leader === undefined ? 'none' : `${leader.name} (${leader.id}), term ${status.raftTerm}`],
+    ['leader', leader === undefined ? noLeader : `${leader.name} (${leader.id}), term ${status.raftTerm}`],
     ...(status.virtualIp
       ? [
           [

@@ -18,6 +18,7 @@ export const COMMAND_VARIABLES = [
   'QUORATE_ENDPOINTS',
   'QUORATE_TOKEN',
   'QUORATE_CONTEXT',
+  'QUORATE_PROJECT',
   'QUORATE_CA_FINGERPRINT',
 ] as const;
 /** Variables for this repository's tests. They are accepted, but not documented or suggested. */

@@ -7,6 +7,7 @@ import { LinkSchema } from '../cluster/links';
 import { MemberIdSchema, MemberRoleSchema, MemberSchema } from '../cluster/member';
 import { HealthCheckSchema } from '../health/health-check';
 import { JoinProgressSchema } from '../join/saga';
+import { SessionReplicaSchema } from './session';
 
 /**
  * The state of the quorum, in numbers and as text. `cluster/quorum.ts` builds it, and the CLI and the dashboard display
@@ -37,6 +38,8 @@ export const ClusterStatusSchema = z.object({
   raftTerm: z.string(),
   quorum: QuorumReportSchema,
   members: z.array(MemberSchema),
+  /** The replicas for failover. Present only for a caller with the member role, for whom `members` is empty. */
+  replicas: z.array(SessionReplicaSchema).optional(),
   /**
    * The ID of the newest event that the responding replica knows. When it changes, clients must reload their event
    * lists.

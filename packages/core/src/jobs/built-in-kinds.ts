@@ -10,7 +10,7 @@ export const SYSTEM_QUEUES = ['machines', 'backup', 'cluster-maintenance'] as co
 /** The permissions and restrictions of a built-in job kind. */
 export type KindRule = {
   /**
-   * The lowest role that may enqueue, schedule, retry, cancel or delete jobs of this kind. Every role may read them.
+   * The lowest role that may enqueue, schedule, retry, cancel or delete jobs of this kind. Viewers may read them.
    */
   readonly role: Role;
   /** The scope that an API token needs to read or change jobs of this kind. */
@@ -26,12 +26,18 @@ export type KindRule = {
    * stale.
    */
   readonly isDestructive?: true;
+  /** The payload field with the full name that assigns a job to a project. Without it, jobs belong to the cluster. */
+  readonly subjectField?: 'name' | 'vm' | 'policy';
+  /** True if the job can be part of a cluster operation, such as a drain, so that developers must not cancel it. */
+  readonly isClusterOperation?: true;
 };
 
 const GENERAL = { role: 'operator', scope: 'jobs' } as const;
 const MAINTENANCE = { role: 'operator', scope: 'cluster', queue: 'cluster-maintenance' } as const;
 const CLUSTER_BACKUP = { role: 'operator', scope: 'backups', queue: 'backup' } as const;
 const COMPUTE = { role: 'operator', scope: 'vms', queue: 'machines' } as const;
+const NAMED = { ...COMPUTE, subjectField: 'name' } as const;
+const VM_BACKUP = { ...COMPUTE, subjectField: 'vm' } as const;
 
 export const BUILT_IN_KINDS = {
   'http.request': GENERAL,
@@ -44,44 +50,45 @@ export const BUILT_IN_KINDS = {
   'backup.site-upload': CLUSTER_BACKUP,
   'backup.site-restore': { ...CLUSTER_BACKUP, command: 'quorate site restore', isDestructive: true },
   'storage-pool.scan': COMPUTE,
-  'image.import': { ...COMPUTE, command: 'quorate image create' },
+  'image.import': { ...NAMED, command: 'quorate image create' },
   'image.fetch': { ...COMPUTE, command: 'quorate image fetch' },
-  'image.copy': { ...COMPUTE, command: 'quorate image copy' },
-  'image.delete': { ...COMPUTE, command: 'quorate image delete', isDestructive: true },
-  'vm.create': { ...COMPUTE, command: 'quorate vm create' },
-  'vm.clone': { ...COMPUTE, command: 'quorate vm clone' },
-  'vm.restore': { ...COMPUTE, command: 'quorate vm backup restore' },
-  'vm.restore-in-place': { ...COMPUTE, command: 'quorate vm backup restore --in-place', isDestructive: true },
-  'vm.recover': { ...COMPUTE, command: 'quorate site restore', isDestructive: true },
-  'vm.import': { ...COMPUTE, command: 'quorate vm import' },
-  'vm.start': { ...COMPUTE, command: 'quorate vm start' },
-  'vm.stop': { ...COMPUTE, command: 'quorate vm stop', isDestructive: true },
-  'vm.reboot': { ...COMPUTE, command: 'quorate vm reboot', isDestructive: true },
-  'vm.reset': { ...COMPUTE, command: 'quorate vm reset', isDestructive: true },
-  'vm.pause': { ...COMPUTE, command: 'quorate vm pause' },
-  'vm.resume': { ...COMPUTE, command: 'quorate vm resume' },
-  'vm.cloud-init': { ...COMPUTE, command: 'quorate vm cloud-init set' },
-  'vm.edit': { ...COMPUTE, command: 'quorate vm set' },
-  'vm.grow': { ...COMPUTE, command: 'quorate vm resize' },
-  'vm.add-disk': { ...COMPUTE, command: 'quorate vm disk create' },
-  'vm.delete-disk': { ...COMPUTE, command: 'quorate vm disk delete', isDestructive: true },
-  'vm.snapshot': { ...COMPUTE, command: 'quorate vm snapshot create' },
-  'vm.revert': { ...COMPUTE, command: 'quorate vm snapshot revert', isDestructive: true },
-  'vm.delete-snapshot': { ...COMPUTE, command: 'quorate vm snapshot delete', isDestructive: true },
-  'vm.move': { ...COMPUTE, command: 'quorate vm migrate' },
-  'vm.delete': { ...COMPUTE, command: 'quorate vm delete', isDestructive: true },
+  'image.copy': { ...NAMED, command: 'quorate image copy' },
+  'image.delete': { ...NAMED, command: 'quorate image delete', isDestructive: true },
+  'vm.create': { ...NAMED, command: 'quorate vm create' },
+  'vm.clone': { ...NAMED, command: 'quorate vm clone' },
+  'vm.restore': { ...NAMED, command: 'quorate vm backup restore' },
+  'vm.restore-in-place': { ...NAMED, command: 'quorate vm backup restore --in-place', isDestructive: true },
+  'vm.recover': { ...NAMED, isClusterOperation: true, command: 'quorate site restore', isDestructive: true },
+  'vm.import': { ...NAMED, command: 'quorate vm import' },
+  'vm.start': { ...NAMED, command: 'quorate vm start' },
+  'vm.stop': { ...NAMED, command: 'quorate vm stop', isDestructive: true },
+  'vm.reboot': { ...NAMED, command: 'quorate vm reboot', isDestructive: true },
+  'vm.reset': { ...NAMED, command: 'quorate vm reset', isDestructive: true },
+  'vm.pause': { ...NAMED, command: 'quorate vm pause' },
+  'vm.resume': { ...NAMED, command: 'quorate vm resume' },
+  'vm.cloud-init': { ...NAMED, command: 'quorate vm cloud-init set' },
+  'vm.edit': { ...NAMED, command: 'quorate vm set' },
+  'vm.grow': { ...NAMED, command: 'quorate vm resize' },
+  'vm.add-disk': { ...NAMED, command: 'quorate vm disk create' },
+  'vm.delete-disk': { ...NAMED, command: 'quorate vm disk delete', isDestructive: true },
+  'vm.snapshot': { ...NAMED, command: 'quorate vm snapshot create' },
+  'vm.revert': { ...NAMED, command: 'quorate vm snapshot revert', isDestructive: true },
+  'vm.delete-snapshot': { ...NAMED, command: 'quorate vm snapshot delete', isDestructive: true },
+  'vm.move': { ...NAMED, command: 'quorate vm migrate', isClusterOperation: true },
+  'vm.delete': { ...NAMED, command: 'quorate vm delete', isDestructive: true },
   'vm.backup-policy': {
     ...COMPUTE,
+    subjectField: 'policy',
     command: 'quorate vm backup policy run',
     scheduleCommand: 'quorate vm backup policy',
   },
-  'vm.backup': COMPUTE,
-  'vm.backup-prove': COMPUTE,
+  'vm.backup': VM_BACKUP,
+  'vm.backup-prove': VM_BACKUP,
   'vm.backup-scan': COMPUTE,
   'vm.backup-check': COMPUTE,
   'vm.backup-prune': COMPUTE,
-  'vm.backup-copy': { ...COMPUTE, command: 'quorate vm backup copy' },
-  'vm.backup-delete': { ...COMPUTE, command: 'quorate vm backup delete', isDestructive: true },
+  'vm.backup-copy': { ...VM_BACKUP, command: 'quorate vm backup copy' },
+  'vm.backup-delete': { ...VM_BACKUP, command: 'quorate vm backup delete', isDestructive: true },
 } as const satisfies Record<string, KindRule>;
 export type BuiltInKind = keyof typeof BUILT_IN_KINDS;
 

@@ -2,14 +2,20 @@
  * Decides who may read and change jobs, schedules and queues. These checks come in addition to the role and the scope
  * `jobs` that the API routes require.
  */
+
+import { canManageProject, canViewAllProjects, canViewProject, type RoleHolder } from '../access/project-access';
 import { type Role, type Scope, scopeAllows } from '../access/role';
 import { roleAllows } from '../access/role-allows';
 import { AppError } from '../errors/app-error';
+import { getProjectOf } from '../resources/names';
 import { BUILT_IN_KINDS, builtInRule, type KindRule, SYSTEM_QUEUES } from './built-in-kinds';
 import { isBuiltInKind } from './job-class';
 
 /** `scopes` is null for sessions and for API tokens that are not limited to scopes. */
-export type JobCaller = { readonly name: string; readonly role: Role; readonly scopes: readonly Scope[] | null };
+export type JobCaller = RoleHolder & { readonly name: string; readonly scopes: readonly Scope[] | null };
+
+/** The facts that determine who may access a job. `project` is null for a job that belongs to the cluster. */
+export type JobOwnership = { readonly id: string; readonly kind: string; readonly project: string | null };
 
 /** `scope` null means that only callers without a scope limit are allowed. */
 type Permission = { readonly role: Role; readonly scope: Scope | null };
@@ -64,6 +70,45 @@ export const requireReadKind = (caller: JobCaller, kind: string): void =>
  */
 export const requireChangeKind = (caller: JobCaller, kind: string): void =>
   requirePermission(caller, getKindPermission(kind), `the job kind ${kind}`);
+
+/** Determines the project of a job from the resource that its payload names. */
+export const getJobOwnership = (
+  id: string,
+  { kind, payload }: { readonly kind: string; readonly payload: Readonly<Record<string, unknown>> },
+): JobOwnership => {
+  const field = builtInRule(kind)?.subjectField;
+  const name = field === undefined ? undefined : payload[field];
+  return { id, kind, project: typeof name === 'string' ? getProjectOf(name, kind.split('.')[0]) : null };
+};
+
+/** Creates the error for a job that does not exist, which is also the error for a job in another project. */
+export const jobNotFoundError = (id: string): AppError =>
+  new AppError('NOT_FOUND', {
+    message: `job ${id} does not exist`,
+    hint: 'Check the job ID. The job may have been deleted, or its retention period may have expired.',
+    data: { id },
+  });
+
+/**
+ * Checks that the caller may read a job, including its log and its result.
+ *
+ * @throws AppError `NOT_FOUND` for a job outside a member's projects, or `FORBIDDEN` if a scope is missing.
+ */
+export const requireReadJob = (caller: JobCaller, { id, kind, project }: JobOwnership): void => {
+  if (!(project === null ? canViewAllProjects(caller) : canViewProject(caller, project))) throw jobNotFoundError(id);
+  requirePermission(caller, { role: 'member', scope: getKindPermission(kind).scope }, `the job kind ${kind}`);
+};
+
+/**
+ * Checks that the caller may cancel a job. A developer may cancel the jobs of the project, except cluster operations.
+ *
+ * @throws AppError `FORBIDDEN`, or the errors of {@link requireReadJob}.
+ */
+export const requireCancelJob = (caller: JobCaller, job: JobOwnership): void => {
+  requireReadJob(caller, job);
+  const isDeveloper = job.project !== null && canManageProject(caller, job.project);
+  if (!isDeveloper || builtInRule(job.kind)?.isClusterOperation) requireChangeKind(caller, job.kind);
+};
 
 /**
  * Checks that the caller may replace, pause, resume or delete a schedule of this kind.

@@ -21,14 +21,14 @@ import { createAccessCache } from './authentication/access-cache';
 import { type AccessView, createAccessView } from './authentication/access-view';
 import { createAuthenticator, isDigestOf, sha256 } from './authentication/authenticate';
 import { createLastUsedTracker } from './authentication/last-used';
+import { createRoleCheck, type ReplicaVersions } from './project-members/role-check';
+import { createProjectMembersService } from './project-members/service';
 import type { AccessKeyGetter } from './sessions/signed-secrets';
 import type { AccessStores } from './stores';
 import type { PasswordHasher } from './users/password-hash';
 import type { SetupStore } from './users/setup-store';
 import type { UsersStore } from './users/store';
 import { createUserServices } from './users/user-services';
-import { createRoleCheck, type ReplicaVersions } from './project-members/role-check';
-import { createProjectMembersService } from './project-members/service';
 
 export type AccessDeps = {
   readonly stores: AccessStores;
@@ -79,7 +79,7 @@ export const createAccessService = (deps: AccessDeps) => {
     view,
     announce: deps.announceSetup,
   });
-const checkRoles = createRoleCheck(stores.projectMembers, deps.replicaVersions);
+  const checkRoles = createRoleCheck(stores.projectMembers, deps.replicaVersions);
   let watchLoop: ReturnType<typeof view.start> | null = null;
   return {
     authenticate: createAuthenticator({
@@ -98,12 +98,12 @@ const checkRoles = createRoleCheck(stores.projectMembers, deps.replicaVersions);
       key,
       clock,
       logger,
-checkRoles,
+      checkRoles,
       replicas: deps.replicas,
       ...toSignInDeps(deps),
     }),
     apiTokens: createApiTokensService({ view, store: apiTokens, lastUsed, clock, checkRoles }),
-projectMembers: createProjectMembersService({ view, stores, clock, checkRoles }),
+    projectMembers: createProjectMembersService({ view, stores, clock, checkRoles }),
     /** Loads the view from the cache file, so that callers can be authenticated before etcd is available. */
     loadCache: cache.load,
     /** Starts watching etcd, updating the cache file and saving last-used times, until `signal` aborts. */

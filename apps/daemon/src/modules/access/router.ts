@@ -4,9 +4,9 @@ import { InitInputSchema, InitOutputSchema } from '@quorate/core/api/access';
 import { t } from '../../platform/rpc/init';
 import { adminProcedure, toMutationContext } from '../../platform/rpc/procedures';
 import { tokensRouter } from './api-tokens/router';
+import { projectMembersRouter } from './project-members/router';
 import { sessionsRouter } from './sessions/router';
 import { usersRouter } from './users/router';
-import { projectMembersRouter } from './project-members/router';
 
 /**
  * Creates the first administrator through the admin socket, without the setup secret. For automation, the same request

@@ -1,11 +1,11 @@
 import type { EtcdClient } from '@quorate/etcd/api';
 import { createApiTokensStore } from './api-tokens/store';
 import { createAccessRecords } from './authentication/access-records';
+import { createProjectMembersStore } from './project-members/store';
 import { createSessionsStore } from './sessions/store';
 import { createThrottleStore } from './sessions/throttle-store';
 import { createSetupStore } from './users/setup-store';
 import { createUsersStore } from './users/store';
-import { createProjectMembersStore } from './project-members/store';
 
 /** Creates all etcd stores of the access module. */
 export const createAccessStores = (etcd: EtcdClient) => ({

@@ -63,7 +63,7 @@ export const createEventLog = (deps: EventLogDeps) => {
      * a bounded part of the log.
      */
     list: async (input: ListInput, signal: AbortSignal): Promise<ListEventsOutput> => {
-      if (isEmptyFilter(input)) {
+      if (isEmptyFilter(input) && input.isVisible === undefined) {
         const { events, more: hasMore } = await deps.store.page({ limit: input.limit, before: input.cursor }, signal);
         return { events, nextCursor: hasMore ? (events.at(-1)?.id ?? null) : null };
       }
@@ -74,7 +74,12 @@ export const createEventLog = (deps: EventLogDeps) => {
 
 export type EventLog = ReturnType<typeof createEventLog>;
 
-type ListInput = EventFilter & { readonly limit: number; readonly cursor?: string | undefined };
+type ListInput = EventFilter & {
+  readonly limit: number;
+  readonly cursor?: string | undefined;
+  /** Hides the events that the caller may not see. */
+  readonly isVisible?: ((event: QuorateEvent) => boolean) | undefined;
+};
 
 /** The number of records in the first read of a search, in each later read, and in total for one request. */
 const SEARCH_LIMITS = { first: 200, next: 900, all: 2_000 };
@@ -90,7 +95,8 @@ const searchPage = async (
   input: ListInput,
   signal: AbortSignal,
 ): Promise<ListEventsOutput> => {
-  const matches = eventMatcher(input);
+  const matchesFilter = eventMatcher(input);
+  const matches = (event: QuorateEvent): boolean => input.isVisible?.(event) !== false && matchesFilter(event);
   const searchTexts = [input.text, input.subject, input.replica, input.type?.includes(',') ? undefined : input.type];
   const found: QuorateEvent[] = [];
   let before = input.cursor;

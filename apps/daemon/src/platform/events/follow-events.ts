@@ -6,7 +6,7 @@ import type { HistoryId } from '../store/history-id';
 import type { EventBatch, EventsStore } from './store';
 
 /** The number of events in a `reset` message. */
-const RESET_EVENT_COUNT = 50;
+export const RESET_EVENT_COUNT = 50;
 
 /**
  * A message ID is the revision plus a multiple of this number. The multiple identifies the history (see `HistoryId`).

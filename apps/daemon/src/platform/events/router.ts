@@ -7,13 +7,16 @@ import {
   ListEventsOutputSchema,
   WatchEventsInputSchema,
 } from '@quorate/core/api/events';
+import type { QuorateEvent } from '@quorate/core/events/event';
+import { getEventProject } from '@quorate/core/events/event-project';
 import { lazyPerKey } from '@quorate/kit/lazy';
 import { type TrackedEnvelope, tracked } from '@trpc/server';
 import { t } from '../rpc/init';
 import { viewerProcedure } from '../rpc/procedures';
+import { includesOwner, type ProjectFilter } from '../rpc/project-scope';
 import { streamUntil } from '../rpc/stream';
 import type { EventLog } from './event-log';
-import type { EventsUpdate } from './follow-events';
+import { type EventsUpdate, RESET_EVENT_COUNT } from './follow-events';
 
 declare module '../rpc/services' {
   interface ApiServices {
@@ -29,8 +32,13 @@ declare module '../rpc/services' {
   }
 }
 
+/** Returns the test for the events that a request may see, or undefined if it may see all events. */
+const createVisibilityTest = (projects: ProjectFilter) =>
+  projects.isAll ? undefined : (event: QuorateEvent) => includesOwner(projects, getEventProject(event));
+
 const listEvents = viewerProcedure
   .meta({
+    project: {},
     rest: {
       method: 'GET',
       path: '/v1/events',
@@ -41,7 +49,9 @@ const listEvents = viewerProcedure
   })
   .input(ListEventsInputSchema.strict())
   .output(ListEventsOutputSchema)
-  .query(({ ctx, input, signal }) => ctx.services.events.list(input, signal ?? ctx.closing));
+  .query(({ ctx, input, signal }) =>
+    ctx.services.events.list({ ...input, isVisible: createVisibilityTest(ctx.projects) }, signal ?? ctx.closing),
+  );
 
 /** Validates an update and wraps it for tRPC. The result is cached per update, so all subscribers share it. */
 const toEnvelope = lazyPerKey(({ id, message }: EventsUpdate) => tracked(id, EventsMessageSchema.parse(message)));
@@ -49,6 +59,7 @@ const toEnvelope = lazyPerKey(({ id, message }: EventsUpdate) => tracked(id, Eve
 /** A client can resume the stream on any replica by passing `lastEventId`. */
 const watchEvents = viewerProcedure
   .meta({
+    project: {},
     rest: {
       method: 'GET',
       path: '/v1/events/watch',
@@ -67,7 +78,21 @@ const watchEvents = viewerProcedure
     const updates = streamUntil({ closing: ctx.closing, signal }, (streamSignal) =>
       ctx.services.events.follow(input?.lastEventId ?? null, streamSignal),
     );
-    for await (const update of updates) yield toEnvelope(update);
+    const isVisible = createVisibilityTest(ctx.projects);
+    for await (const update of updates) {
+      if (isVisible === undefined) {
+        yield toEnvelope(update);
+        continue;
+      }
+      const { kind, events: all } = update.message;
+      const events = all.filter(isVisible);
+      // Other projects can fill the reset message, so older events take the place of the hidden ones.
+      if (kind === 'reset' && events.length < all.length) {
+        const page = { limit: RESET_EVENT_COUNT - events.length, cursor: all.at(-1)?.id, isVisible };
+        events.push(...(await ctx.services.events.list(page, signal ?? ctx.closing)).events);
+      }
+      if (kind === 'reset' || events.length > 0) yield toEnvelope({ id: update.id, message: { kind, events } });
+    }
   });
 
 export const eventsRouter = t.router({ list: listEvents, watch: watchEvents });

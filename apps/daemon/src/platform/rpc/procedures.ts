@@ -127,6 +127,8 @@ export const publicProcedure = t.procedure
  * The base for procedures on the caller's own account and session. It also admits users who must change their password.
  */
 export const selfProcedure = authenticatedProcedure.meta({ access: 'self' });
+/** The base for procedures that every role may call. The response must not contain data of any project. */
+export const memberProcedure = authenticatedProcedure.meta({ access: 'member' });
 /** The base for procedures that require at least the viewer role. */
 export const viewerProcedure = authenticatedProcedure.meta({ access: 'viewer' });
 /** The base for procedures that require at least the operator role. */

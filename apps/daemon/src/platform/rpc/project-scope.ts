@@ -1,4 +1,6 @@
 /** The projects that a request may see. Lists, watches and totals filter with a `ProjectScope`. */
+
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { getProjectOf } from '@quorate/core/resources/names';
 
 /** Selects the projects whose resources a list, a watch or a total covers. */
@@ -30,3 +32,10 @@ export const createProjectFilter = (projects: readonly string[] | null, isRestri
 
 /** The filter for callers inside the daemon. */
 export const ALL_PROJECTS: ProjectFilter = createProjectFilter(null, false);
+
+/**
+ * Returns true if a list of jobs or events includes an item of this project. Null stands for the cluster, whose items
+ * require a cluster role and are listed together with the default project.
+ */
+export const includesOwner = (filter: ProjectFilter, project: string | null): boolean =>
+  project === null ? !filter.isRestricted && filter.includes(DEFAULT_PROJECT) : filter.includes(project);

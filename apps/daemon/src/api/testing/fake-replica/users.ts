@@ -43,7 +43,7 @@ export const startFakeUsers = async ({ isSetUp, extraUsers, ...deps }: FakeUsers
   const stopped = new AbortController();
   const stores = createMemoryAccessStores();
   const service = createAccessService({
-replicaVersions: () => [],
+    replicaVersions: () => [],
     proxySettings: DIRECT,
     ...deps,
     stores,

@@ -3,7 +3,7 @@
  * digest. A token that was created with another token becomes invalid together with that parent.
  */
 
-import { hasProjectRole } from '@quorate/core/access/project-access';
+import { hasProjectRole, includesRoles } from '@quorate/core/access/project-access';
 import { ROLES, scopeAllows } from '@quorate/core/access/role';
 import { formatStoredSecret } from '@quorate/core/access/secret';
 import { API_TOKEN_TTL_MS, type ApiToken, type CreateApiTokenInput } from '@quorate/core/api/access';
@@ -15,9 +15,10 @@ import type { AccessView } from '../authentication/access-view';
 import { getAncestorTokens, getApiTokenState, MAX_TOKEN_ANCESTORS, sha256 } from '../authentication/authenticate';
 import type { LastUsedTracker } from '../authentication/last-used';
 import { newestFirst } from '../authentication/ordered-table';
+import { getUserRoles } from '../project-members/effective-roles';
+import type { CheckRoles } from '../project-members/role-check';
 import { createListing, describeApiToken, type PageInfo, type PageRequest, paginate } from '../users/describe';
 import type { ApiTokenRecord, ApiTokensStore } from './store';
-import type { CheckRoles } from '../project-members/role-check';
 
 type ApiTokensDeps = {
   readonly view: AccessView;
@@ -77,7 +78,7 @@ export const createApiTokensService = (deps: ApiTokensDeps) => {
     ): Promise<{ token: ApiToken; plaintext: string }> => {
       const { actor, idempotency, signal } = mutation;
       requireWithinCallerPermissions(input, actor);
-await deps.checkRoles({ after: input }, signal);
+      await deps.checkRoles({ after: input }, signal);
       const parent = getParentToken(view, actor);
       const id = formatTokenId(idempotency.seed('api-token id').subarray(0, TOKEN_ID_BYTES));
       const plaintext = formatStoredSecret('api', { id, secret: idempotency.seed('api-token secret') });
@@ -158,8 +159,16 @@ const getParentToken = (view: AccessView, actor: Actor): ApiTokenRecord | null =
 const earlierExpiry = (first: number | null, second: number | null): number | null =>
   first === null || second === null ? (first ?? second) : Math.min(first, second);
 
-const canSeeToken = (view: AccessView, record: ApiTokenRecord, actor: Actor): boolean =>
-  actor.role === 'admin' || (record.ownerId !== null && record.ownerId === getOwnerId(view, actor));
+const canSeeToken = (view: AccessView, record: ApiTokenRecord, actor: Actor): boolean => {
+  if (actor.role === 'admin') return true;
+  const ownerId = getOwnerId(view, actor);
+  if (record.ownerId !== ownerId) return false;
+  if (actor.role !== 'member') return ownerId !== null;
+  const owner = ownerId === null ? undefined : view.users().get(ownerId)?.value;
+  if (owner !== undefined && includesRoles(actor, getUserRoles(view, owner))) return true;
+  // An administrator can create tokens for several teams. Each of these tokens sees only itself and its descendants.
+  return [record, ...(getAncestorTokens(view, record) ?? [])].some(({ id }) => id === actor.id);
+};
 
 const requireWithinCallerPermissions = (input: CreateApiTokenInput, actor: Actor): void => {
   if (ROLES.indexOf(input.role) > ROLES.indexOf(actor.role))

@@ -11,7 +11,7 @@ import {
   RevokeApiTokenOutputSchema,
 } from '@quorate/core/api/access';
 import { t } from '../../../platform/rpc/init';
-import { toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
+import { memberProcedure, toMutationContext } from '../../../platform/rpc/procedures';
 import type { AccessService } from '../access';
 
 declare module '../../../platform/rpc/services' {
@@ -20,7 +20,7 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
-const list = viewerProcedure
+const list = memberProcedure
   .meta({
     rest: {
       method: 'GET',
@@ -34,7 +34,7 @@ const list = viewerProcedure
   .output(ListApiTokensOutputSchema)
   .query(({ ctx, input }) => ctx.services.apiTokens.list(input, ctx.actor));
 
-const create = viewerProcedure
+const create = memberProcedure
   .meta({
     rest: {
       method: 'POST',
@@ -56,7 +56,7 @@ const create = viewerProcedure
     return created;
   });
 
-const revoke = viewerProcedure
+const revoke = memberProcedure
   .meta({
     rest: { method: 'DELETE', path: '/v1/api-tokens/{id}', status: 200, summary: 'Revoke an API token', tag: 'access' },
   })

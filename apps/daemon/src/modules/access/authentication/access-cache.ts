@@ -13,10 +13,10 @@ import type { Logger } from '@quorate/kit/logger';
 import { type Loop, runLoop } from '@quorate/kit/loop';
 import { z } from 'zod';
 import { ApiTokenRecordSchema } from '../api-tokens/store';
+import { GroupRecordSchema } from '../project-members/store';
 import { SessionRecordSchema } from '../sessions/store';
 import { UserRecordSchema } from '../users/store';
 import type { AccessSnapshot, AccessView } from './access-view';
-import { GroupRecordSchema } from '../project-members/store';
 
 const CacheSchema = z.object({
   v: z.literal(1),

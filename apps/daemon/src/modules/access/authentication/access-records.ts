@@ -4,6 +4,7 @@ import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
 import type { Stored } from '../../../platform/store/records';
 import { type ApiTokenRecord, apiTokenCodec } from '../api-tokens/store';
+import { type GroupRecord, groupCodec } from '../project-members/store';
 import { type SessionRecord, sessionCodec } from '../sessions/store';
 import { type AccountLockoutRecord, accountLockoutCodec } from '../sessions/throttle-store';
 import {
@@ -14,7 +15,6 @@ import {
   type UserRecord,
   userCodec,
 } from '../users/store';
-import { type GroupRecord, groupCodec } from '../project-members/store';
 
 /**
  * A record that the view tracks. `id` is the last segment of the key, and `stored` is null if the record was deleted. A

@@ -13,12 +13,12 @@ import type { Logger } from '@quorate/kit/logger';
 import { type Loop, runLoop } from '@quorate/kit/loop';
 import type { Stored } from '../../../platform/store/records';
 import type { ApiTokenRecord } from '../api-tokens/store';
+import type { GroupRecord } from '../project-members/store';
 import type { SessionRecord } from '../sessions/store';
 import type { AccountLockoutRecord } from '../sessions/throttle-store';
 import type { CredentialsRecord, UserRecord } from '../users/store';
 import type { AccessChanges, AccessRecord, AccessRecords } from './access-records';
 import { byUserName, createOrderedTable, newestFirst } from './ordered-table';
-import type { GroupRecord } from '../project-members/store';
 
 /** The facts about a user's credentials that are not secret. The field names are part of the cache file format. */
 export type CredentialSummary = {
@@ -201,13 +201,13 @@ const buildTables = (snapshots: readonly AccessSnapshot[]): Tables => {
     for (const id of changed) {
       for (const table of [tables.users, tables.sessions, tables.apiTokens]) table.put(id, null);
       tables.marks.delete(id);
-tables.groups.delete(id);
+      tables.groups.delete(id);
     }
     for (const record of users) tables.users.put(record.id, stored(record));
     for (const [id, summary] of marks) tables.marks.set(id, summary);
     for (const record of sessions) tables.sessions.put(record.id, stored(record));
     for (const record of apiTokens) tables.apiTokens.put(record.id, stored(record));
-for (const record of groups) tables.groups.set(record.id, record);
+    for (const record of groups) tables.groups.set(record.id, record);
     tables.hasAdmin = hasAdmin;
   }
   return tables;
@@ -228,8 +228,8 @@ const apply = (tables: Tables, record: AccessRecord): void => {
       tables.apiTokens.put(record.id, record.stored);
       return;
     case 'group':
- put(tables.groups, record.id, record.stored?.value ?? null);
-return;
+      put(tables.groups, record.id, record.stored?.value ?? null);
+      return;
     case 'pause':
       put(tables.lockouts, record.id, record.stored);
       return;

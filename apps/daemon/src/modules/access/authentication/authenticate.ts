@@ -10,12 +10,12 @@ import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import { type Actor, LOCAL_ADMINISTRATOR, type Origin } from '../../../platform/rpc/actor';
 import type { ApiTokenRecord } from '../api-tokens/store';
+import { getTokenRoles, getUserRoles } from '../project-members/effective-roles';
 import { type AccessKeyGetter, verifySecret } from '../sessions/signed-secrets';
 import type { SessionRecord, SessionsStore } from '../sessions/store';
 import { signTicket, TICKET_MS, type Ticket, ticketId, verifyTicket } from '../sessions/tickets';
 import type { AccessView } from './access-view';
 import type { LastUsedTracker } from './last-used';
-import { getTokenRoles, getUserRoles } from '../project-members/effective-roles';
 
 /** A session expires when it has not been used for this long. */
 export const SESSION_IDLE_TIMEOUT_MS = 12 * 3_600_000;
@@ -177,7 +177,7 @@ const toSessionActor = (
     kind: 'session',
     name: user.userName,
     from: origin.from,
-...getUserRoles(view, user),
+    ...getUserRoles(view, user),
     scopes: null,
     id: user.id,
     sessionId: session.id,

@@ -12,16 +12,16 @@ import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import type { Logger } from '@quorate/kit/logger';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
+import type { AccessView } from '../authentication/access-view';
+import { getGroupId } from '../project-members/store';
 import type { AccessKeyGetter } from '../sessions/signed-secrets';
 import type { SessionsStore } from '../sessions/store';
+import type { UsersStore } from '../users/store';
 import { getGroups, resolveRole } from './claims';
 import { diagnoseMissingRole, logRejection } from './diagnosis';
 import { createProviderClient, type OidcIdentity } from './provider';
-import { decryptTicket, encryptTicket, type OidcTicket, TICKET_MS } from './ticket';
-import { getGroupId } from '../project-members/store';
-import type { AccessView } from '../authentication/access-view';
-import type { UsersStore } from '../users/store';
 import { removeGroups } from './provision-user';
+import { decryptTicket, encryptTicket, type OidcTicket, TICKET_MS } from './ticket';
 
 type ExchangeDeps = {
   /** The identity provider's configuration, or undefined if single sign-on is disabled. */
@@ -108,7 +108,9 @@ export const createOidcExchange = (deps: ExchangeDeps) => {
       await markTicketUsed(deps, ticket, signal);
       const identity = await provider.redeem(ticket, search, signal);
       const role = resolveRole(identity.claims, config);
-      const groups = [...getGroups(identity.claims, config)].filter((name) => deps.view.groups().has(getGroupId(name))).sort();
+      const groups = [...getGroups(identity.claims, config)]
+        .filter((name) => deps.view.groups().has(getGroupId(name)))
+        .sort();
       if (role !== null || groups.length > 0) return { identity, role: role ?? 'member', groups };
       await removeGroups(deps, identity.subject, signal);
       logRejection(deps.logger, diagnoseMissingRole(identity.claims, config));

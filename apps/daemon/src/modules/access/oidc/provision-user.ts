@@ -5,20 +5,20 @@
  */
 
 import { createHash, randomBytes } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
 import type { Role } from '@quorate/core/access/role';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import type { AccessView } from '../authentication/access-view';
+import type { CheckRoles } from '../project-members/role-check';
 import { planAdminsChange } from '../users/edit-users';
 import { newCredentials, newUserId } from '../users/new-user';
 import type { StoredUser, UserRecord, UsersStore } from '../users/store';
 import { deriveDisplayName, deriveUserName } from './claims';
 import { logRejection } from './diagnosis';
 import type { OidcIdentity } from './provider';
-import type { CheckRoles } from '../project-members/role-check';
-import { isDeepStrictEqual } from 'node:util';
 
 export type ProvisionDeps = {
   readonly view: Pick<AccessView, 'waitForRevision'>;
@@ -34,7 +34,12 @@ export type ProvisionDeps = {
  * An authenticated identity and the role from its claims. If `syncsRole` is true, that role also replaces the role of
  * an existing user. `groups` lists the identity's groups that have project roles, sorted by name.
  */
-export type ProvisionRequest = { readonly identity: OidcIdentity; readonly role: Role; readonly groups: string[]; readonly syncsRole: boolean };
+export type ProvisionRequest = {
+  readonly identity: OidcIdentity;
+  readonly role: Role;
+  readonly groups: string[];
+  readonly syncsRole: boolean;
+};
 /** The provisioned user. `change` is null if nothing was written, and `change.before` is null for a new user. */
 export type ProvisionResult = {
   readonly stored: StoredUser;
@@ -81,7 +86,11 @@ export const provisionUser = async (
 };
 
 /** Clears the groups of a user whose sign-in was rejected, so that existing sessions and tokens lose their roles too. */
-export const removeGroups = async ({ users, view }: Pick<ProvisionDeps, 'users' | 'view'>, subject: string, signal: AbortSignal): Promise<void> => {
+export const removeGroups = async (
+  { users, view }: Pick<ProvisionDeps, 'users' | 'view'>,
+  subject: string,
+  signal: AbortSignal,
+): Promise<void> => {
   for (;;) {
     const stored = (await users.byOidcSubject(subject, signal))?.user;
     if (stored === undefined || (stored.value.groups ?? []).length === 0) return;
@@ -114,13 +123,13 @@ const createOidcUser = async (
     userName,
     displayName: deriveDisplayName(identity.claims) ?? userName,
     role,
-...(request.groups.length === 0 ? {} : { groups: request.groups }),
+    ...(request.groups.length === 0 ? {} : { groups: request.groups }),
     isDisabled: false,
     oidcSubject: identity.subject,
     createdAtMs: deps.clock.now(),
     createdBy: deps.label,
   };
-await deps.checkRoles({ after: user }, signal);
+  await deps.checkRoles({ after: user }, signal);
   const admins = await planAdminsChange(deps, { before: null, after: user }, signal);
   const created = await deps.users.create(
     { user, credentials: newCredentials(user.id, { password: null, mustChange: false }), ...admins },

@@ -33,12 +33,18 @@ export const createRoleCheck =
         hint: 'Start or remove that replica. To withdraw access immediately, disable the user.',
       });
     if (projects.length > MAX_PROJECT_ROLES)
-      throw new AppError('INVALID_INPUT', { message: `a user, group or token can have roles in at most ${MAX_PROJECT_ROLES} projects` });
+      throw new AppError('INVALID_INPUT', {
+        message: `a user, group or token can have roles in at most ${MAX_PROJECT_ROLES} projects`,
+      });
     for (const project of added) await requireProject(store, project, signal);
   };
 
 /** Throws `NOT_FOUND` unless the project exists. */
-export const requireProject = async (store: Pick<ProjectMembersStore, 'hasProject'>, project: string, signal: AbortSignal): Promise<void> => {
+export const requireProject = async (
+  store: Pick<ProjectMembersStore, 'hasProject'>,
+  project: string,
+  signal: AbortSignal,
+): Promise<void> => {
   if (await store.hasProject(project, signal)) return;
   throw new AppError('NOT_FOUND', {
     message: `project ${project} does not exist`,

@@ -1,6 +1,11 @@
 // The API procedures with which administrators manage the roles in a project.
 
-import { GrantProjectRoleInputSchema, ListProjectMembersInputSchema, ProjectMembersSchema, RevokeProjectRoleInputSchema } from '@quorate/core/api/project-members';
+import {
+  GrantProjectRoleInputSchema,
+  ListProjectMembersInputSchema,
+  ProjectMembersSchema,
+  RevokeProjectRoleInputSchema,
+} from '@quorate/core/api/project-members';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, toMutationContext } from '../../../platform/rpc/procedures';
 import type { AccessService } from '../access';
@@ -13,15 +18,29 @@ declare module '../../../platform/rpc/services' {
 
 const list = adminProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/project-members/{project}', status: 200, summary: 'List the users, OIDC groups and API tokens that have a role in a project', tag: 'access' },
+    rest: {
+      method: 'GET',
+      path: '/v1/project-members/{project}',
+      status: 200,
+      summary: 'List the users, OIDC groups and API tokens that have a role in a project',
+      tag: 'access',
+    },
   })
   .input(ListProjectMembersInputSchema.strict())
   .output(ProjectMembersSchema)
-  .query(async ({ ctx, input, signal }) => ({ members: await ctx.services.projectMembers.list(input.project, signal ?? ctx.closing) }));
+  .query(async ({ ctx, input, signal }) => ({
+    members: await ctx.services.projectMembers.list(input.project, signal ?? ctx.closing),
+  }));
 
 const grant = adminProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/project-members/{project}/grant', status: 200, summary: 'Give a user, an OIDC group or an API token a role in a project', tag: 'access' },
+    rest: {
+      method: 'POST',
+      path: '/v1/project-members/{project}/grant',
+      status: 200,
+      summary: 'Give a user, an OIDC group or an API token a role in a project',
+      tag: 'access',
+    },
   })
   .input(GrantProjectRoleInputSchema.strict())
   .output(ProjectMembersSchema)
@@ -34,7 +53,13 @@ const grant = adminProcedure
 
 const revoke = adminProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/project-members/{project}/revoke', status: 200, summary: 'Revoke the role of a user, an OIDC group or an API token in a project', tag: 'access' },
+    rest: {
+      method: 'POST',
+      path: '/v1/project-members/{project}/revoke',
+      status: 200,
+      summary: 'Revoke the role of a user, an OIDC group or an API token in a project',
+      tag: 'access',
+    },
   })
   .input(RevokeProjectRoleInputSchema.strict())
   .output(ProjectMembersSchema)

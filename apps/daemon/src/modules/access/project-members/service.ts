@@ -43,7 +43,10 @@ export const createProjectMembersService = (deps: Deps) => ({
    * @throws AppError `NOT_FOUND` if the project, the user, the token or the role to revoke does not exist, `FORBIDDEN`,
    *   or `CONFLICT`.
    */
-  setRole: async (change: RoleChange, { actor, idempotency, signal }: ActorMutationContext): Promise<ProjectRole | null> => {
+  setRole: async (
+    change: RoleChange,
+    { actor, idempotency, signal }: ActorMutationContext,
+  ): Promise<ProjectRole | null> => {
     const { project, kind, name, role } = change;
     await requireProject(deps.stores.projectMembers, project, signal);
     if (role !== null) requireUnscoped(actor, { role: 'member', projectRoles: { [project]: role } });
@@ -67,7 +70,8 @@ export const createProjectMembersService = (deps: Deps) => ({
     // The view can lag. The local etcd member cannot, because it has just served a linearizable read.
     const { records } = await deps.stores.records.readAll(signal);
     for (const { kind, name, projectRoles } of records.flatMap(toGrantees))
-      if (getGrantedRole(projectRoles, project) !== null) await writeRole(deps, { project, kind, name, role: null }, signal);
+      if (getGrantedRole(projectRoles, project) !== null)
+        await writeRole(deps, { project, kind, name, role: null }, signal);
   },
 });
 
@@ -78,13 +82,24 @@ const toGrantees = ({ kind, stored }: AccessRecord): Omit<Grantee, 'displayName'
 };
 
 const listGrantees = ({ view, clock }: Deps): Grantee[] => {
-  const users = view.inOrder().users().map(({ value }) => value);
+  const users = view
+    .inOrder()
+    .users()
+    .map(({ value }) => value);
   const groups = [...view.groups().values()].sort((a, b) => (a.name < b.name ? -1 : 1));
-  const tokens = view.inOrder().apiTokens().map(({ value }) => value).filter((token) => getApiTokenState(view, token, clock.now()) === 'active');
+  const tokens = view
+    .inOrder()
+    .apiTokens()
+    .map(({ value }) => value)
+    .filter((token) => getApiTokenState(view, token, clock.now()) === 'active');
   return [
-    ...users.map(({ userName: name, displayName, projectRoles }): Grantee => ({ kind: 'user', name, displayName, projectRoles })),
+    ...users.map(
+      ({ userName: name, displayName, projectRoles }): Grantee => ({ kind: 'user', name, displayName, projectRoles }),
+    ),
     ...groups.map(({ name, projectRoles }): Grantee => ({ kind: 'group', name, displayName: name, projectRoles })),
-    ...tokens.map(({ id, name, projectRoles }): Grantee => ({ kind: 'token', name: id, displayName: name, projectRoles })),
+    ...tokens.map(
+      ({ id, name, projectRoles }): Grantee => ({ kind: 'token', name: id, displayName: name, projectRoles }),
+    ),
   ];
 };
 
@@ -96,7 +111,10 @@ const requireUsableByToken = async (
 ): Promise<void> => {
   const token = (await stores.apiTokens.get(name, signal))?.value;
   if (token === undefined || getApiTokenState(view, token, clock.now()) !== 'active')
-    throw new AppError('NOT_FOUND', { message: 'no active API token has this ID', hint: 'Run "quorate token list" to see the IDs.' });
+    throw new AppError('NOT_FOUND', {
+      message: 'no active API token has this ID',
+      hint: 'Run "quorate token list" to see the IDs.',
+    });
   const granted = { ...token, projectRoles: { [project]: role } };
   if (hasProjectRole(getTokenRoles(view, granted, getAncestorTokens(view, token) ?? []), project, role)) return;
   throw new AppError('CONFLICT', {
@@ -115,7 +133,10 @@ const writeRole = async (deps: Deps, change: RoleChange, signal: AbortSignal): P
     if (found === null) throw new AppError('NOT_FOUND', { message: `${kind} ${name} does not exist` });
     const { [project]: _, ...others } = found.projectRoles ?? {};
     const projectRoles = role === null ? others : { ...others, [project]: role };
-    await deps.checkRoles({ before: { role: 'member', projectRoles: found.projectRoles }, after: { role: 'member', projectRoles } }, signal);
+    await deps.checkRoles(
+      { before: { role: 'member', projectRoles: found.projectRoles }, after: { role: 'member', projectRoles } },
+      signal,
+    );
     const result = await found.save(projectRoles);
     if (!result.ok) continue;
     await deps.view.waitForRevision(result.revision, signal);
@@ -123,10 +144,16 @@ const writeRole = async (deps: Deps, change: RoleChange, signal: AbortSignal): P
   }
 };
 
-type StoredRoles = Pick<Grantee, 'projectRoles'> & { readonly save: (projectRoles: ProjectRoles) => Promise<CommitResult> };
+type StoredRoles = Pick<Grantee, 'projectRoles'> & {
+  readonly save: (projectRoles: ProjectRoles) => Promise<CommitResult>;
+};
 
 /** Returns null if the user or token does not exist. Every group name is valid, because the provider manages groups. */
-const readRoles = async ({ stores }: Deps, { kind, name }: RoleChange, signal: AbortSignal): Promise<StoredRoles | null> => {
+const readRoles = async (
+  { stores }: Deps,
+  { kind, name }: RoleChange,
+  signal: AbortSignal,
+): Promise<StoredRoles | null> => {
   if (kind === 'user') {
     const user = (await stores.users.byName(name, signal))?.user;
     if (user === undefined) return null;
@@ -147,6 +174,7 @@ const readRoles = async ({ stores }: Deps, { kind, name }: RoleChange, signal: A
   const group = await stores.projectMembers.getGroup(id, signal);
   return {
     projectRoles: group?.value.projectRoles,
-    save: (projectRoles) => stores.projectMembers.saveGroup(group, { ...group?.value, v: 1, id, name, projectRoles }, { signal }),
+    save: (projectRoles) =>
+      stores.projectMembers.saveGroup(group, { ...group?.value, v: 1, id, name, projectRoles }, { signal }),
   };
 };

@@ -11,7 +11,12 @@ import { createCodec, type RecordsEtcd, type Stored } from '../../../platform/st
 import { type CommitOptions, type CommitResult, commit } from '../../../platform/store/txn';
 
 /** An OIDC group that has at least one project role. `name` is a value of the role claim. */
-export const GroupRecordSchema = z.object({ v: z.literal(1), id: z.string(), name: z.string(), projectRoles: ProjectRolesSchema });
+export const GroupRecordSchema = z.object({
+  v: z.literal(1),
+  id: z.string(),
+  name: z.string(),
+  projectRoles: ProjectRolesSchema,
+});
 export type GroupRecord = z.infer<typeof GroupRecordSchema>;
 export const groupCodec = createCodec(GroupRecordSchema);
 
@@ -27,11 +32,19 @@ export const createProjectMembersStore = (etcd: RecordsEtcd) => {
       return kv ? groupCodec.decode(kv) : null;
     },
     /** Saves a group unless it has changed since it was read as `stored`. A group without roles is deleted. */
-    saveGroup: (stored: Stored<GroupRecord> | null, record: GroupRecord, options: CommitOptions): Promise<CommitResult> => {
+    saveGroup: (
+      stored: Stored<GroupRecord> | null,
+      record: GroupRecord,
+      options: CommitOptions,
+    ): Promise<CommitResult> => {
       const key = keys.group(record.id);
       const isEmpty = Object.keys(record.projectRoles).length === 0;
       const op: Op = isEmpty ? { kind: 'delete', key } : { kind: 'put', key, value: groupCodec.encode(record) };
-      return commit({ etcd }, { compares: [{ kind: 'mod-revision', key, equals: stored?.modRevision ?? 0n }], then: [op] }, options);
+      return commit(
+        { etcd },
+        { compares: [{ kind: 'mod-revision', key, equals: stored?.modRevision ?? 0n }], then: [op] },
+        options,
+      );
     },
     /** Returns true if the project exists. For a project other than the default project, the read is linearizable. */
     hasProject: async (project: string, signal: AbortSignal): Promise<boolean> =>

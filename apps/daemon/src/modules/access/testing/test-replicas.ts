@@ -80,7 +80,7 @@ export const createTestReplicas = (etcd: EtcdClient) => {
     const announced: string[] = [];
     const stopped = new AbortController();
     const service = createAccessService({
-replicaVersions: () => [],
+      replicaVersions: () => [],
       proxySettings: DIRECT,
       stores: createAccessStores(options.etcd ?? etcd),
       clock,

@@ -12,10 +12,10 @@ import type { AccessView, CredentialSummary } from '../authentication/access-vie
 import { getApiTokenState, SESSION_IDLE_TIMEOUT_MS } from '../authentication/authenticate';
 import type { LastUsedTracker } from '../authentication/last-used';
 import type { PageOrder } from '../authentication/ordered-table';
+import { getUserRoles } from '../project-members/effective-roles';
 import type { SessionRecord } from '../sessions/store';
 import { getLockoutId } from '../sessions/throttle';
 import type { UserRecord } from './store';
-import { getUserRoles } from '../project-members/effective-roles';
 
 type DescribeContext = {
   readonly view: Pick<AccessView, 'lockouts' | 'users' | 'credentialSummary' | 'apiTokens'>;
@@ -61,14 +61,14 @@ export const describeUser = (
 
 /** Converts a user record into the summary that session responses contain. */
 export const describeSessionUser = (
-view: Pick<AccessView, 'groups'>,
+  view: Pick<AccessView, 'groups'>,
   record: UserRecord,
   credentialSummary: CredentialSummary | null,
 ): SessionResponse['user'] => ({
   id: record.id,
   userName: record.userName,
   displayName: record.displayName,
-...getUserRoles(view, record),
+  ...getUserRoles(view, record),
   hasTwoFactor: credentialSummary?.hasSecondFactor ?? false,
   mustChangePassword: credentialSummary?.mustChangePassword ?? false,
   hasPassword: credentialSummary?.hasPassword ?? false,

@@ -11,13 +11,13 @@ import type { Actor, ActorMutationContext } from '../../../platform/rpc/actor';
 import type { Stored } from '../../../platform/store/records';
 import type { ApiTokensStore } from '../api-tokens/store';
 import type { AccessView } from '../authentication/access-view';
+import type { CheckRoles } from '../project-members/role-check';
 import { revokeAllSessions, tryCleanup } from '../sessions/revoke-sessions';
 import type { SessionsStore } from '../sessions/store';
 import { describeUser } from './describe';
 import { deriveTemporaryPassword, newCredentials, newUserId, requireStrongPassword } from './new-user';
 import type { PasswordHasher } from './password-hash';
 import type { AdminsChange, UserRecord, UsersStore } from './store';
-import type { CheckRoles } from '../project-members/role-check';
 
 export type EditDeps = {
   readonly view: AccessView;
@@ -73,7 +73,7 @@ export const createUser = async (
 ): Promise<{ user: User; password: string | null }> => {
   const { signal, idempotency } = mutation;
   requireUnscoped(mutation.actor, input);
-await deps.checkRoles({ after: input }, signal);
+  await deps.checkRoles({ after: input }, signal);
   const id = newUserId(idempotency.seed('user id'));
   const password = input.password === undefined ? null : requireStrongPassword(input.password, input.userName);
   const generatedPassword = password === null ? deriveTemporaryPassword(idempotency.seed('user password')) : null;
@@ -129,7 +129,7 @@ export const updateUser = async (
     if (idempotency.isRetry && hasSameEditableFields(stored.value, user)) return getUser(deps, input.id, stored);
     requireMatch(stored, input.ifMatch);
     if (hasSameEditableFields(stored.value, user)) return getUser(deps, input.id, stored);
-await deps.checkRoles({ before: stored.value, after: user }, signal);
+    await deps.checkRoles({ before: stored.value, after: user }, signal);
     const admins = await planAdminsChange(deps, { before: stored.value, after: user }, signal);
     const result = await deps.users.save(stored, { user, ...admins }, { signal });
     if (!result.ok) continue;

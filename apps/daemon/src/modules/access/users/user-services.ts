@@ -14,6 +14,7 @@ import type { LastUsedTracker } from '../authentication/last-used';
 import { newestFirst } from '../authentication/ordered-table';
 import { createSingleSignOn, type OidcOptions } from '../oidc/single-sign-on';
 import { createAccountPasskeys } from '../passkeys/account-passkeys';
+import type { CheckRoles } from '../project-members/role-check';
 import { createContinueSession } from '../sessions/continue-session';
 import { revokeAllSessions } from '../sessions/revoke-sessions';
 import { createSessionIssuer, type SignInResult } from '../sessions/session-issuer';
@@ -28,7 +29,6 @@ import { createPasswordHasher, type PasswordHasher } from './password-hash';
 import { createSetup } from './setup';
 import type { UsersStore } from './store';
 import { createUsersService } from './users';
-import type { CheckRoles } from '../project-members/role-check';
 
 type UserServicesDeps = {
   readonly stores: AccessStores;

@@ -3,11 +3,13 @@
  * implements creating, updating and deleting users.
  */
 import { normalizePassword } from '@quorate/core/access/password';
+import { formatProjectRoles } from '@quorate/core/access/project-access';
 import type { CreateUserInput, InitInput, UpdateUserInput, User } from '@quorate/core/api/access';
 import type { ActorMutationContext } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
 import { byUserName } from '../authentication/ordered-table';
 import { withoutIdentityLink } from '../oidc/link-identity';
+import { getUserRoles } from '../project-members/effective-roles';
 import { saveWithNewEpoch } from '../sessions/revoke-sessions';
 import { getLockoutId, isLockoutIdOf, type Throttle } from '../sessions/throttle';
 import { createListing, describeUser, type PageInfo, type PageRequest, paginate } from './describe';
@@ -22,8 +24,6 @@ import {
 } from './edit-users';
 import { deriveTemporaryPassword } from './new-user';
 import type { createSetup } from './setup';
-import { getUserRoles } from '../project-members/effective-roles';
-import { formatProjectRoles } from '@quorate/core/access/project-access';
 
 type UsersDeps = EditDeps & {
   readonly throttle: Pick<Throttle, 'unlock'>;
@@ -35,7 +35,13 @@ export const createUsersService = (deps: UsersDeps) => {
   const { view } = deps;
   const searchUsers = createListing(deps, () => ({
     rows: view.inOrder().users(),
-    getSearchTexts: ({ value }) => [value.userName, value.displayName, value.role, value.id, formatProjectRoles(value.projectRoles)],
+    getSearchTexts: ({ value }) => [
+      value.userName,
+      value.displayName,
+      value.role,
+      value.id,
+      formatProjectRoles(value.projectRoles),
+    ],
   }));
   return {
     /** Lists users, ordered by username. */

@@ -66,7 +66,11 @@ const evaluateDeletedUser = async (
     action: 'create',
     fields: [],
     writes: [
-      createKey(keys.user(fromBackup.id), userCodec.encode(fromBackup)),
+      // Project roles are not restored, because a project name may now belong to another team.
+      createKey(
+        keys.user(fromBackup.id),
+        userCodec.encode({ ...fromBackup, projectRoles: undefined, groups: undefined }),
+      ),
       createKey(
         keys.credentials(fromBackup.id),
         credentialsCodec.encode(resetCredentials(credentialsCodec.decode(credentials).value)),

@@ -3,6 +3,7 @@
  * requests and failure simulation.
  */
 
+import { canViewAllProjects, type RoleHolder } from '@quorate/core/access/project-access';
 import { AdoptInputSchema, AdoptStateInputSchema, AdoptStateSchema } from '@quorate/core/api/adopt';
 import {
   type ClusterStatus,
@@ -23,6 +24,7 @@ import {
   TransferLeadershipOutputSchema,
 } from '@quorate/core/api/cluster';
 import { DecideRejoinInputSchema, ListRejoinsOutputSchema, RejoinSchema } from '@quorate/core/api/rejoins';
+import { redactClusterStatus } from '@quorate/core/cluster/redact-status';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { lazyPerKey } from '@quorate/kit/lazy';
 import { type TrackedEnvelope, tracked } from '@trpc/server';
@@ -31,6 +33,7 @@ import { t } from '../../../platform/rpc/init';
 import {
   adminProcedure,
   admissionProcedure,
+  memberProcedure,
   operatorProcedure,
   toMutationContext,
   viewerProcedure,
@@ -262,8 +265,11 @@ const simulate = viewerProcedure
   .output(SimulateOutputSchema)
   .query(({ ctx, input }) => ctx.services.cluster.simulate(input));
 
+const getVisibleStatus = (caller: RoleHolder, status: ClusterStatus): ClusterStatus =>
+  canViewAllProjects(caller) ? status : redactClusterStatus(status);
+
 /** Returns the cluster status as this replica sees it. The status is served from memory, even without quorum. */
-const clusterStatus = viewerProcedure
+const clusterStatus = memberProcedure
   .meta({
     rest: {
       method: 'GET',
@@ -274,7 +280,7 @@ const clusterStatus = viewerProcedure
     },
   })
   .output(ClusterStatusSchema)
-  .query(({ ctx }) => ctx.services.cluster.status());
+  .query(({ ctx }) => getVisibleStatus(ctx.actor, ctx.services.cluster.status()));
 
 /**
  * Resumes a suspended cluster, which is a restored or cloned cluster that waits for an administrator's confirmation.
@@ -331,7 +337,7 @@ const toEnvelope = lazyPerKey((status: ClusterStatus) => tracked(status.observed
  * Streams the current status and then every change. Event IDs are the observation times. The stream ends with
  * `STOPPING` when the listener closes.
  */
-const watchCluster = viewerProcedure
+const watchCluster = memberProcedure
   .meta({
     rest: {
       method: 'GET',
@@ -345,7 +351,7 @@ const watchCluster = viewerProcedure
   .input(WatchInputSchema)
   .subscription(async function* ({ ctx, signal }): AsyncGenerator<TrackedEnvelope<ClusterStatus>, void, unknown> {
     const statuses = streamUntil({ closing: ctx.closing, signal }, (until) => ctx.services.cluster.watch(until));
-    for await (const status of statuses) yield toEnvelope(status);
+    for await (const status of statuses) yield toEnvelope(getVisibleStatus(ctx.actor, status));
   });
 
 /** The `cluster` procedures of the API. */

@@ -61,20 +61,23 @@ export const createVmBackups = (deps: BackupsDeps) => ({
   },
   /** Enqueues a copy job, and returns the ID of the copy. Throws the errors of `planCopy`. */
   copy: async (request: CopyVmBackupInput, mutation: AuditedMutationContext): Promise<VmBackupTask> => {
-    const { target, copyOf } = await planCopy(deps, request, mutation.signal);
+    const { record, target, copyOf } = await planCopy(deps, request, mutation.signal);
     const { place } = target;
     const destination: Record<string, string> =
       place.kind === 'node' ? { node: place.node, pool: place.pool.name } : { to: place.kind };
     mutation.audit.change({ target: request.id, after: destination });
-    const job = buildVmJob('vm.backup-copy', { id: request.id, ...destination });
+    const job = buildVmJob('vm.backup-copy', { id: request.id, vm: record.vm.name, ...destination });
     const jobId = await enqueueJob(deps, { ...job, uniqueKey: `${copyOf}/${target.id}` }, mutation);
     return { id: jobId, jobId };
   },
   /** Enqueues a verification job. Throws `NOT_FOUND`. */
   verify: async (id: string, mutation: AuditedMutationContext): Promise<VmBackupTask> => {
-    await findCompleteBackup(deps, id, mutation.signal);
+    const { vm } = await findCompleteBackup(deps, id, mutation.signal);
     mutation.audit.change({ target: id });
-    return { id, jobId: await enqueueJob(deps, { ...buildVmJob('vm.backup-prove', { id }), uniqueKey: id }, mutation) };
+    return {
+      id,
+      jobId: await enqueueJob(deps, { ...buildVmJob('vm.backup-prove', { id, vm: vm.name }), uniqueKey: id }, mutation),
+    };
   },
   /** Enqueues a scan for backups. Throws `CONFLICT` while a replica runs a version that trusts every manifest. */
   scan: async (mutation: AuditedMutationContext) => {
@@ -195,7 +198,10 @@ const remove = async (
         hint: 'Wait for the job to finish, or cancel the job.',
       });
     }
-    const { enqueue } = await jobFactory.prepare(buildVmJob('vm.backup-delete', { id }), actor.name);
+    const { enqueue } = await jobFactory.prepare(
+      buildVmJob('vm.backup-delete', { id, vm: record.vm.name }),
+      actor.name,
+    );
     const markDeleting = (jobId: string) => [
       store.put(id, { ...record, phase: 'deleting', work: { jobId, scratch: record.work?.scratch ?? null } }),
     ];

@@ -226,7 +226,7 @@ const logFailure =
   (error: unknown) =>
     log(`failed to clean up VM backup ${id}: ${toAppError(error).message}`, 'err');
 
-/** Cleans up after jobs that have ended. Failures are written to the job's log and left to the next run. */
+/** Cleans up after jobs that have ended. Failures are logged and left to the next run. */
 export const cleanUpBackups = async (deps: BackupsDeps, run: JobRun): Promise<void> => {
   const { signal } = run;
   for (const { id, work } of await deps.index.readInUse(signal)) {
@@ -235,7 +235,8 @@ export const cleanUpBackups = async (deps: BackupsDeps, run: JobRun): Promise<vo
     const record = (await deps.store.get(id, signal))?.value;
     if (record?.work?.jobId !== work.jobId) continue;
     await (record.phase === 'kept' ? releaseBackup : recoverBackup)(deps, record, signal).catch(
-      logFailure(record, run),
+      // The backup can belong to another project, so the failure must not appear in the log of this job.
+      (err: unknown) => deps.logger.warn({ err, backup: id }, 'failed to clean up a VM backup'),
     );
   }
 };

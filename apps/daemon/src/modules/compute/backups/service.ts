@@ -92,8 +92,9 @@ const createJobKinds = (deps: BackupsDeps) => [
   defineVmJobKind({
     ...LONG_JOB_OPTIONS,
     kind: 'vm.backup-copy',
-    schema: CopyVmBackupInputSchema.strict(),
-    run: (payload, run) => runCopyJob(deps, payload, run),
+    // The field `vm` only assigns the job to a project.
+    schema: CopyVmBackupInputSchema.extend({ vm: z.string().optional() }).strict(),
+    run: ({ vm: _, ...payload }, run) => runCopyJob(deps, payload, run),
   }),
   defineVmJobKind({
     ...EXCLUSIVE_JOB_OPTIONS,

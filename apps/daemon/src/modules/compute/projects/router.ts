@@ -48,7 +48,11 @@ export const projectsRouter = t.router({
     .meta({ project: 'cluster-only', rest: { ...PROJECTS, method: 'POST', status: 201, summary: 'Create a project' } })
     .input(CreateProjectInputSchema.strict())
     .output(ProjectSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.projects.create(input, toMutationContext(ctx, signal))),
+    .mutation(async ({ ctx, input, signal }) => {
+      const mutation = toMutationContext(ctx, signal);
+      await ctx.services.projectMembers.revokeOrphanedRoles(input.name, mutation.signal);
+      return ctx.services.projects.create(input, mutation);
+    }),
 
   update: adminProcedure
     .meta({ project: 'cluster-only', rest: { ...PROJECT, method: 'PUT', summary: 'Replace the limits of a project' } })
@@ -60,5 +64,10 @@ export const projectsRouter = t.router({
     .meta({ project: 'cluster-only', rest: { ...PROJECT, method: 'DELETE', summary: 'Delete an empty project' } })
     .input(NamedProjectSchema.strict())
     .output(NamedProjectSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.projects.remove(input.name, toMutationContext(ctx, signal))),
+    .mutation(async ({ ctx, input, signal }) => {
+      const mutation = toMutationContext(ctx, signal);
+      const removed = await ctx.services.projects.remove(input.name, mutation);
+      await ctx.services.projectMembers.revokeOrphanedRoles(input.name, mutation.signal);
+      return removed;
+    }),
 });

@@ -6,6 +6,7 @@
 import type { Job } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
 import { builtInRule, canRetryKind } from '@quorate/core/jobs/built-in-kinds';
+import { jobNotFoundError } from '@quorate/core/jobs/job-access';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import { type JobPhase, PHASES_BY_JOB_ACTION } from '@quorate/core/jobs/phase';
 import type { Clock } from '@quorate/kit/clock';
@@ -52,7 +53,7 @@ export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: Chan
 
   const find = async (id: string, signal: AbortSignal): Promise<JobAtRevision> => {
     const job = parseJobId(id) === null ? null : await findJob(etcd, id, signal);
-    if (job === null) throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
+    if (job === null) throw jobNotFoundError(id);
     return job;
   };
 

@@ -1,5 +1,5 @@
 import type { Job } from '@quorate/core/api/jobs';
-import { AppError } from '@quorate/core/errors/app-error';
+import { jobNotFoundError } from '@quorate/core/jobs/job-access';
 import { findJob } from '../store/read-store';
 import type { JobsEtcd } from '../store/worker-store';
 import { toJob } from './job-view';
@@ -11,6 +11,6 @@ import { toJob } from './job-view';
  */
 export const getJob = async (etcd: JobsEtcd, id: string, signal: AbortSignal): Promise<Job> => {
   const job = await findJob(etcd, id, signal);
-  if (job === null) throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
+  if (job === null) throw jobNotFoundError(id);
   return toJob(job);
 };

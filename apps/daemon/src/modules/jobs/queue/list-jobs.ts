@@ -22,8 +22,8 @@ import { toJob, withProgress } from './job-view';
 export type ListInput = z.output<typeof ListJobsInputSchema> & {
   /** Restricts the list to the job classes for which this returns true. */
   readonly isOfClass?: (record: QueueRecord) => boolean;
-  /** Hides the jobs whose kind the caller may not read. */
-  readonly isKindVisible?: (kind: string) => boolean;
+  /** Hides the jobs that the caller may not read. */
+  readonly isVisible?: (job: Job) => boolean;
 };
 
 type ListDeps = {
@@ -171,10 +171,10 @@ const getSearchTexts = (job: Job) => [
   JSON.stringify(job.payload),
 ];
 
-const matchesFilters = ({ queue, kind, isKindVisible }: ListInput, job: Job): boolean =>
+const matchesFilters = ({ queue, kind, isVisible }: ListInput, job: Job): boolean =>
   (queue === undefined || job.queue === queue) &&
   (kind === undefined || job.kind === kind) &&
-  isKindVisible?.(job.kind) !== false;
+  isVisible?.(job) !== false;
 
 /** Returns true if jobs of this class can match the filters. */
 const classMatchesFilters = ({ queue, kind }: ListInput, { name, kind: classKind }: QueueRecord): boolean =>

@@ -19,10 +19,18 @@ import {
   WatchJobInputSchema,
 } from '@quorate/core/api/jobs';
 import { filterBySearch, SearchInputSchema } from '@quorate/core/api/search';
-import { canReadKind, requireChangeKind, requireReadKind } from '@quorate/core/jobs/job-access';
+import {
+  canReadKind,
+  getJobOwnership,
+  type JobOwnership,
+  requireCancelJob,
+  requireChangeKind,
+  requireReadJob,
+} from '@quorate/core/jobs/job-access';
 import { type TrackedEnvelope, tracked } from '@trpc/server';
 import { t } from '../../../platform/rpc/init';
 import { getReadAge, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import { includesOwner } from '../../../platform/rpc/project-scope';
 import { streamUntil } from '../../../platform/rpc/stream';
 import { enqueueBatch, enqueueJob, enqueueJobs } from './enqueue-router';
 import { type JobContext, requireReadJobs } from './job-permissions';
@@ -44,6 +52,7 @@ const requireChangeJob = async (
 /** Cancels a queued job immediately. A running job is asked to stop, and may still be running in the response. */
 const cancelJob = operatorProcedure
   .meta({
+    project: {},
     rest: {
       method: 'POST',
       path: '/v1/jobs/{id}/cancel',
@@ -56,7 +65,8 @@ const cancelJob = operatorProcedure
   .input(JobInputSchema.strict())
   .output(JobSchema)
   .mutation(async ({ ctx, input, signal }) => {
-    await requireChangeJob(ctx, input.id, signal);
+    const job = await ctx.services.jobs.show(input.id, signal ?? ctx.closing);
+    requireCancelJob(ctx.actor, getJobOwnership(job.id, job));
     return ctx.services.jobs.cancel(input.id, signal ?? ctx.closing);
   });
 
@@ -91,6 +101,7 @@ const removeJob = operatorProcedure
 /** Returns one page of a job's log. */
 const readJobLog = viewerProcedure
   .meta({
+    project: {},
     rest: {
       method: 'GET',
       path: '/v1/jobs/{id}/log',
@@ -110,6 +121,7 @@ const readJobLog = viewerProcedure
 /** Streams a job's log. Each event ID is the number of the event's last line, so a client can resume on any replica. */
 const watchJobLog = viewerProcedure
   .meta({
+    project: {},
     rest: {
       method: 'GET',
       path: '/v1/jobs/{id}/log/watch',
@@ -135,6 +147,7 @@ const watchJobLog = viewerProcedure
 
 const showJob = viewerProcedure
   .meta({
+    project: {},
     rest: {
       method: 'GET',
       path: '/v1/jobs/{id}',
@@ -148,13 +161,14 @@ const showJob = viewerProcedure
   .output(JobSchema)
   .query(async ({ ctx, input, signal }) => {
     const job = await ctx.services.jobs.show(input.id, signal ?? ctx.closing);
-    requireReadKind(ctx.actor, job.kind);
+    requireReadJob(ctx.actor, getJobOwnership(job.id, job));
     return job;
   });
 
 /** Lists jobs. A filtered page can hold fewer jobs than requested although more follow. */
 const listJobs = viewerProcedure
   .meta({
+    project: {},
     rest: {
       method: 'GET',
       path: '/v1/jobs',
@@ -167,10 +181,11 @@ const listJobs = viewerProcedure
   .input(ListJobsInputSchema.strict())
   .output(ListJobsOutputSchema)
   .query(async ({ ctx, input, signal }) => {
-    const isKindVisible = (kind: string) => canReadKind(ctx.actor, kind);
+    const isVisible = (job: Job) =>
+      canReadKind(ctx.actor, job.kind) && includesOwner(ctx.projects, getJobOwnership(job.id, job).project);
     return {
       ...getReadAge(ctx, input),
-      ...(await ctx.services.jobs.list({ ...input, isKindVisible }, signal ?? ctx.closing)),
+      ...(await ctx.services.jobs.list({ ...input, isVisible }, signal ?? ctx.closing)),
     };
   });
 
@@ -202,6 +217,7 @@ const listQueues = viewerProcedure
 /** Streams a job's state. A reconnecting client first receives the current state, so event IDs are only a counter. */
 const watchJob = viewerProcedure
   .meta({
+    project: {},
     rest: {
       method: 'GET',
       path: '/v1/jobs/{id}/watch',
@@ -216,7 +232,7 @@ const watchJob = viewerProcedure
     let count = 0;
     const jobs = streamUntil({ closing: ctx.closing, signal }, (until) => ctx.services.jobs.watch(input.id, until));
     for await (const job of jobs) {
-      requireReadKind(ctx.actor, job.kind);
+      requireReadJob(ctx.actor, getJobOwnership(job.id, job));
       count += 1;
       yield tracked(String(count), JobSchema.parse(job));
     }
@@ -225,6 +241,7 @@ const watchJob = viewerProcedure
 /** Long-polls for the outcomes of many jobs. It changes nothing, but the IDs are too long for the URL of a query. */
 const waitForJobs = viewerProcedure
   .meta({
+    project: {},
     rest: {
       method: 'POST',
       path: '/v1/jobs/wait',
@@ -239,8 +256,8 @@ const waitForJobs = viewerProcedure
   .output(WaitForJobsOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
     const { actor, closing } = ctx;
-    const requireKind = (kind: string): void => requireReadKind(actor, kind);
-    const output = await ctx.services.jobs.wait(input, { requireKind, signal: signal ?? closing, closing });
+    const requireRead = (job: JobOwnership): void => requireReadJob(actor, job);
+    const output = await ctx.services.jobs.wait(input, { requireRead, signal: signal ?? closing, closing });
     // The caller's token may have been revoked during the wait.
     const rejection = ctx.recheck();
     if (rejection !== null) throw rejection;

@@ -17,7 +17,7 @@ import { createWaitForJobs } from './wait-for-jobs';
 const shutdown = new AbortController();
 const stopWorker = new AbortController();
 const { signal } = shutdown;
-const caller = { requireKind: () => undefined, signal, closing: signal };
+const caller = { requireRead: () => undefined, signal, closing: signal };
 let server: TestEtcd;
 let etcd: ReturnType<TestEtcd['connect']>;
 let jobs: JobsService;
@@ -120,11 +120,11 @@ it('rejects deleted, unknown and forbidden jobs individually', async () => {
   for (const id of [deleted, finished]) await jobs.cancel(id, signal);
   await jobs.remove(deleted, signal);
   await jobs.wait({ ids: [tracked], wait: 0 }, caller);
-  const requireKind = (): never => {
+  const requireRead = (): never => {
     throw new AppError('FORBIDDEN', { message: 'the scope is missing' });
   };
   const ids = [deleted, 'nosuchjob', finished, tracked];
-  const response = await jobs.wait({ ids, wait: 60 }, { ...caller, requireKind });
+  const response = await jobs.wait({ ids, wait: 60 }, { ...caller, requireRead });
   expect(response.jobs).toEqual([]);
   expect(Object.fromEntries(response.rejected.map(({ id, error }) => [id, error.code]))).toEqual({
     [deleted]: 'NOT_FOUND',

@@ -6,6 +6,7 @@
 import { setMaxListeners } from 'node:events';
 import type { WaitForJobsInput, WaitForJobsOutput } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
+import { getJobOwnership, type JobOwnership, jobNotFoundError } from '@quorate/core/jobs/job-access';
 import { getJobError } from '@quorate/core/jobs/job-error';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import { isJobSettled } from '@quorate/core/jobs/phase';
@@ -17,8 +18,8 @@ import { toItemError, toItemRejection } from './item-results';
 
 type WaitDeps = { readonly etcd: JobsEtcd; readonly clock: Clock };
 export type WaitCaller = {
-  /** Throws if the caller may not read jobs of this kind. */
-  readonly requireKind: (kind: string) => void;
+  /** Throws if the caller may not read this job. */
+  readonly requireRead: (job: JobOwnership) => void;
   /** Aborts when the caller disconnects. */
   readonly signal: AbortSignal;
   /** Aborts when the replica shuts down. */
@@ -42,8 +43,8 @@ const READ_BATCH_SIZE = 60;
 const MAX_RESPONSE_CHARS = 1024 * 1024;
 
 type Tracker = {
-  /** The jobs that callers wait for, by ID. `kind` is set once a read has shown that the job is unfinished. */
-  readonly unsettled: Map<string, { kind: string | null }>;
+  /** The jobs that callers wait for, by ID. `ownership` is set once a read shows that the job is unfinished. */
+  readonly unsettled: Map<string, { ownership: JobOwnership | null }>;
   /** Called with the tracked jobs that have finished, or with null when the tracker ends. */
   readonly listeners: Set<(ids: readonly string[] | null) => void>;
   /** Resolves once the watches cover all later changes. */
@@ -128,23 +129,23 @@ const startTracker = ({ etcd, clock }: WaitDeps, closing: AbortSignal): Tracker 
 const collectOutcomes = async (
   { etcd, tracker: { unsettled, forget } }: { readonly etcd: JobsEtcd; readonly tracker: Tracker },
   ids: ReadonlySet<string>,
-  { requireKind, signal }: WaitCaller,
+  { requireRead, signal }: WaitCaller,
 ): Promise<WaitForJobsOutput> => {
   const output: WaitForJobsOutput = { jobs: [], rejected: [] };
-  const mayRead = (id: string, kind: string): boolean => {
+  const mayRead = (job: JobOwnership): boolean => {
     try {
-      requireKind(kind);
+      requireRead(job);
       return true;
     } catch (error) {
-      output.rejected.push({ id, error: toItemError(toItemRejection(error)) });
+      output.rejected.push({ id: job.id, error: toItemError(toItemRejection(error)) });
       return false;
     }
   };
   const unknown: string[] = [];
   for (const id of ids) {
-    const kind = unsettled.get(id)?.kind ?? null;
-    if (kind === null) unknown.push(id);
-    else mayRead(id, kind);
+    const ownership = unsettled.get(id)?.ownership ?? null;
+    if (ownership === null) unknown.push(id);
+    else mayRead(ownership);
   }
   if (unsettled.size + unknown.length > MAX_TRACKED_JOBS)
     throw new AppError('RATE_LIMITED', {
@@ -157,21 +158,21 @@ const collectOutcomes = async (
     const batch = unknown.slice(start, start + READ_BATCH_SIZE);
     // A job is tracked before it is read. If the job finishes during the read, the watch removes the entry, so the
     // outdated read changes only an object that is no longer in the map.
-    const entries: Tracker['unsettled'] = new Map(batch.map((id) => [id, unsettled.get(id) ?? { kind: null }]));
+    const entries: Tracker['unsettled'] = new Map(batch.map((id) => [id, unsettled.get(id) ?? { ownership: null }]));
     for (const [id, entry] of entries) unsettled.set(id, entry);
     const validIds = batch.filter((id) => parseJobId(id) !== null);
     const found = new Map((await findJobs(etcd, validIds, signal)).map((job) => [job.id, job]));
     for (const [id, entry] of entries) {
       const job = found.get(id);
-      if (job !== undefined && !isJobSettled(job.phase)) entry.kind = job.record.kind;
-      if (job === undefined) output.rejected.push({ id, error: toItemError(notFoundError(id)) });
-      else if (mayRead(id, job.record.kind) && isJobSettled(job.phase)) {
+      if (job !== undefined && !isJobSettled(job.phase)) entry.ownership = getJobOwnership(id, job.record);
+      if (job === undefined) output.rejected.push({ id, error: toItemError(jobNotFoundError(id)) });
+      else if (mayRead(getJobOwnership(id, job.record)) && isJobSettled(job.phase)) {
         const outcome = toOutcome(job);
         output.jobs.push(outcome);
         chars += JSON.stringify(outcome).length;
       }
     }
-    forget(batch.filter((id) => entries.get(id)?.kind === null));
+    forget(batch.filter((id) => entries.get(id)?.ownership === null));
   }
   return output;
 };
@@ -183,10 +184,3 @@ const toOutcome = (job: FoundJob): WaitForJobsOutput['jobs'][number] => ({
   result: job.over?.result ?? null,
   error: getJobError(job),
 });
-
-const notFoundError = (id: string): AppError =>
-  new AppError('NOT_FOUND', {
-    message: `job ${id} does not exist`,
-    hint: 'Check the job ID. The job may have been deleted, or its retention period may have expired.',
-    data: { id },
-  });

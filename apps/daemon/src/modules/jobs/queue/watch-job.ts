@@ -1,6 +1,6 @@
 /** Reads and streams the state of one job, for clients that wait for the job and for the dashboard. */
 import type { Job } from '@quorate/core/api/jobs';
-import { AppError } from '@quorate/core/errors/app-error';
+import { jobNotFoundError } from '@quorate/core/jobs/job-access';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import type { Clock } from '@quorate/kit/clock';
@@ -37,8 +37,7 @@ export async function* watchJob(
   let last: string | null = null;
   const read = async (until: AbortSignal) => {
     const job = await showJob(etcd, id, until);
-    if (job === null && last === null)
-      throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
+    if (job === null && last === null) throw jobNotFoundError(id);
     return { value: job, isLast: job === null || isJobSettled(job.phase) };
   };
   const subscribe = async (until: AbortSignal) => (await watchJobKeys(etcd, id, until)).sources;

@@ -1,6 +1,6 @@
 /** Reads a job's log for the API, either in pages or as a stream. */
 import type { JobLog, JobLogLine, JobLogMessage } from '@quorate/core/api/job-log';
-import { AppError } from '@quorate/core/errors/app-error';
+import { jobNotFoundError } from '@quorate/core/jobs/job-access';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import type { Clock } from '@quorate/kit/clock';
@@ -28,7 +28,7 @@ export const readJobLog = async (
 ): Promise<JobLog> => {
   // Read the state before the lines. All lines are stored before a job finishes, so a finished job's log is complete.
   const state = await readJobState(etcd, id, signal);
-  if (state === 'missing') throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
+  if (state === 'missing') throw jobNotFoundError(id);
   const { lines, dropped, more } = await readLog(etcd, { id, after, limit }, signal);
   return {
     lines: [...lines],
@@ -67,8 +67,7 @@ export async function* watchJobLog(
   };
   const read = async (until: AbortSignal) => {
     const state = await readJobState(etcd, id, until);
-    if (state === 'missing' && isFirst)
-      throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
+    if (state === 'missing' && isFirst) throw jobNotFoundError(id);
     const lines: JobLogLine[] = [];
     let page = await readLog(etcd, { id, after: seq, limit: MAX_LINES_PER_EVENT }, until);
     lines.push(...page.lines);
