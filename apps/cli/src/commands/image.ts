@@ -17,6 +17,7 @@ import {
   UpdateImageInputSchema,
 } from '@quorate/core/api/images';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { toFullName } from '@quorate/core/resources/names';
 import { Option } from 'commander';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
@@ -27,6 +28,7 @@ import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printR
 import { uploadFile } from './file';
 import { imageCatalogCommand, imageFetchCommand } from './image-catalog';
 import { defineLabelCommand, SELECTOR_OPTION, type SelectorOptions } from './labels';
+import { getCurrentProject } from './project-names';
 import { followTask, NO_WAIT_OPTION, type TaskOptions, YES_OPTION } from './vm-task';
 
 type CreateOptions = TaskOptions &
@@ -146,8 +148,9 @@ const createImage = async (
   );
   const client = await session.connect();
   if (localFile !== undefined) {
+    const fullName = toFullName(name, await getCurrentProject(client), 'image');
     // Check for a name conflict now, so that the command does not fail after uploading gigabytes.
-    if ((await listImages(client)).images.some((image) => image.name === name && image.phase === 'ready'))
+    if ((await listImages(client)).images.some((image) => image.name === fullName && image.phase === 'ready'))
       throw new AppError('CONFLICT', {
         message: `image ${name} already exists`,
         hint: 'Choose a different name, or delete the existing image and retry.',

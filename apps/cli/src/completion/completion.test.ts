@@ -81,7 +81,7 @@ describe('completion in bash', () => {
   });
 
   it('completes option values, including after global options', async () => {
-    expect(await bashCompletions('user', 'create', '--role', '')).toEqual(['viewer', 'operator', 'admin']);
+    expect(await bashCompletions('user', 'create', '--role', '')).toEqual(['member', 'viewer', 'operator', 'admin']);
     expect(await bashCompletions('--output', '')).toEqual(['text', 'wide', 'json', 'yaml']);
     expect(await bashCompletions('vm', 'ls', '-o', 'y')).toEqual(['yaml']);
     expect(await bashCompletions('--token-file', 'completion.b')).toEqual(['completion.bash']);
@@ -163,7 +163,7 @@ describe.skipIf(fish === null)('completion in fish (skipped where fish is not in
   it('completes option values and resource names', async () => {
     expect(await fishCompletions('quorate job list --phase qu')).toEqual(['quarantined', 'queued']);
     expect(await fishCompletions('quorate user create ada --role ')).toEqual(
-      expect.arrayContaining(['admin', 'operator', 'viewer']),
+      expect.arrayContaining(['admin', 'member', 'operator', 'viewer']),
     );
     expect(await fishCompletions('quorate cluster member remove quo')).toEqual(['quorate-1', 'quorate-2']);
     expect(await fishCompletions('quorate queue pause ')).toContain('asked:__complete_queues');

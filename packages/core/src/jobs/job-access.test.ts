@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { SCOPES } from '../access/role';
 import { BUILT_IN_KINDS, type KindRule } from './built-in-kinds';
-import { canReadKind, requireChangeKind, requireCreateJob } from './job-access';
+import { canReadKind, getJobOwnership, requireCancelJob, requireChangeKind, requireCreateJob } from './job-access';
 import { isBuiltInKind } from './job-class';
 
 const admin = { name: 'ada', role: 'admin', scopes: null } as const;
@@ -28,5 +28,27 @@ describe('job kind permissions', () => {
     expect(() =>
       requireCreateJob({ ...admin, scopes: ['jobs'] }, { kind: 'constructor', queue: 'constructor' }),
     ).not.toThrow();
+  });
+});
+
+describe('jobs in projects', () => {
+  it.each([
+    ['vm.start', { name: 'web' }, 'default'],
+    ['vm.backup-delete', { id: '1', vm: 'web.shop' }, 'shop'],
+    ['vm.backup-delete', { id: '1' }, null],
+    ['image.import', { name: 'debian.shop' }, 'default'],
+    ['image.import', { name: 'debian-12.5@shop' }, 'shop'],
+    ['email.send', { name: 'web.shop' }, null],
+  ])('assigns %s with %j to the project %s', (kind, payload, project) => {
+    expect(getJobOwnership('1', { kind, payload }).project).toBe(project);
+  });
+
+  it('lets a developer cancel the jobs of the project, except migrations', () => {
+    const caller = { ...admin, role: 'member', projectRoles: { shop: 'developer', blog: 'viewer' } } as const;
+    const cancel = (kind: string, project: string) => () => requireCancelJob(caller, { id: '1', kind, project });
+    expect(cancel('vm.create', 'shop')).not.toThrow();
+    expect(cancel('vm.move', 'shop')).toThrow('requires the role');
+    expect(cancel('vm.create', 'blog')).toThrow('requires the role');
+    expect(cancel('vm.create', 'default')).toThrow('does not exist');
   });
 });

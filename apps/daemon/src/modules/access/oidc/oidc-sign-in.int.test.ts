@@ -103,6 +103,36 @@ const describeRejection = (operation: Promise<unknown>): Promise<string> =>
 const findUser = async (name: string) =>
   (await replica1.service.users.list({ limit: 50 })).users.find(({ userName }) => userName === name);
 
+describe('project roles of OIDC groups', { tags: ['extended'] }, () => {
+  const setRole = (role: 'viewer' | 'developer' | null) =>
+    replica1.service.projectMembers.setRole(
+      { project: 'default', kind: 'group', name: '/teams/shop', role },
+      requestBy(ada),
+    );
+  const signInWithGroups = async (groups: string[]) => {
+    provider.claimsByLogin.set('linus', { groups, preferred_username: 'linus' });
+    return (await signIn('linus')).response;
+  };
+
+  it('admit a user as a member, and apply a change or a revocation to the session on every replica', async () => {
+    await setRole('developer');
+    const { user, accessToken } = await signInWithGroups(['/teams/shop']);
+    expect(user).toMatchObject({ role: 'member', projectRoles: { default: 'developer' } });
+    await setRole('viewer');
+    await expect.poll(() => authenticateOn(replica2, accessToken).projectRoles).toEqual({ default: 'viewer' });
+    await setRole(null);
+    await expect.poll(() => authenticateOn(replica2, accessToken).projectRoles).toEqual({});
+    expect(await errorCodeOf(signIn('linus'))).toBe('OIDC_REFUSED');
+  });
+
+  it('are removed from existing sessions when a user who has left the group tries to sign in', async () => {
+    await setRole('developer');
+    const { accessToken } = await signInWithGroups(['/teams/shop']);
+    expect(await errorCodeOf(signInWithGroups([]))).toBe('OIDC_REFUSED');
+    expect(authenticateOn(replica1, accessToken).projectRoles).toEqual({});
+  });
+});
+
 describe('OIDC sign-in', () => {
   it('can finish on another replica, and creates the user with the highest mapped role', async () => {
     expect(replica1.service.session.options()).toMatchObject({ oidc: { label: 'Example ID' } });

@@ -15,7 +15,17 @@ import type { RepositoriesStore, VmBackupsStore } from './store';
 /** The part of the service context that the VM backup service uses. */
 export type VmBackupsContext = Pick<
   ServiceContext,
-  'ca' | 'clock' | 'failpoint' | 'clusterKey' | 'etcd' | 'resources' | 'events' | 'gate' | 'observer' | 'snapshots'
+  | 'ca'
+  | 'clock'
+  | 'failpoint'
+  | 'clusterKey'
+  | 'etcd'
+  | 'resources'
+  | 'events'
+  | 'gate'
+  | 'logger'
+  | 'observer'
+  | 'snapshots'
 > &
   Pick<SnapshotContext, 'suspension'>;
 

@@ -1,0 +1,85 @@
+// Tests the project roles of users and API tokens with a real etcd server.
+
+import type { ProjectRole } from '@quorate/core/access/role';
+import type { CreateApiTokenInput } from '@quorate/core/api/access';
+import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
+import type { Actor } from '../../../platform/rpc/actor';
+import {
+  authenticateOn,
+  createTestReplicas,
+  errorCodeOf,
+  requestBy,
+  type TestReplica,
+  type TestReplicas,
+} from '../testing/test-replicas';
+
+let server: TestEtcd;
+let replicas: TestReplicas;
+let replica: TestReplica;
+let ada: Actor;
+let otherVersion: string | null;
+
+beforeAll(async () => {
+  server = await startTestEtcd({ address: '127.0.39.61' });
+  replicas = createTestReplicas(server.client);
+});
+afterAll(() => server?.stop());
+beforeEach(async () => {
+  otherVersion = '0.4.0';
+  replica = await replicas.start('n1', { replicaVersions: () => [{ name: 'n2', quorateVersion: otherVersion }] });
+  ada = authenticateOn(replica, (await replicas.setUp(replica)).response.accessToken);
+});
+afterEach(() => replicas.clear());
+
+const DEVELOPER = { role: 'member', projectRoles: { default: 'developer' } } as const;
+const createToken = async (creator: Actor, roles: Omit<CreateApiTokenInput, 'name'> = DEVELOPER) => {
+  const { token, plaintext } = await replica.service.apiTokens.create({ name: 'ci', ...roles }, requestBy(creator));
+  return { id: token.id, actor: () => authenticateOn(replica, plaintext) };
+};
+const setTokenRole = (name: string, role: ProjectRole | null) =>
+  replica.service.projectMembers.setRole({ project: 'default', kind: 'token', name, role }, requestBy(ada));
+
+it('limits a token to the current project roles of its parent', async () => {
+  const parent = await createToken(ada);
+  const child = await createToken(parent.actor());
+  expect(child.actor()).toMatchObject(DEVELOPER);
+  await setTokenRole(parent.id, 'viewer');
+  expect(child.actor().projectRoles).toEqual({ default: 'viewer' });
+  expect(await errorCodeOf(createToken(parent.actor()))).toBe('FORBIDDEN');
+  expect(await errorCodeOf(createToken(parent.actor(), { role: 'viewer' }))).toBe('FORBIDDEN');
+  expect(await errorCodeOf(setTokenRole(child.id, 'developer'))).toBe('CONFLICT');
+  await setTokenRole(parent.id, null);
+  expect(child.actor().projectRoles).toEqual({});
+});
+
+it("hides an administrator's other tokens from a token for one project", async () => {
+  const own = await createToken(ada);
+  const other = await createToken(ada, { role: 'admin' });
+  const { apiTokens } = replica.service;
+  expect(apiTokens.list({ limit: 50 }, own.actor()).tokens.map(({ id }) => id)).toEqual([own.id]);
+  expect(await errorCodeOf(apiTokens.revoke(other.id, requestBy(own.actor())))).toBe('NOT_FOUND');
+});
+
+it('does not let a scoped token create a developer or reset the password of one', async () => {
+  const scoped = (await createToken(ada, { role: 'admin', scopes: ['access'] })).actor();
+  const { users } = replica.service;
+  const input = { userName: 'linus', ...DEVELOPER };
+  expect(await errorCodeOf(users.create(input, requestBy(scoped)))).toBe('FORBIDDEN');
+  const { id } = (await users.create(input, requestBy(ada))).user;
+  expect(await errorCodeOf(users.resetPassword({ id, disableTwoFactor: false }, requestBy(scoped)))).toBe('FORBIDDEN');
+});
+
+it('stores no member while a replica runs 0.3.2, and demotes no user while a version is unknown', async () => {
+  const { users } = replica.service;
+  otherVersion = '0.3.2';
+  const { id } = (await users.create({ userName: 'grace', role: 'operator' }, requestBy(ada))).user;
+  const demote = () => users.update({ id, role: 'member' }, requestBy(ada));
+  expect(await errorCodeOf(createToken(ada))).toBe('CONFLICT');
+  expect(await errorCodeOf(users.create({ userName: 'linus', role: 'member' }, requestBy(ada)))).toBe('CONFLICT');
+  expect(await errorCodeOf(demote())).toBe('CONFLICT');
+  otherVersion = null;
+  expect(await errorCodeOf(demote())).toBe('CONFLICT');
+  otherVersion = '0.4.0';
+  expect((await demote()).role).toBe('member');
+});
