@@ -16,7 +16,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { WebSocket } from 'ws';
 import { type CommandOptions, type CommandResult, runCommand } from './testing/run-command';
 
-const ADDRESS = '127.0.52.71';
+const ADDRESS = '127.0.52.171';
 const ENDPOINT = `http://${ADDRESS}:8080`;
 const PASSWORD = 'a password that is long enough';
 const SMALL_VM = '--image tiny --memory 16M --network none';
@@ -78,7 +78,7 @@ describe.skipIf(installedQemu === null)('a developer', () => {
       'vm snapshot create web first',
       'vm snapshot delete web first --yes',
       'vm clone web copy',
-      'vm disk create copy --size 1M',
+      'vm disk create copy 1M',
       'vm delete copy --yes',
       'vm start web',
       'network list',

@@ -34,6 +34,7 @@ const prepareRequest = (
   const authenticate = createAuthenticator({
     sessions: { markUsed: async () => true },
     view: {
+      groups: () => new Map(),
       isKnown: () => true,
       revision: () => revision,
       version: { get: () => 0, set: () => undefined, watch: () => (async function* () {})() },
