@@ -37,7 +37,6 @@ const PROJECT_LISTS = [
   'security-group list',
   'load-balancer list',
   'resource list',
-  'resource watch',
   'job list',
   'cluster events',
 ];

@@ -122,13 +122,13 @@ describe('project roles of OIDC groups', { tags: ['extended'] }, () => {
     await expect.poll(() => authenticateOn(replica2, accessToken).projectRoles).toEqual({ default: 'viewer' });
     await setRole(null);
     await expect.poll(() => authenticateOn(replica2, accessToken).projectRoles).toEqual({});
-    expect(await errorCodeOf(signIn('linus'))).toBe('OIDC_REFUSED');
+    expect(await errorCodeOf(() => signIn('linus'))).toBe('OIDC_REFUSED');
   });
 
   it('are removed from existing sessions when a user who has left the group tries to sign in', async () => {
     await setRole('developer');
     const { accessToken } = await signInWithGroups(['/teams/shop']);
-    expect(await errorCodeOf(signInWithGroups([]))).toBe('OIDC_REFUSED');
+    expect(await errorCodeOf(() => signInWithGroups([]))).toBe('OIDC_REFUSED');
     expect(authenticateOn(replica1, accessToken).projectRoles).toEqual({});
   });
 });

@@ -46,9 +46,9 @@ it('limits a token to the current project roles of its parent', async () => {
   expect(child.actor()).toMatchObject(DEVELOPER);
   await setTokenRole(parent.id, 'viewer');
   expect(child.actor().projectRoles).toEqual({ default: 'viewer' });
-  expect(await errorCodeOf(createToken(parent.actor()))).toBe('FORBIDDEN');
-  expect(await errorCodeOf(createToken(parent.actor(), { role: 'viewer' }))).toBe('FORBIDDEN');
-  expect(await errorCodeOf(setTokenRole(child.id, 'developer'))).toBe('CONFLICT');
+  expect(await errorCodeOf(() => createToken(parent.actor()))).toBe('FORBIDDEN');
+  expect(await errorCodeOf(() => createToken(parent.actor(), { role: 'viewer' }))).toBe('FORBIDDEN');
+  expect(await errorCodeOf(() => setTokenRole(child.id, 'developer'))).toBe('CONFLICT');
   await setTokenRole(parent.id, null);
   expect(child.actor().projectRoles).toEqual({});
 });
@@ -58,16 +58,18 @@ it("hides an administrator's other tokens from a token for one project", async (
   const other = await createToken(ada, { role: 'admin' });
   const { apiTokens } = replica.service;
   expect(apiTokens.list({ limit: 50 }, own.actor()).tokens.map(({ id }) => id)).toEqual([own.id]);
-  expect(await errorCodeOf(apiTokens.revoke(other.id, requestBy(own.actor())))).toBe('NOT_FOUND');
+  expect(await errorCodeOf(() => apiTokens.revoke(other.id, requestBy(own.actor())))).toBe('NOT_FOUND');
 });
 
 it('does not let a scoped token create a developer or reset the password of one', async () => {
   const scoped = (await createToken(ada, { role: 'admin', scopes: ['access'] })).actor();
   const { users } = replica.service;
   const input = { userName: 'linus', ...DEVELOPER };
-  expect(await errorCodeOf(users.create(input, requestBy(scoped)))).toBe('FORBIDDEN');
+  expect(await errorCodeOf(() => users.create(input, requestBy(scoped)))).toBe('FORBIDDEN');
   const { id } = (await users.create(input, requestBy(ada))).user;
-  expect(await errorCodeOf(users.resetPassword({ id, disableTwoFactor: false }, requestBy(scoped)))).toBe('FORBIDDEN');
+  expect(await errorCodeOf(() => users.resetPassword({ id, disableTwoFactor: false }, requestBy(scoped)))).toBe(
+    'FORBIDDEN',
+  );
 });
 
 it('stores no member while a replica runs 0.3.2, and demotes no user while a version is unknown', async () => {
@@ -75,11 +77,11 @@ it('stores no member while a replica runs 0.3.2, and demotes no user while a ver
   otherVersion = '0.3.2';
   const { id } = (await users.create({ userName: 'grace', role: 'operator' }, requestBy(ada))).user;
   const demote = () => users.update({ id, role: 'member' }, requestBy(ada));
-  expect(await errorCodeOf(createToken(ada))).toBe('CONFLICT');
-  expect(await errorCodeOf(users.create({ userName: 'linus', role: 'member' }, requestBy(ada)))).toBe('CONFLICT');
-  expect(await errorCodeOf(demote())).toBe('CONFLICT');
+  expect(await errorCodeOf(() => createToken(ada))).toBe('CONFLICT');
+  expect(await errorCodeOf(() => users.create({ userName: 'linus', role: 'member' }, requestBy(ada)))).toBe('CONFLICT');
+  expect(await errorCodeOf(() => demote())).toBe('CONFLICT');
   otherVersion = null;
-  expect(await errorCodeOf(demote())).toBe('CONFLICT');
+  expect(await errorCodeOf(() => demote())).toBe('CONFLICT');
   otherVersion = '0.4.0';
   expect((await demote()).role).toBe('member');
 });
