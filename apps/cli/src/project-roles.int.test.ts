@@ -97,7 +97,7 @@ describe.skipIf(installedQemu === null)('a developer', () => {
   it.skipIf(installedRestic === null)(
     'follows the jobs of a backup',
     async () => {
-      const { id } = JSON.parse(await developer('vm backup create web --no-verify --json'));
+      const { id } = JSON.parse(await developer('vm backup create web --node n1 --no-verify --json'));
       await developer(`vm backup restore ${id} --name restored`);
       await admin(`vm backup delete ${id} --yes`);
       expect(await developer('job list --all')).toContain('vm.backup-delete');

@@ -97,7 +97,9 @@ const searchPage = async (
 ): Promise<ListEventsOutput> => {
   const matchesFilter = eventMatcher(input);
   const matches = (event: QuorateEvent): boolean => input.isVisible?.(event) !== false && matchesFilter(event);
-  const searchTexts = [input.text, input.subject, input.replica, input.type?.includes(',') ? undefined : input.type];
+  const filterTexts = [input.text, input.subject, input.replica, input.type?.includes(',') ? undefined : input.type];
+  // If the search skipped ahead to matching text, the cursor would reveal whether a hidden event contains that text.
+  const searchTexts = input.isVisible === undefined ? filterTexts : [];
   const found: QuorateEvent[] = [];
   let before = input.cursor;
   let readCount = 0;

@@ -22,6 +22,8 @@ import { toJob, withProgress } from './job-view';
 export type ListInput = z.output<typeof ListJobsInputSchema> & {
   /** Restricts the list to the job classes for which this returns true. */
   readonly isOfClass?: (record: QueueRecord) => boolean;
+  /** If false, a search ignores the index, with which the cursor would reveal whether a hidden job matches. */
+  readonly usesIndex?: boolean;
   /** Hides the jobs that the caller may not read. */
   readonly isVisible?: (job: Job) => boolean;
 };
@@ -85,12 +87,13 @@ export const listJobs = async (deps: ListDeps, input: ListInput, signal: AbortSi
 };
 
 const listAt = async (
-  { etcd: latest, counts, index }: ListDeps,
+  { etcd: latest, counts, index: searchIndex }: ListDeps,
   { input, cursor }: { input: ListInput; cursor: Cursor },
   signal: AbortSignal,
 ): Promise<Page> => {
   const { phase: cursorPhase, after: cursorAfter, revision } = cursor;
   const etcd: JobsEtcd = { ...latest, range: (options, call) => latest.range({ ...options, revision }, call) };
+  const index = input.usesIndex === false ? undefined : searchIndex;
   const order = input.phase === undefined ? LIST_ORDER : [input.phase];
   const [allClasses, indexSkip] = await Promise.all([readClasses(etcd, signal), index?.find([input.search], signal)]);
   // An index that was built after the first page lacks jobs that have left their phase since then. Succeeded jobs never

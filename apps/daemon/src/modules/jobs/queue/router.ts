@@ -185,7 +185,10 @@ const listJobs = viewerProcedure
       canReadKind(ctx.actor, job.kind) && includesOwner(ctx.projects, getJobOwnership(job.id, job).project);
     return {
       ...getReadAge(ctx, input),
-      ...(await ctx.services.jobs.list({ ...input, isVisible }, signal ?? ctx.closing)),
+      ...(await ctx.services.jobs.list(
+        { ...input, isVisible, usesIndex: !ctx.projects.isRestricted },
+        signal ?? ctx.closing,
+      )),
     };
   });
 
