@@ -18,7 +18,7 @@ import { type Command, Option } from 'commander';
 import { z } from 'zod';
 import type { Api, QuorateClient } from '../client';
 import type { Session } from '../session';
-import { formatBytes, formatTimeAgo } from '../view/format';
+import { formatBytes, formatTimeAgo, formatTimestamp } from '../view/format';
 import { formatKeyValues, formatTable, sanitizeLine } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { vmBackupPolicyCommand, vmBackupStatusCommand } from './vm-backup-policy';
@@ -62,6 +62,7 @@ const formatBackup = (backup: VmBackup, { terminal }: Session): string => {
     ['VM', `${vm} (${wasRunning ? 'running' : 'stopped'} during the backup)`],
     ['File systems', wasRunning ? describeFreeze(wasFrozen) : null],
     ['Created', `${formatTimeAgo(takenAt, terminal.now())} by ${sanitizeLine(takenBy)}`],
+    ['Retained until', backup.retainedUntil && formatTimestamp(backup.retainedUntil, terminal.now())],
     ['Location', formatLocation(backup)],
     ['Authenticated', backup.isAuthenticated ? 'yes' : 'NO (the manifest has no valid signature from this cluster)'],
     ['Copy of', backup.copyOf],

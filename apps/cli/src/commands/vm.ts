@@ -10,6 +10,7 @@ import {
   type Vm,
   VmSchema,
 } from '@quorate/core/api/vms';
+import { requireUnprotected } from '@quorate/core/compute/deletion-protection';
 import { describeRelay } from '@quorate/core/compute/migration-report';
 import { type VmState, VmStateSchema } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -217,7 +218,7 @@ const deleteCommand: CommandFactory = (run) =>
           { wait, yes, force }: TaskOptions & { readonly yes?: boolean; readonly force?: boolean },
           [name = ''],
         ) => {
-          await getVm(session, name, 'vm delete');
+          requireUnprotected(await getVm(session, name, 'vm delete'), 'delete');
           const action = 'permanently delete this VM with its disks and snapshots';
           if (!yes && !force)
             await confirm(session, {

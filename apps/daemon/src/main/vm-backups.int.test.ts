@@ -14,6 +14,7 @@ import { attachConsole, killQemusUnder, signal } from '@quorate/agent/testing/te
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import { EnqueuedSchema, JobSchema } from '@quorate/core/api/jobs';
 import { KeyRotationOutputSchema } from '@quorate/core/api/key-rotation';
+import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/api/projects';
 import {
   BackupRepositoryPasswordSchema,
   ListBackupRepositoriesOutputSchema,
@@ -158,6 +159,10 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     };
     await replica.serve({ node: { enabled: true, accel: 'tcg' }, workers: { backup: { s3, retention: 1 } } });
     await waitForReadyNodes(1);
+    await mutate('projects.update', {
+      name: 'default',
+      spec: { ...UNRESTRICTED_PROJECT_SPEC, backupRetentionDays: 0 },
+    });
     const hardware = { image: 'tiny', memoryBytes: 16 * 2 ** 20, nics: [] };
     await expectJobSucceeds('vms.create', { name: 'web1', ...hardware, ...SETTINGS });
   }, 100_000);

@@ -44,7 +44,9 @@ const ImportOptionsSchema = z.object({
     .describe('Maps the network names in the export to networks of the cluster. A target of null omits the NIC.'),
   keepMacs: z.boolean().default(false).describe('Keep the exported MAC addresses.'),
   node: MemberNameSchema.optional().describe('Target node. Default: chosen by the scheduler.'),
-  pool: ComputeNameSchema.default('local').describe('Storage pool for the disks.'),
+  pool: ComputeNameSchema.optional().describe(
+    "Storage pool for the disks. Default: `local`, or the project's first pool.",
+  ),
   ...VM_SETTING_FIELDS,
   start: z.boolean().default(false),
 });

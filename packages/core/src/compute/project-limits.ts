@@ -75,7 +75,8 @@ export const getVmDemand = (spec: VmSpec): Required<ProjectDemand> => ({
   publishedPorts: spec.nics.flatMap(({ forwards }) => forwards.map(({ hostPort }) => hostPort)),
 });
 
-const getGrowth = ({ before, after }: DemandChange, field: keyof ProjectUsage): number =>
+/** Returns by how much a change increases an amount. The result is negative for a decrease. */
+export const getGrowth = ({ before, after }: DemandChange, field: keyof ProjectUsage): number =>
   (after?.[field] ?? 0) - (before?.[field] ?? 0);
 
 /** Lists the values that occur more often after the change, such as the pool of an added disk. */

@@ -174,7 +174,7 @@ export const fakeVms = (hasSampleData = false): ApiServices['vms'] => {
         placement: mergePlacementRules(undefined, { ...placement, spread }),
         ...(start ? running : stopped),
       }),
-    planImport: async ({ name, pool, hardware }) => {
+    planImport: async ({ name, pool = 'local', hardware }) => {
       const { cpus = 1, memoryBytes = 256 * MIB } = hardware ?? {};
       return { name, node: 'n1', pool, cpus, memoryBytes, disks: [], nics: [], notes: [] };
     },

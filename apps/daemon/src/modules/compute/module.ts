@@ -18,6 +18,7 @@ import { watchDepartures } from './nodes/departed-replicas';
 import { type NodesService, startNodesService } from './nodes/service';
 import { storagePoolScanKind, withDirectoryScans } from './pools/jobs/storage-pool-scan';
 import { createPoolsService } from './pools/service';
+import { renderProjectMetrics } from './projects/metrics';
 import { createProjectsService } from './projects/service';
 import { startReadinessChecks } from './resources/readiness';
 import { createResourceRegistry } from './resources/registry';
@@ -124,10 +125,12 @@ export const startComputeModule = (
     reportMissing: (missing) => health.publish({ SITE_BACKUP_INCOMPLETE: missing }),
   });
 
+  const projects = createProjectsService(context);
+  const projectMetrics = { metricsText: () => renderProjectMetrics(projects) };
   const kinds = [pools, catalogs, backups, vms, site].flatMap((service) => service.kinds);
   return {
     nodeApi: nodes.endpoints,
-    metricsText: () => renderMetrics(nodes, [vms, backups, networks, loadBalancers]),
+    metricsText: () => renderMetrics(nodes, [vms, backups, networks, loadBalancers, projectMetrics]),
     jobKinds: withDirectoryScans([createDirectoryScanKind(context), policies.kind, ...kinds]),
     services: {
       consoles: createConsolesService(context, links),
@@ -137,7 +140,7 @@ export const startComputeModule = (
       networks,
       nodes: nodesApi,
       pools: pools.pools,
-      projects: createProjectsService(context),
+      projects,
       resources: createResourceRegistry(context, store),
       securityGroups: createSecurityGroupsService(context, { nodes: nodes.all, readFilter: networks.readFilter }),
       site: site.api,

@@ -14,10 +14,11 @@ import { requireFeature } from '@quorate/core/versions/features';
 import { withTimeout } from '@quorate/kit/abort';
 import { keys } from '../../../platform/store/keys';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
+import { admitToProject, requireFreeShare } from '../projects/admission';
 import { buildVmJob, isRetryableVmJobError } from '../vm-job';
 import type { PoliciesDeps } from './deps';
 import { POLICY_RUN_KIND, selectPolicyVms } from './runs';
-import { type PolicyRecord, type PolicyResource, toPolicyRun } from './store';
+import { getScheduleName, type PolicyRecord, type PolicyResource, toPolicyRun } from './store';
 
 /** The health checks evaluate every policy against every VM. */
 const MAX_POLICIES = 100;
@@ -50,6 +51,11 @@ export const createPolicies = (deps: PoliciesDeps) => {
             message: `the limit of ${MAX_POLICIES} VM backup policies has been reached`,
             hint: 'Delete a policy. One policy can select many VMs by label.',
           });
+        requireFreeShare(store.cache.all(), {
+          project: getProjectOf(name),
+          clusterLimit: MAX_POLICIES,
+          nouns: 'VM backup policies',
+        });
         return { spec, metadata };
       };
       return savePolicy(deps, { name, plan }, mutation);
@@ -93,8 +99,6 @@ export const createPolicies = (deps: PoliciesDeps) => {
     },
   };
 };
-
-const getScheduleName = (policy: string): string => `vm-backup-policy.${policy}`;
 
 const throwNotFound = (name: string): never => {
   throw new AppError('NOT_FOUND', {
@@ -161,6 +165,7 @@ const savePolicy = async (
     const old = found?.value;
     if (old?.requestId === requestId) break;
     const planned = plan(found);
+    const admission = await admitToProject(deps.resources, { project: getProjectOf(name) }, signal);
     const { spec } = planned;
     if (findNextRunMs(spec, clock.now()) === null)
       throw new AppError('INVALID_INPUT', {
@@ -181,7 +186,7 @@ const savePolicy = async (
       activeSinceMs: continues ? old.activeSinceMs : clock.now(),
     };
     const schedule = await planScheduleWrite(deps, record, mutation);
-    const compares = [store.unchanged(name, found?.modRevision ?? 0n), schedule.compare];
+    const compares = [store.unchanged(name, found?.modRevision ?? 0n), schedule.compare, ...admission.compares];
     if ((await commit(deps, { compares, then: [store.put(record), schedule.op] }, { signal })).ok) break;
   }
   const policy = await getPolicy(deps, name, signal);

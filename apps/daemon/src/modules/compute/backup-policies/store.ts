@@ -44,3 +44,6 @@ const policyResource: ResourceDefinition<PolicyRecord, RunReport, never> = {
 /** Returns the store of VM backup policies. */
 export const createPoliciesStore = (resources: Resources) => resources.of(policyResource);
 export type PoliciesStore = ReturnType<typeof createPoliciesStore>;
+
+/** Returns the name of the schedule that runs a policy. */
+export const getScheduleName = (policy: string): string => `vm-backup-policy.${policy}`;

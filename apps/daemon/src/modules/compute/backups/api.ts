@@ -14,6 +14,7 @@ import {
 } from '@quorate/core/api/vm-backups';
 import { AppError } from '@quorate/core/errors/app-error';
 import { requireFeature } from '@quorate/core/versions/features';
+import type { Actor } from '../../../platform/rpc/actor';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { buildVmJob } from '../vm-job';
 import { planBackup, planCopy } from './backup-jobs';
@@ -21,6 +22,7 @@ import type { BackupsDeps } from './deps';
 import { backupNotFoundError, findCompleteBackup } from './maintenance';
 import { getPassword, getRepository, isWritable } from './repositories';
 import { listDisks } from './restore';
+import { getRetainedUntil } from './retention';
 import { type BackupLocation, getVerification, isAuthenticated, type VmBackupRecord } from './store';
 
 const enqueueJob = async (
@@ -40,7 +42,9 @@ export const createVmBackups = (deps: BackupsDeps) => ({
         ? (await deps.store.all(signal)).map(({ value }) => value)
         : await deps.index.readByVmName(vm, signal);
     const records = found.filter(({ phase }) => phase === 'kept');
-    const all = records.sort((a, b) => b.takenAtMs - a.takenAtMs).map(toApiBackup);
+    const all = records
+      .sort((a, b) => b.takenAtMs - a.takenAtMs)
+      .map((record) => toApiBackup(record, deps.clock.now()));
     return {
       backups: all.filter((backup) => backup.isAuthenticated),
       unauthenticated: all.filter((backup) => !backup.isAuthenticated),
@@ -51,7 +55,7 @@ export const createVmBackups = (deps: BackupsDeps) => ({
     (await deps.store.get(id, signal))?.value.vm.name ?? null,
   /** Returns a complete backup. Throws `NOT_FOUND`. */
   get: async (id: string, signal: AbortSignal): Promise<VmBackup> =>
-    toApiBackup(await findCompleteBackup(deps, id, signal)),
+    toApiBackup(await findCompleteBackup(deps, id, signal), deps.clock.now()),
   /** Enqueues a backup job. Throws the errors of `planBackup`. */
   create: async (request: TakeVmBackupInput, mutation: AuditedMutationContext): Promise<VmBackupTask> => {
     await planBackup(deps, request, mutation.signal);
@@ -84,8 +88,8 @@ export const createVmBackups = (deps: BackupsDeps) => ({
     requireFeature('authenticated-vm-backups', deps.observer.feed.get().members);
     return { jobId: await enqueueJob(deps, buildVmJob('vm.backup-scan', {}), mutation) };
   },
-  /** Enqueues a deletion job. Throws `NOT_FOUND`, `CONFIRMATION_REQUIRED` or `IN_USE`. */
-  remove: (input: DeleteVmBackupInput, mutation: AuditedMutationContext): Promise<VmBackupTask> =>
+  /** Enqueues a deletion job. Throws `NOT_FOUND`, `BACKUP_RETAINED`, `CONFIRMATION_REQUIRED` or `IN_USE`. */
+  remove: (input: DeleteVmBackupInput, mutation: AuditedMutationContext<Actor>): Promise<VmBackupTask> =>
     remove(deps, input, mutation),
 });
 
@@ -148,7 +152,7 @@ const toApiLocation = (place: BackupLocation, isEncrypted: boolean): VmBackup['p
     ? { kind: place.kind, node: place.node, pool: place.pool.name }
     : { kind: place.kind, isEncrypted };
 
-const toApiBackup = (record: VmBackupRecord): VmBackup => {
+const toApiBackup = (record: VmBackupRecord, nowMs: number): VmBackup => {
   const restic = record.v === 2 ? record : undefined;
   const content = restic?.content;
   const disks = listDisks(record);
@@ -159,7 +163,7 @@ const toApiBackup = (record: VmBackupRecord): VmBackup => {
     takenBy: record.takenBy,
     policy: restic?.policy ?? null,
     copyOf: restic?.copyOf ?? null,
-    retainedUntil: null,
+    retainedUntil: getRetainedUntil(record, nowMs),
     wasRunning: record.wasRunning,
     wasFrozen: content?.wasFrozen ?? false,
     place: toApiLocation(record.place, record.v === 2 || record.disks.every(({ key }) => key !== null)),
@@ -177,20 +181,26 @@ const toApiBackup = (record: VmBackupRecord): VmBackup => {
 };
 
 const remove = async (
-  { queue, store }: BackupsDeps,
+  { clock, queue, store }: BackupsDeps,
   { id, confirm }: DeleteVmBackupInput,
-  { actor, audit, signal }: AuditedMutationContext,
+  { actor, audit, signal }: AuditedMutationContext<Actor>,
 ): Promise<VmBackupTask> => {
   const { jobFactory } = queue;
   for (;;) {
     const found = await store.get(id, signal);
     if (found === null || found.value.phase === 'taking') throw backupNotFoundError(id);
     const { value: record, modRevision } = found;
+    const backup = toApiBackup(record, clock.now());
+    if (backup.retainedUntil !== null && actor.role !== 'admin')
+      throw new AppError('BACKUP_RETAINED', {
+        message: `only an administrator can delete VM backup ${id} before its retention ends at ${backup.retainedUntil}`,
+        data: { retainedUntil: backup.retainedUntil },
+      });
     if (confirm !== record.vm.name)
       throw new AppError('CONFIRMATION_REQUIRED', {
         message: `to delete this backup, enter the name of its VM (${record.vm.name}) as confirmation`,
       });
-    audit.change({ target: id, before: { ...toApiBackup(record), verification: null } });
+    audit.change({ target: id, before: { ...backup, verification: null } });
     if (record.work !== null && !(await jobFactory.isOver(record.work.jobId, signal))) {
       if (record.phase === 'deleting') return { id, jobId: record.work.jobId };
       throw new AppError('IN_USE', {

@@ -2,6 +2,8 @@
  * An index of the VM backup records, which follows the replica's shared watch. It holds a few fields of each record, so
  * that a backup job reads only the records that concern it.
  */
+
+import { getProjectOf } from '@quorate/core/resources/names';
 import type { KeyValue } from '@quorate/etcd/api';
 import { memoizeByObject } from '@quorate/kit/memoize';
 import { createIndexedCopy } from '../../../platform/resources/indexed-copy';
@@ -33,7 +35,7 @@ const toEntry = (kv: KeyValue, name: string) => {
   };
 };
 type Entry = NonNullable<ReturnType<typeof toEntry>>;
-type IndexName = 'vmId' | 'vmName' | 'repository' | 'flag';
+type IndexName = 'vmId' | 'vmName' | 'repository' | 'flag' | 'authenticatedInProject';
 
 /** Returns the index of a replica. The index is loaded by the first read. */
 export const getVmBackupIndex = memoizeByObject((resources: Resources) => {
@@ -45,7 +47,8 @@ export const getVmBackupIndex = memoizeByObject((resources: Resources) => {
       vmId: ({ vmId }) => [vmId],
       vmName: ({ vmName }) => [vmName],
       repository: ({ repository }) => (repository === null ? [] : [repository]),
-      flag: (entry) => [...(entry.isInUse ? ['in-use'] : []), ...(entry.isAuthenticated ? [] : ['unsigned'])],
+      flag: ({ isInUse }) => (isInUse ? ['in-use'] : []),
+      authenticatedInProject: (entry) => (entry.isAuthenticated ? [getProjectOf(entry.vmName)] : []),
     },
     onChange: () => undefined,
   });
@@ -66,9 +69,9 @@ export const getVmBackupIndex = memoizeByObject((resources: Resources) => {
     /** Returns the indexed fields of all backups. `name` is the backup's ID. */
     list: (signal: AbortSignal): Promise<readonly Entry[]> => sync(signal).then(copy.all),
     listInRepository: (id: string, signal: AbortSignal) => sync(signal).then(() => copy.find('repository', id)),
-    countAuthenticated: async (signal: AbortSignal): Promise<number> => {
+    countAuthenticated: async (project: string, signal: AbortSignal): Promise<number> => {
       await sync(signal);
-      return copy.all().length - copy.find('flag', 'unsigned').length;
+      return copy.find('authenticatedInProject', project).length;
     },
     readByVmId: (id: string, signal: AbortSignal) => readRecords('vmId', id, signal),
     readByVmName: (name: string, signal: AbortSignal) => readRecords('vmName', name, signal),

@@ -8,11 +8,14 @@ import { repositoryCalls } from '@quorate/core/compute/repository-calls';
 import { getSlot } from '@quorate/core/compute/vm';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { getLabelFields } from '@quorate/core/resources/metadata';
+import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
 import { getProjectOf } from '@quorate/core/resources/names';
+import { createTicks, type Ticks } from '@quorate/core/schedules/ticks';
 import { requireFeature } from '@quorate/core/versions/features';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
+import { getScheduleName } from '../backup-policies/store';
+import { requireProject } from '../projects/store';
 import type { VmRecord } from '../vms/store';
 import type { BackupsDeps } from './deps';
 import { toBackupDevices } from './devices';
@@ -41,12 +44,15 @@ import {
 } from './repositories';
 import { getOwnerTag } from './repository-jobs';
 import { sortBackupFiles } from './restore';
-import { willExpireAnother } from './retention';
+import { planRetentionLock, willExpireAnother } from './retention';
 import type { Manifest, ResticBackupRecord, VmBackupRecord } from './store';
 import { verifyBackup } from './verification';
 
-/** The limit on the number of VM backups grows with the cluster, so that a typical retention always fits. */
-const BACKUP_LIMIT = { atLeast: 5_000, perVm: 50 };
+/**
+ * The limit on the number of VM backups grows with the number of VMs, so that a typical retention always fits. Each
+ * project has its own limit, so that one project cannot prevent the backups of another.
+ */
+const BACKUP_LIMIT = { inDefaultProject: 5_000, inOtherProjects: 500, perVm: 50 };
 
 const getVm = async ({ vms }: BackupsDeps, name: string, signal: AbortSignal): Promise<VmRecord> => {
   const found = await vms.get(name, signal);
@@ -67,7 +73,14 @@ export const planBackup = async (
   requireFeature('restic-vm-backups', deps.observer.feed.get().members);
   const vm = await getVm(deps, request.vm, signal);
   await requireUpgradedNode(deps, vm.node, signal);
-  return { vm, place: await chooseLocation(deps, { destination: request, sourceNode: vm.node }, signal) };
+  return {
+    vm,
+    place: await chooseLocation(
+      deps,
+      { destination: request, sourceNode: vm.node, project: getProjectOf(request.vm) },
+      signal,
+    ),
+  };
 };
 
 const describeVm = ({ spec, metadata }: VmRecord): Manifest['vm'] => ({
@@ -91,12 +104,15 @@ const requireQuota = async (
   { record, retention }: Pick<NewBackup, 'retention'> & { readonly record: ResticBackupRecord },
   signal: AbortSignal,
 ): Promise<void> => {
-  const limit = Math.max(BACKUP_LIMIT.atLeast, BACKUP_LIMIT.perVm * (await deps.vms.read(signal)).all().length);
-  if ((await deps.index.countAuthenticated(signal)) < limit) return;
+  const project = getProjectOf(record.vm.name);
+  const vmCount = (await deps.vms.read(signal)).all().filter(({ metadata }) => metadata.project === project).length;
+  const atLeast = project === DEFAULT_PROJECT ? BACKUP_LIMIT.inDefaultProject : BACKUP_LIMIT.inOtherProjects;
+  const limit = Math.max(atLeast, BACKUP_LIMIT.perVm * vmCount);
+  if ((await deps.index.countAuthenticated(project, signal)) < limit) return;
   const backups = await deps.index.readByVmId(record.vm.id, signal);
   if (retention !== null && willExpireAnother(record, { backups, retention })) return;
   throw new AppError('QUOTA_EXCEEDED', {
-    message: `the limit of ${limit} VM backups has been reached`,
+    message: `the limit of ${limit} VM backups has been reached in project ${project}`,
     hint: 'Lower the retention, or delete old backups with "quorate vm backup delete".',
   });
 };
@@ -107,7 +123,8 @@ const insertRecord = async (deps: BackupsDeps, record: ResticBackupRecord, signa
   for (;;) {
     const { allocationGuard } = await deps.vms.inventory(signal);
     if (!(await locationExists(deps, record.place, signal))) throw noAccessError(record.place);
-    const compares = [store.unchanged(record.id, 0n), ...allocationGuard.compares];
+    const project = await requireProject(deps.resources, getProjectOf(record.vm.name), signal);
+    const compares = [store.unchanged(record.id, 0n), project.unchanged, ...allocationGuard.compares];
     const then = [store.put(record.id, record), ...allocationGuard.then];
     if ((await commit(deps, { compares, then }, { signal })).ok) return;
     if ((await store.get(record.id, signal)) !== null) throw supersededError();
@@ -115,7 +132,7 @@ const insertRecord = async (deps: BackupsDeps, record: ResticBackupRecord, signa
 };
 
 type NewBackup = {
-  readonly description: Pick<Manifest, 'copyOf' | 'policy' | 'takenAtMs' | 'takenBy' | 'vm'>;
+  readonly description: Pick<Manifest, 'copyOf' | 'lock' | 'policy' | 'takenAtMs' | 'takenBy' | 'vm'>;
   readonly repository: OpenRepository;
   /** Null for a copy, which never expires. */
   readonly retention: Retention | null;
@@ -173,6 +190,17 @@ const hasLatestBackupFailed = async ({ index }: BackupsDeps, vmId: string, signa
   return latest?.v === 2 && latest.verification?.outcome === 'failed';
 };
 
+/** Returns the ticks of the policy or schedule that requested a backup, or null for a manual backup. */
+const findTicks = async (
+  { stores }: BackupsDeps,
+  { policy, takenBy }: Pick<Manifest, 'policy' | 'takenBy'>,
+  signal: AbortSignal,
+): Promise<Ticks | null> => {
+  const name = policy === undefined ? /^schedule:([^/]+)$/.exec(takenBy)?.[1] : getScheduleName(policy);
+  const schedule = name === undefined ? undefined : (await stores.schedules.find(name, signal))?.stored?.value;
+  return schedule === undefined ? null : createTicks(schedule.timing, schedule.createdAtMs);
+};
+
 const createBackup = async (
   deps: BackupsDeps,
   request: VmBackupPayload & { readonly takenBy: string; readonly retention: Retention },
@@ -184,7 +212,10 @@ const createBackup = async (
   const project = getProjectOf(vm.spec.name);
   const repository = await prepareRepository(deps, { project, place, preferredNode: node }, signal);
   const { policy, retention, takenBy } = request;
-  const description = { vm: describeVm(vm), takenAtMs: Math.round(deps.clock.now()), takenBy, policy };
+  const takenAtMs = Math.round(deps.clock.now());
+  const minDays = (await requireProject(deps.resources, project, signal)).spec.backupRetentionDays;
+  const lock = planRetentionLock({ takenAtMs, minDays, retention, ticks: await findTicks(deps, request, signal) });
+  const description = { vm: describeVm(vm), takenAtMs, takenBy, policy, lock };
   const input = {
     id: spec.id,
     slots: spec.disks.map(getSlot),
@@ -268,7 +299,7 @@ export const planCopy = async (deps: BackupsDeps, { id, ...destination }: CopyVm
       hint: 'Restore the backup as a new VM, and back up that VM.',
     });
   const sourceNode = record.place.kind === 'node' ? record.place.node : null;
-  const place = await chooseLocation(deps, { destination, sourceNode }, signal);
+  const place = await chooseLocation(deps, { destination, sourceNode, project: getProjectOf(record.vm.name) }, signal);
   const { project } = await getRepository(deps, record.repository, signal);
   const { lineage } = await deps.suspension.lineage(signal);
   const target = await locateRepository(deps, { project, lineage, place }, signal);
@@ -310,7 +341,7 @@ export const runCopyJob = async (deps: BackupsDeps, request: CopyVmBackupInput, 
       message: `the copy of VM backup ${record.id} differs from the original`,
     });
   };
-  const description = { vm, takenAtMs, takenBy, copyOf };
+  const description = { vm, takenAtMs, takenBy, copyOf, lock: record.lock };
   await withBackupInUse(deps, { record, run }, () =>
     storeBackup(deps, { description, repository, retention: null, writeSnapshot }, run),
   );

@@ -5,6 +5,7 @@ import type { ServiceContext } from '../../../platform/context';
 import type { SnapshotContext } from '../../backup/snapshots/context';
 import type { SnapshotService } from '../../backup/snapshots/service';
 import type { JobQueue } from '../../jobs/queue/service';
+import type { WithJobsStores } from '../../jobs/stores';
 import type { NodesService } from '../nodes/service';
 import type { PoolsService } from '../pools/service';
 import type { VmsStore } from '../vms/store';
@@ -27,7 +28,8 @@ export type VmBackupsContext = Pick<
   | 'observer'
   | 'snapshots'
 > &
-  Pick<SnapshotContext, 'suspension'>;
+  Pick<SnapshotContext, 'suspension'> &
+  WithJobsStores;
 
 /** The other services that the VM backup service uses. */
 export type VmBackupsServiceDeps = {

@@ -1,10 +1,10 @@
 /** Chooses where a backup is stored, and finds the nodes that can access a location. */
-import { LOCAL_POOL } from '@quorate/core/api/pools';
 import type { VmBackupDestination } from '@quorate/core/api/vm-backups';
 import { findMissingCapabilities } from '@quorate/core/compute/capabilities';
 import { isInService } from '@quorate/core/compute/node';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type KnownPool, poolNotFoundError } from '../pools/deps';
+import { requireAllowedPool } from '../projects/admission';
 import type { BackupsDeps } from './deps';
 import type { BackupLocation, PoolBackupLocation } from './store';
 
@@ -82,6 +82,7 @@ export const claimLocation = async (deps: BackupsDeps, place: BackupLocation, si
 };
 
 type LocationRequest = {
+  readonly project: string;
   readonly destination: VmBackupDestination;
   /** The node of the data that is backed up. The default location is on another node. */
   readonly sourceNode: string | null;
@@ -117,10 +118,10 @@ const chooseDefaultNode = async (
 
 const choosePoolLocation = async (
   deps: BackupsDeps,
-  { destination, sourceNode }: LocationRequest,
+  { destination, sourceNode, project }: LocationRequest,
   signal: AbortSignal,
 ): Promise<BackupLocation> => {
-  const name = destination.pool ?? LOCAL_POOL;
+  const name = await requireAllowedPool(deps.resources, { project, pool: destination.pool }, signal);
   const pool = await getPool(deps, name, signal);
   if (pool.place.type !== 'dir')
     throw new AppError('INVALID_INPUT', {
@@ -144,7 +145,7 @@ const choosePoolLocation = async (
 /**
  * Chooses where a backup is stored. The default is the object store if one is configured, and otherwise another node.
  *
- * @throws AppError `INVALID_INPUT`, `NOT_FOUND`, `CONFLICT` or `NODE_UNSCHEDULABLE`.
+ * @throws AppError `INVALID_INPUT`, `NOT_FOUND`, `PROJECT_RESTRICTED`, `CONFLICT` or `NODE_UNSCHEDULABLE`.
  */
 export const chooseLocation = async (
   deps: BackupsDeps,

@@ -1,6 +1,8 @@
+import type { Retention } from '@quorate/core/backup/retention';
 import type { VerificationOutcome } from '@quorate/core/compute/backup-calls';
-import { expect, it } from 'vitest';
-import { findExpiredBackups, willExpireAnother } from './retention';
+import { createTicks } from '@quorate/core/schedules/ticks';
+import { describe, expect, it } from 'vitest';
+import { findExpiredBackups, getRetainedUntil, planRetentionLock, willExpireAnother } from './retention';
 import type { ResticBackupRecord } from './store';
 import { createBackupRecord } from './testing/backup-record';
 
@@ -32,4 +34,50 @@ it('predicts whether a planned backup will replace an older backup', () => {
   const retention = { newest: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
   expect(willExpireAnother(planned, { backups, retention })).toBe(true);
   expect(willExpireAnother(planned, { backups, retention: { ...retention, newest: 2 } })).toBe(false);
+});
+
+describe('the retention lock', () => {
+  const DAY_MS = 86_400_000;
+  const keepLast = (newest: number) => ({ newest, hourly: 0, daily: 0, weekly: 0, monthly: 0 });
+  type Series = { count: number; everyMs: number; retention: Retention; isManual?: boolean };
+
+  /** Creates the backups one after another, and returns those that are left. `fence` is a backup's position. */
+  const simulate = (history: readonly Series[], { hasLocks = true } = {}) => {
+    let backups: ResticBackupRecord[] = [];
+    let takenAtMs = Date.UTC(2026, 0, 1, 3);
+    const runs = history.flatMap((series) => Array.from({ length: series.count }, () => series));
+    for (const [index, { everyMs, retention, isManual }] of runs.entries()) {
+      takenAtMs += everyMs;
+      const ticks = isManual ? null : createTicks({ everyMs }, takenAtMs);
+      const lock = hasLocks ? planRetentionLock({ takenAtMs, minDays: 7, retention, ticks }) : undefined;
+      const latest = createBackupRecord(1, { ...(!isManual && nightly), fence: String(index), takenAtMs, lock });
+      backups.push(latest);
+      const expired = findExpiredBackups(backups, { latest, retention, nowMs: takenAtMs });
+      backups = backups.filter((backup) => !expired.includes(backup));
+    }
+    return { positions: backups.map(({ fence }) => Number(fence)), backups, nowMs: takenAtMs };
+  };
+  const threeNights = { count: 3, everyMs: DAY_MS, retention: keepLast(3) };
+
+  it.each([0.5, 1, 7])('covers exactly what an unchanged policy keeps, at an interval of %s days', (days) => {
+    const series = { count: 70, everyMs: days * DAY_MS, retention: { ...keepLast(3), daily: 7, weekly: 4 } };
+    const { positions, backups, nowMs } = simulate([series]);
+    expect(positions).toEqual(simulate([series], { hasLocks: false }).positions);
+    expect(backups.map((backup) => getRetainedUntil(backup, nowMs))).not.toContain(null);
+  });
+
+  it('keeps existing backups after the retention is shortened, until their locks end', () => {
+    const shortened = { ...threeNights, retention: keepLast(1) };
+    expect(simulate([threeNights, shortened]).positions).toEqual([0, 1, 2, 5]);
+    expect(simulate([threeNights, { ...shortened, count: 7 }]).positions).toEqual([9]);
+  });
+
+  it('keeps existing backups if the policy runs more often', () => {
+    expect(simulate([threeNights, { ...threeNights, count: 5, everyMs: 1_000 }]).positions).toEqual([0, 1, 2, 5, 6, 7]);
+  });
+
+  it("keeps manual backups for the project's period", () => {
+    const { positions } = simulate([{ count: 9, everyMs: DAY_MS, retention: keepLast(1), isManual: true }]);
+    expect(positions).toEqual([2, 3, 4, 5, 6, 7, 8]);
+  });
 });

@@ -1,7 +1,53 @@
-/** Decides which backups of a VM have expired. The functions are pure. */
+/** Decides how long a backup is locked, and which backups of a VM have expired. The functions are pure. */
+
+import { isDeepStrictEqual } from 'node:util';
+import { DEFAULT_BACKUP_RETENTION_DAYS } from '@quorate/core/api/projects';
 import { planPrune, type Retention } from '@quorate/core/backup/retention';
 import { formatSnapshotName } from '@quorate/core/backup/snapshot-name';
-import { getVerification, isAuthenticated, type ResticBackupRecord, type VmBackupRecord } from './store';
+import { nextTicks, type Ticks } from '@quorate/core/schedules/ticks';
+import {
+  getVerification,
+  isAuthenticated,
+  type ResticBackupRecord,
+  type RetentionLock,
+  type VmBackupRecord,
+} from './store';
+
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+
+type NewLock = {
+  readonly takenAtMs: number;
+  /** The project's `backupRetentionDays`. */
+  readonly minDays: number;
+  readonly retention: Retention;
+  /** The ticks of the backup's policy or schedule, or null for a manual backup. */
+  readonly ticks: Ticks | null;
+};
+type Expiry = { readonly latest: VmBackupRecord; readonly retention: Retention; readonly nowMs: number };
+
+/** Returns the lock of a new backup. A scheduled backup is locked for as long as its rules could keep it. */
+export const planRetentionLock = ({ takenAtMs, minDays, retention, ticks }: NewLock): RetentionLock => {
+  const minUntilMs = takenAtMs + minDays * DAY_MS;
+  if (ticks === null) return { untilMs: minUntilMs };
+  const { newest, hourly, daily, weekly, monthly } = retention;
+  // Periods without a backup are not counted, so a rule with the count N lasts for at least N runs.
+  const runs = nextTicks(ticks, takenAtMs, Math.max(newest, hourly, daily, weekly, monthly));
+  const longestMs = Math.max(hourly * HOUR_MS, daily * DAY_MS, weekly * 7 * DAY_MS, monthly * 31 * DAY_MS);
+  const untilMs = Math.max(minUntilMs, takenAtMs + longestMs, runs.at(-1) ?? 0);
+  return { untilMs, rotation: { retention, fromMs: runs[newest - 1] ?? untilMs } };
+};
+
+const getLock = (record: VmBackupRecord): RetentionLock | undefined => (record.v === 2 ? record.lock : undefined);
+
+/**
+ * Returns the time until which only an administrator can delete a backup, in ISO 8601 format, or null if that time has
+ * passed. A backup of 0.3.2 has no lock, and gets the default period.
+ */
+export const getRetainedUntil = (record: VmBackupRecord, nowMs: number): string | null => {
+  const untilMs = getLock(record)?.untilMs ?? record.takenAtMs + DEFAULT_BACKUP_RETENTION_DAYS * DAY_MS;
+  return untilMs > nowMs ? new Date(untilMs).toISOString() : null;
+};
 
 /**
  * Names the set of backups that are counted together: those of one policy, or else those of one schedule or of all
@@ -18,19 +64,26 @@ const toSnapshotName = ({ takenAtMs }: VmBackupRecord): string =>
   formatSnapshotName(takenAtMs, String(takenAtMs % 1_000).padStart(8, '0'));
 
 /**
- * Returns the expired backups in the group of `latest`, newest first. The newest verified backup never expires.
- * Backups that failed verification never displace other backups.
+ * Returns the expired backups in the group of `latest`, newest first. A locked backup expires only under the rules that
+ * it was created with, and no earlier than its original schedule would have replaced it.
  *
  * @param backups - The backups of one VM, including `latest`, which was just created.
  */
-export const findExpiredBackups = (
-  backups: readonly VmBackupRecord[],
-  {
-    latest,
-    retention,
-    nowMs,
-  }: { readonly latest: VmBackupRecord; readonly retention: Retention; readonly nowMs: number },
-): VmBackupRecord[] => {
+export const findExpiredBackups = (backups: readonly VmBackupRecord[], expiry: Expiry): VmBackupRecord[] => {
+  const { retention, nowMs } = expiry;
+  const withSameRules = backups.filter((record) => isDeepStrictEqual(getLock(record)?.rotation?.retention, retention));
+  const rotated = new Set(findSurplusBackups(withSameRules, expiry));
+  return findSurplusBackups(backups, expiry).filter((record) => {
+    const { untilMs = 0, rotation } = getLock(record) ?? {};
+    return nowMs >= (rotation !== undefined && rotated.has(record) ? rotation.fromMs : untilMs);
+  });
+};
+
+/**
+ * Returns the backups that the rules do not keep. The newest verified backup is always kept, and backups that failed
+ * verification never displace other backups.
+ */
+const findSurplusBackups = (backups: readonly VmBackupRecord[], { latest, retention, nowMs }: Expiry) => {
   const group = backups
     .filter((record) => getGroup(record) !== null && getGroup(record) === getGroup(latest))
     .sort((a, b) => b.takenAtMs - a.takenAtMs);

@@ -62,7 +62,7 @@ export const createVmBackupsService = (context: VmBackupsContext, services: VmBa
      */
     checkDestination: async (destination: VmBackupDestination, project: string, signal: AbortSignal): Promise<void> => {
       requireFeature('restic-vm-backups', deps.observer.feed.get().members);
-      const place = await chooseLocation(deps, { destination, sourceNode: null }, signal);
+      const place = await chooseLocation(deps, { destination, sourceNode: null, project }, signal);
       await prepareRepository(deps, { project, place }, signal);
     },
     /** Returns the backups that are reachable only through this node. */

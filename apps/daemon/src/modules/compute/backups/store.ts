@@ -78,12 +78,22 @@ const ContentSchema = z.object({
   storedBytes: z.number(),
 });
 
+/** Protects a backup from users who are not administrators. It never changes. See "Retention lock" in DESIGN.md. */
+const RetentionLockSchema = z.object({
+  /** When the lock ends, in Unix milliseconds. */
+  untilMs: z.number(),
+  /** For a scheduled backup, the rules that may delete the backup earlier, and the time from which they may. */
+  rotation: z.object({ retention: z.record(z.string(), z.number()), fromMs: z.number() }).optional(),
+});
+export type RetentionLock = z.infer<typeof RetentionLockSchema>;
+
 /** Everything that is needed to list and restore a backup. It is also stored in the repository (`manifest.ts`). */
 export const ManifestSchema = DescriptionFieldsSchema.extend({
   v: z.literal(2),
   policy: z.string().optional(),
   /** The ID of the original backup, also for a copy of a copy. */
   copyOf: JobIdSchema.optional(),
+  lock: RetentionLockSchema.optional(),
   content: ContentSchema,
 });
 export type Manifest = z.infer<typeof ManifestSchema>;

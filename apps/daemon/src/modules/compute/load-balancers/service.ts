@@ -13,6 +13,7 @@ import { requireFeature } from '@quorate/core/versions/features';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
+import { admitToProject, requireFreeShare } from '../projects/admission';
 import { createVmsStore } from '../vms/store';
 import { planAddress, requireFreeNameAndPort } from './conflicts';
 import { type ClusterView, describeLoadBalancer, renderLoadBalancerMetrics } from './describe';
@@ -90,6 +91,10 @@ const findProblems = (cache: LoadBalancersStore['cache']): ComputeFacts['LOAD_BA
     return ready && (ready.status === 'false' || report?.nodeErrors.length) ? [{ name, reason: ready.message }] : [];
   });
 
+const toDemand = ({ published }: CreateLoadBalancerInput['spec']) => ({
+  publishedPorts: published === null ? [] : [published.port],
+});
+
 /** Returns the function that validates and writes a spec. That function retries after a concurrent change. */
 const createSave = ({ clock, config, etcd, observer, resources }: Context, deps: Deps) => {
   const store = createLoadBalancersStore(resources);
@@ -105,6 +110,11 @@ const createSave = ({ clock, config, etcd, observer, resources }: Context, deps:
       const current = balancers.get(name);
       const base = prepare(balancers);
       if (base === null) return;
+      const project = getProjectOf(name);
+      if (current === undefined)
+        requireFreeShare(balancers.all(), { project, clusterLimit: MAX_LOAD_BALANCERS, nouns: 'load balancers' });
+      const change = { before: current && toDemand(current.value.spec), after: toDemand(input.spec) };
+      const guard = await admitToProject(resources, { project, ...change, allocationGuard }, signal);
       const network = requireOverlay(networks, input);
       const spec = { ...input.spec, network: network.name };
       const cluster = { network, balancers, vms: records.map(({ value }) => value.spec) };
@@ -118,9 +128,8 @@ const createSave = ({ clock, config, etcd, observer, resources }: Context, deps:
       const { labels = base.metadata?.labels ?? {}, description = base.metadata?.description ?? '' } = input;
       const record = { ...base, spec, address, metadata: { ...base.metadata, labels, description } };
       audit.change({ ...(current && { before: toAuditState(current.value) }), after: toAuditState(record) });
-      const compares = [...allocationGuard.compares, store.unchanged(name, current?.modRevision ?? 0n)];
-      if ((await commit({ etcd }, { compares, then: [...allocationGuard.then, store.put(record)] }, { signal })).ok)
-        return;
+      const compares = [...guard.compares, store.unchanged(name, current?.modRevision ?? 0n)];
+      if ((await commit({ etcd }, { compares, then: [...guard.then, store.put(record)] }, { signal })).ok) return;
     }
   };
 };

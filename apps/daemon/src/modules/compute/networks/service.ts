@@ -28,6 +28,7 @@ import { type AuditedMutationContext, commit } from '../../../platform/store/txn
 import { requireNoBalancerConflict, requireNoBalancers, withBalancerAddresses } from '../load-balancers/conflicts';
 import { createLoadBalancersStore } from '../load-balancers/store';
 import { createNodeQueryCache } from '../nodes/query-cache';
+import { admitToProject, requireFreeShare } from '../projects/admission';
 import { createVmsStore, type VmInventory } from '../vms/store';
 import { listAttachedVms, toApiNetwork, toNetworkPlan } from './describe';
 import { type FilterSources, type FilterUpdatesContext, startFilterUpdates } from './filter-updates';
@@ -166,6 +167,13 @@ const createNetworkMutations = (context: NetworksContext, deps: MutationDeps) =>
         if ([...networks.map((network) => network.name), ...unreadable].includes(name))
           throw new AppError('IN_USE', { message: `network ${name} already exists`, hint: 'Choose a different name.' });
         if (records.length >= MAX_NETWORKS) throw tooManyNetworksError();
+        const project = getProjectOf(name);
+        requireFreeShare(store.cache.all(), { project, clusterLimit: MAX_NETWORKS, nouns: 'networks' });
+        const allocationGuard = await admitToProject(
+          context.resources,
+          { project, allocationGuard: inventory.allocationGuard },
+          signal,
+        );
         const plan = planNetwork(input, networks, listHostRoutes(deps.listNodes()));
         if (hasNewOptions(plan)) requireFeature('network-options', observer.feed.get().members);
         audit.change({ after: plan });
@@ -180,7 +188,7 @@ const createNetworkMutations = (context: NetworksContext, deps: MutationDeps) =>
           { type: 'network.created', subject: name, detail: describeNetwork(plan) },
           signal,
         );
-        if (await write(inventory, [store.put(record), event], signal))
+        if (await write({ ...inventory, allocationGuard }, [store.put(record), event], signal))
           return (await describeAll([record], signal))[0] as Network;
       }
     },

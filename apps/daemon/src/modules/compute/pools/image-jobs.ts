@@ -9,12 +9,14 @@ import { LOCAL_POOL } from '@quorate/core/api/pools';
 import { IMAGE_HEADER_BYTES, validateImageHeader } from '@quorate/core/compute/image-header';
 import { isInService } from '@quorate/core/compute/node';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
-import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { withTimeout } from '@quorate/kit/abort';
 import { openDownload } from '@quorate/kit/outgoing-request';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
+import { admitToProject } from '../projects/admission';
+import { getImageUsage } from '../projects/usage';
 import { isRetryableVmJobError } from '../vm-job';
 import { formatNames, getDirectories, listPools, type PoolsDeps, queryDirectory } from './deps';
 import { chooseImportTarget, importOnNode, isNodeImportAvailable, toImportPool } from './node-import';
@@ -41,6 +43,8 @@ const readOwnedRecord = async ({ store }: PoolsDeps, name: string, run: JobRun) 
 /**
  * Applies a change to the image's current record, or deletes the record if `change` is null. Returns false if another
  * job has taken over the image.
+ *
+ * @throws AppError `QUOTA_EXCEEDED` if the change records a size that the image's project has no quota for.
  */
 const writeOwnedRecord = async (
   deps: PoolsDeps,
@@ -51,8 +55,11 @@ const writeOwnedRecord = async (
   for (;;) {
     const found = await readOwnedRecord(deps, name, run);
     if (found === null) return false;
-    const then = change === null ? images.remove(name) : [images.put({ ...found.value, ...change })];
-    const compares = [images.unchanged(name, found.modRevision)];
+    const record = { ...found.value, ...change };
+    const usage = { before: getImageUsage(found.value), after: getImageUsage(record) };
+    const guard = await admitToProject(deps.resources, { project: found.metadata.project, ...usage }, run.signal);
+    const then = change === null ? images.remove(name) : [images.put(record), ...guard.then];
+    const compares = [images.unchanged(name, found.modRevision), ...guard.compares];
     if ((await commit(deps, { compares, then }, { signal: run.signal })).ok) return true;
   }
 };
@@ -91,7 +98,13 @@ export const importImage = async (deps: PoolsDeps, payload: ImportPayload, run: 
     const change = usesReplica
       ? await importOnReplica(deps, { ...payload, record: { ...record, file, sha256 } }, run)
       : await importIntoPool(deps, { record, url }, run);
-    if (!(await writeOwnedRecord(deps, { name, change: { ...change, phase: 'ready' } }, run))) throw deletedError;
+    const isOwned = await writeOwnedRecord(deps, { name, change: { ...change, phase: 'ready' } }, run).catch(
+      async (error: unknown) => {
+        if (isAppError(error, 'QUOTA_EXCEEDED')) await discardImportedImage(deps, { ...record, ...change }, run);
+        throw error;
+      },
+    );
+    if (!isOwned) throw deletedError;
     const { content } = change;
     deps.events.record({
       type: 'image.added',
@@ -231,6 +244,29 @@ export const checkImageOnNodes = async (
   );
 };
 
+/** Lists every place where a copy of an image could be stored. */
+const listBaseImages = async (deps: PoolsDeps, record: ImageRecord, signal: AbortSignal) => {
+  const image = toReadyImage(record);
+  return (await listPools(deps, signal)).flatMap((pool) =>
+    image === null
+      ? []
+      : getDirectories(pool).map((directory) => ({
+          directory,
+          volume: baseImageVolume(image, pool.place),
+        })),
+  );
+};
+
+/** Deletes the data of an image that never became ready, and that no VM can therefore use. Failures are logged. */
+const discardImportedImage = async (deps: PoolsDeps, record: ImageRecord, { log, signal }: JobRun): Promise<void> => {
+  const removals = (await listBaseImages(deps, record, signal)).map(({ directory, volume }) =>
+    queryDirectory(deps, directory, (node) =>
+      deps.links.call({ node, call: volumeCalls.remove }, { volume }, { signal }),
+    ).catch((error: unknown) => log(`failed to delete ${volume.name}: ${toAppError(error).message}`, 'err')),
+  );
+  await Promise.all(removals);
+};
+
 /**
  * Runs the job `image.delete`. Nothing is deleted until every pool has confirmed that no volume uses the image, which
  * also covers VMs without a record and manual clones.
@@ -240,15 +276,7 @@ export const deleteImage = async (deps: PoolsDeps, name: string, run: JobRun) =>
   const { signal } = run;
   const record = (await readOwnedRecord(deps, name, run))?.value;
   if (record === undefined) return { name };
-  const image = toReadyImage(record);
-  const bases = (await listPools(deps, signal)).flatMap((pool) =>
-    image === null
-      ? []
-      : getDirectories(pool).map((directory) => ({
-          directory,
-          volume: baseImageVolume(image, pool.place),
-        })),
-  );
+  const bases = await listBaseImages(deps, record, signal);
   for (const { directory, volume } of bases) {
     const location = `storage pool ${volume.pool.name}${directory.node === null ? '' : ` on node ${directory.node}`}`;
     run.progress({ percent: null, words: `scanning ${location}` });

@@ -21,6 +21,8 @@ import { isPublicImage } from '@quorate/core/resources/references';
 import { requireFeature } from '@quorate/core/versions/features';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
+import { admitToProject, requireAllowedPool, requireFreeShare } from '../projects/admission';
+import { getImageUsage } from '../projects/usage';
 import { buildVmJob } from '../vm-job';
 import type { StoredVm } from '../vms/store';
 import { findPool, formatNames, type PoolsDeps } from './deps';
@@ -146,19 +148,38 @@ const update = async (
         message: `image ${name} must stay public, because VMs of other projects use it: ${formatNames(users)}`,
         data: { vms: users },
       });
-    const compares = [images.unchanged(name, found.modRevision), ...allocationGuard.compares];
-    const then = [images.put({ ...found.value, isPublic }), ...allocationGuard.then];
+    const record = { ...found.value, isPublic };
+    const change = { before: getImageUsage(found.value), after: getImageUsage(record) };
+    const guard = await admitToProject(
+      deps.resources,
+      { project: DEFAULT_PROJECT, ...change, allocationGuard },
+      signal,
+    );
+    const compares = [images.unchanged(name, found.modRevision), ...guard.compares];
+    const then = [images.put(record), ...guard.then];
     if ((await commit(deps, { compares, then }, { signal })).ok) return;
   }
 };
 
+/** A public image serves all projects, so it may be stored in any pool. */
+const chooseImagePool = async (
+  { resources }: PoolsDeps,
+  { pool, ...image }: Pick<AddImageInput, 'isPublic' | 'name' | 'pool'>,
+  signal: AbortSignal,
+): Promise<string> =>
+  isPublicImage(image)
+    ? (pool ?? LOCAL_POOL)
+    : requireAllowedPool(resources, { project: getProjectOf(image.name, 'image'), pool }, signal);
+
 const copy = async (
   deps: PoolsDeps,
-  { name, node, pool = LOCAL_POOL }: CopyImageInput,
+  { name, node, pool: requestedPool }: CopyImageInput,
   { actor, audit, signal }: AuditedMutationContext,
 ): Promise<ImageTask> => {
   requireFeature('node-images', deps.observer.feed.get().members);
   await findReadyImage(deps, name, signal);
+  const image = (await deps.store.images.get(name, signal))?.value ?? { name };
+  const pool = await chooseImagePool(deps, { ...image, pool: requestedPool }, signal);
   if (!(await findPool(deps, pool, signal)).nodes.includes(node))
     throw new AppError('NOT_FOUND', {
       message: `storage pool ${pool} has no node ${node}`,
@@ -185,7 +206,10 @@ const add = async (
   });
   if (getLocalName(name, 'image') === TINY_IMAGE) throw existsError;
   if (input.isPublic) requirePublishable(deps, name);
-  const source = await resolveSource(deps, input, signal);
+  const project = getProjectOf(name, 'image');
+  // An image of a VM is stored in the VM's pool.
+  const pool = input.vm === undefined ? await chooseImagePool(deps, input, signal) : input.pool;
+  const source = await resolveSource(deps, { ...input, pool }, signal);
   for (;;) {
     const found = await images.get(name, signal);
     if (found !== null) {
@@ -195,7 +219,16 @@ const add = async (
       const isReadyOrActive = phase === 'ready' || !(await jobFactory.isOver(jobId, signal));
       if (isReadyOrActive && phase === 'deleting') throw existsError;
       if (isReadyOrActive) return { name, jobId };
-    } else await requireFreeSlot(deps, signal);
+    } else {
+      await requireFreeSlot(deps, signal);
+      requireFreeShare(images.cache.all(), { project, clusterLimit: MAX_IMAGES, nouns: 'images' });
+    }
+    // The size is checked when the import ends. Here, one byte rejects the request if the quota is already used up.
+    const guard = await admitToProject(
+      deps.resources,
+      { project, after: { diskBytes: input.isPublic ? 0 : 1 } },
+      signal,
+    );
     const record = {
       v: 1,
       name,
@@ -213,8 +246,8 @@ const add = async (
       actor.name,
     );
     const jobId = await enqueue({
-      compares: [images.unchanged(name, found?.modRevision ?? 0n)],
-      ops: (id) => [images.put({ ...record, metadata: found?.value.metadata, jobId: id })],
+      compares: [images.unchanged(name, found?.modRevision ?? 0n), ...guard.compares],
+      ops: (id) => [images.put({ ...record, metadata: found?.value.metadata, jobId: id }), ...guard.then],
     });
     if (jobId !== null) return { name, jobId };
   }

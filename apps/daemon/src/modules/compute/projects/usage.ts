@@ -1,12 +1,45 @@
-/** Computes what each project counts toward its quota. Nothing is stored, so the totals cannot drift. */
-import type { ProjectUsage } from '@quorate/core/api/projects';
-import { addUsage, getVmUsage, NO_USAGE } from '@quorate/core/compute/project-limits';
-import type { Resources } from '../../../platform/resources/resource-store';
-import { createPoolsStore } from '../pools/store';
-import { createVmsStore } from '../vms/store';
+/** Computes what each project counts toward its quota. No total is stored, so the totals cannot drift. */
 
-/** Returns a function that gives a project's usage. The usage includes every write acknowledged before the call. */
-export const readUsage = async (resources: Resources, signal: AbortSignal) => {
+import type { ProjectUsage } from '@quorate/core/api/projects';
+import { addUsage, NO_USAGE } from '@quorate/core/compute/project-limits';
+import { hasProcess } from '@quorate/core/compute/vm';
+import { isPublicImage } from '@quorate/core/resources/references';
+import type { Resources } from '../../../platform/resources/resource-store';
+import { createPoolsStore, type ImageRecord } from '../pools/store';
+import { getRecordedUsage } from '../vms/quota';
+import { createVmsStore, type VmRecord, type VmsStore } from '../vms/store';
+
+type Statuses = Pick<VmsStore['cache'], 'status'>;
+
+/** Returns true if a VM has a process or is about to get one. */
+export const mayBeRunning = ({ spec, wanted }: VmRecord, statuses: Statuses): boolean =>
+  wanted === 'running' || hasProcess(statuses.status(spec.name).report?.state ?? 'stopped');
+
+/** Returns what a VM counts toward its project's quota. A running VM that was downsized counts with its former size. */
+export const getCountedUsage = (record: VmRecord, statuses: Statuses): ProjectUsage => {
+  const usage = getRecordedUsage(record);
+  const { runningSize, change, task, spec } = record;
+  if (runningSize === undefined || !mayBeRunning(record, statuses)) return usage;
+  // The node's report says whether a restart is needed only after the node has received the spec.
+  const hasNodeSpec = task === null ? change?.state === 'applied' : task.isDone;
+  if (hasNodeSpec && statuses.status(spec.name).report?.isRestartNeeded === false) return usage;
+  return {
+    ...usage,
+    cpus: Math.max(usage.cpus, runningSize.cpus),
+    memoryBytes: Math.max(usage.memoryBytes, runningSize.memoryBytes),
+  };
+};
+
+/** Returns what an image counts toward its project's quota. The size is unknown until the import ends. */
+export const getImageUsage = (image: ImageRecord): Partial<ProjectUsage> => ({
+  diskBytes: isPublicImage(image) ? 0 : (image.content?.sizeBytes ?? 0),
+});
+
+/**
+ * Returns a function that gives a project's usage, which includes every write that was acknowledged before the call.
+ * Adopted VMs are left out, so that a node cannot use up a quota.
+ */
+export const readUsage = async (resources: Resources, signal: AbortSignal, excludedVm?: string) => {
   const [vms, images] = await Promise.all([
     createVmsStore(resources).read(signal),
     createPoolsStore(resources).images.read(signal),
@@ -15,7 +48,8 @@ export const readUsage = async (resources: Resources, signal: AbortSignal) => {
   const getUsage = (project: string): ProjectUsage => totals.get(project) ?? NO_USAGE;
   const add = (project: string, usage: Partial<ProjectUsage>) =>
     totals.set(project, addUsage(getUsage(project), usage));
-  for (const { metadata, value } of vms.all()) add(metadata.project, getVmUsage(value.spec));
-  for (const { metadata, value } of images.all()) add(metadata.project, { diskBytes: value.content?.sizeBytes ?? 0 });
+  for (const { name, metadata, value } of vms.all())
+    if (name !== excludedVm && value.isAdopted !== true) add(metadata.project, getCountedUsage(value, vms));
+  for (const { metadata, value } of images.all()) add(metadata.project, getImageUsage(value));
   return getUsage;
 };

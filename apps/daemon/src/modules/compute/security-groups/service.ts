@@ -12,12 +12,14 @@ import type { NodeInfo } from '@quorate/core/compute/node';
 import { selectVms, usesSecurityGroups } from '@quorate/core/compute/security-groups';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getLabelFields } from '@quorate/core/resources/metadata';
+import { getProjectOf } from '@quorate/core/resources/names';
 import { requireFeature } from '@quorate/core/versions/features';
 import type { ServiceContext } from '../../../platform/context';
 import type { Resource } from '../../../platform/resources/resource-store';
 import { ALL_PROJECTS } from '../../../platform/rpc/project-scope';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
 import { createLoadBalancersStore } from '../load-balancers/store';
+import { admitToProject, requireFreeShare } from '../projects/admission';
 import { createVmsStore } from '../vms/store';
 import { listEnforcement, type VmEnforcement } from './enforcement';
 import { createSecurityGroupsStore, type GroupRecord } from './store';
@@ -144,6 +146,8 @@ const saveGroup = async (
   for (;;) {
     const found = await store.get(name, signal);
     if (found?.value.requestId === requestId) return;
+    const project = getProjectOf(name);
+    const admission = await admitToProject(context.resources, { project }, signal);
     if (isNew && found !== null)
       throw new AppError('CONFLICT', {
         message: `security group ${name} already exists`,
@@ -154,6 +158,7 @@ const saveGroup = async (
         message: `the limit of ${MAX_GROUPS} security groups has been reached`,
         hint: 'Delete a security group. One group can select many VMs by label.',
       });
+    if (isNew) requireFreeShare(store.cache.all(), { project, clusterLimit: MAX_GROUPS, nouns: 'security groups' });
     if (!isNew && found === null) throwNotFound(name);
     if (resourceVersion !== undefined && resourceVersion !== found?.metadata.resourceVersion) throwChanged(name);
     audit.change({ before: found?.value.spec ?? null });
@@ -165,7 +170,7 @@ const saveGroup = async (
       spec,
       requestId,
     };
-    const compares = [store.unchanged(name, found?.modRevision ?? 0n)];
+    const compares = [store.unchanged(name, found?.modRevision ?? 0n), ...admission.compares];
     if ((await commit(context, { compares, then: [store.put(record)] }, { signal })).ok) return;
   }
 };

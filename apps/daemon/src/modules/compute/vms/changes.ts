@@ -9,6 +9,7 @@ import type { DesiredPower } from '@quorate/core/compute/vm';
 import { findMembersWithoutFeature } from '@quorate/core/versions/features';
 import { commit } from '../../../platform/store/txn';
 import { createReplicasStore } from '../../cluster/membership/replicas-store';
+import { admitVm } from './admission';
 import { getOpenChange } from './change-state';
 import { confirmRecord, isConfirmed } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
@@ -71,8 +72,9 @@ const writeChange = async <Input extends Named>(
       continue;
     }
     await requireAvailable(deps, { record: current, input, replacesChange: true }, signal);
-    const { record = current, power, needsJob, warnings, allocationGuard } = await plan(current, input, signal);
-    if (needsJob || (record.node !== current.node && !(await canConverge(deps, record.node, signal)))) return null;
+    const { record: after = current, power, needsJob, warnings, allocationGuard } = await plan(current, input, signal);
+    if (needsJob || (after.node !== current.node && !(await canConverge(deps, after.node, signal)))) return null;
+    const { record, guard } = await admitVm(deps, { before: current, after, allocationGuard }, signal);
 
     const generation = metadata.generation + 1;
     const desiredPower = power ?? getOpenChange(current)?.power ?? null;
@@ -80,8 +82,8 @@ const writeChange = async <Input extends Named>(
     const accepted = hasTaskTrait(kind, 'acceptsAdoptedVm') ? { isAdopted: undefined } : {};
     // Removing the task also ends a job that a forced stop takes over.
     const put = store.put({ ...record, ...accepted, change, task: null });
-    const compares = [store.unchanged(name, modRevision), ...(allocationGuard?.compares ?? [])];
-    if ((await commit(deps, { compares, then: [put, ...(allocationGuard?.then ?? [])] }, { signal })).ok)
+    const compares = [store.unchanged(name, modRevision), ...guard.compares];
+    if ((await commit(deps, { compares, then: [put, ...guard.then] }, { signal })).ok)
       return { name, node: record.node, generation, jobId: null, ...(warnings?.length ? { warnings } : {}) };
   }
 };

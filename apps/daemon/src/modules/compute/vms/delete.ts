@@ -1,5 +1,6 @@
 /** Deletes a VM, either for a `vm.delete` job or to roll back a failed creation. */
 import type { DeleteVmInput } from '@quorate/core/api/vms';
+import { requireUnprotected } from '@quorate/core/compute/deletion-protection';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { getOwnedVolumes } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
@@ -19,6 +20,7 @@ export const createDeleteOperation = (deps: VmsDeps) => {
   const defineOperation = createOperationFactory(deps);
   return {
     remove: defineOperation('vm.delete', async (found, { name, confirm }: DeleteVmInput, signal) => {
+      requireUnprotected(found.spec, 'delete');
       if (confirm !== name)
         throw new AppError('CONFIRMATION_REQUIRED', {
           message: `deleting VM ${name} destroys its disks and snapshots, and requires confirmation`,

@@ -3,6 +3,7 @@
  * remove a volume. The others are changes of the spec. See "Disks and CDs" in DESIGN.md.
  */
 import type { AddVmDiskInput, DeleteVmDiskInput, EditVmDiskInput, VmDiskInput } from '@quorate/core/api/vm-disks';
+import { requireUnprotected } from '@quorate/core/compute/deletion-protection';
 import { requireHardwareVersion2 } from '@quorate/core/compute/hardware-rules';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { includesVolume, MAX_DISKS, SlottedDiskSchema, type VmSpec } from '@quorate/core/compute/vm';
@@ -24,9 +25,14 @@ import type { VmsDeps } from './deps';
 import { createOperationFactory, type Plan } from './operation';
 import { getRequirements, readPlacementState } from './placement-state';
 import { normalizeLimits, planDisk, validateDisks } from './plan-disks';
-import { requireQuota } from './quota';
 import type { VmRecord } from './store';
-import { defineTaskHandler, type TaskContext, type TaskHandler, updateTaskRecord } from './tasks';
+import {
+  defineTaskHandler,
+  type TaskContext,
+  type TaskHandler,
+  updateTaskRecord,
+  withReservedDiskSpace,
+} from './tasks';
 
 /** Returns the attached or unused disk in a slot. Throws `NOT_FOUND`. */
 export const requireDisk = (spec: VmSpec, slot: number): SlottedDisk => {
@@ -103,11 +109,11 @@ const planAdd = async (
   // The random part keeps a new disk from taking over a file that an earlier disk in this slot has left behind.
   const name = `${spec.name}-${spec.id.slice(0, 8)}-disk${slot}-${randomHex(4)}.qcow2`;
   const disk: SlottedDisk = { ...planned, slot, volume: { pool, name, format: 'qcow2' } };
-  requireQuota(deps.config, cluster.inventory, withAddedDisk(spec, disk));
-  return { payload: { disk } };
+  return { payload: { disk }, plannedSpec: withAddedDisk(spec, disk) };
 };
 
 const planDelete = ({ spec }: VmRecord, { name, disk: slot, confirm }: DeleteVmDiskInput): Plan => {
+  requireUnprotected(spec, `delete disk ${slot} of`);
   const disk = requireDisk(spec, slot);
   if (getAttachedSlots(spec).includes(slot))
     throw new AppError('IN_USE', {
@@ -144,17 +150,11 @@ const addDisk = async (deps: VmsDeps, disk: SlottedDisk, task: TaskContext): Pro
   let { spec } = record;
   if (!hasVolume(spec, disk)) {
     spec = withAddedDisk(spec, disk);
-    const base =
-      image === null ? null : await deps.pools.provideImage({ image, node: record.node, pool: volume.pool }, run);
-    await call(volumeCalls.create, { volume, sizeBytes, base });
-    const inventory = await deps.store.inventory(run.signal);
-    try {
-      // Other VMs may have used up the quota since the request.
-      requireQuota(deps.config, inventory, spec);
-    } catch (error) {
-      await call(volumeCalls.remove, { volume });
-      throw error;
-    }
+    await withReservedDiskSpace(deps, { ...task, plannedSpec: spec }, async () => {
+      const base =
+        image === null ? null : await deps.pools.provideImage({ image, node: record.node, pool: volume.pool }, run);
+      await call(volumeCalls.create, { volume, sizeBytes, base });
+    });
     await recordSpec(deps, task, spec);
   }
   return void (await call(vmCalls.apply, { ...fenced, spec }));

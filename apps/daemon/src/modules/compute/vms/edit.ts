@@ -22,9 +22,8 @@ import { createOperationFactory, defineOnNode } from './operation';
 import { getRequirements, planPlacementRules, readPlacementState } from './placement-state';
 import { validateDisks } from './plan-disks';
 import { requireStopped } from './queries';
-import { requireQuota } from './quota';
 import type { VmRecord } from './store';
-import { defineTaskHandler, type TaskHandler, updateTaskRecord } from './tasks';
+import { defineTaskHandler, type TaskHandler, updateTaskRecord, withReservedDiskSpace } from './tasks';
 
 /** Creates the API methods that edit a VM and resize a disk. */
 export const createEditOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
@@ -32,15 +31,14 @@ export const createEditOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
   const defineChange = createChangeFactory(deps, hooks);
   return {
     edit: defineChange('vm.edit', (record, input: EditVmInput, signal) => planEdit(deps, { record, input }, signal)),
-    resize: defineOperation('vm.grow', async ({ spec }, { disk, sizeBytes }: ResizeVmInput, signal) => {
+    resize: defineOperation('vm.grow', ({ spec }, { disk, sizeBytes }: ResizeVmInput) => {
       const currentBytes = requireDisk(spec, disk).sizeBytes;
       if (sizeBytes <= currentBytes)
         throw new AppError('INVALID_INPUT', {
           message: `the new size must be larger than the current disk size of ${formatBytes(currentBytes)}`,
           hint: 'Specify a larger size. Disks cannot be shrunk.',
         });
-      requireQuota(deps.config, await deps.store.inventory(signal), withChangedDisk(spec, disk, { sizeBytes }));
-      return { payload: { disk, sizeBytes } };
+      return { payload: { disk, sizeBytes }, plannedSpec: withChangedDisk(spec, disk, { sizeBytes }) };
     }),
   };
 };
@@ -84,7 +82,6 @@ const planEdit = async (
   validateDisks(spec, getAllDisks(spec));
   const isos = await resolveIsos(deps, { vm: spec, iso: input.iso, secondIso: input.secondIso }, signal);
   validateNicOptions(spec);
-  requireQuota(deps.config, inventory, spec);
   // Only capacity is checked. New rules may exclude the current node, because they apply to the VM's next placement.
   const isGrowing =
     memoryBytes > current.memoryBytes || (cpus > current.cpus && deps.config.vms.cpu_overcommit_ratio > 0);
@@ -118,8 +115,11 @@ export const createEditHandlers = (deps: VmsDeps): readonly TaskHandler[] => [
     kind: 'vm.grow',
     shape: { disk: z.number(), sizeBytes: z.number() },
     work: async (resize, task) => {
-      await task.call(vmCalls.resizeDisk, { ...task.fenced, ...resize });
-      return defineOnNode(task, withChangedDisk(task.record.spec, resize.disk, { sizeBytes: resize.sizeBytes }));
+      const plannedSpec = withChangedDisk(task.record.spec, resize.disk, { sizeBytes: resize.sizeBytes });
+      await withReservedDiskSpace(deps, { ...task, plannedSpec }, () =>
+        task.call(vmCalls.resizeDisk, { ...task.fenced, ...resize }),
+      );
+      return defineOnNode(task, plannedSpec);
     },
   }),
 ];

@@ -61,6 +61,7 @@ export const planNewSettings = (deps: Deps, { input, image = {}, nodes }: NewVm)
   const imageSettings = TEST_IMAGES.includes(input.image ?? '') ? { ...image, ...testImage } : image;
   const settings = chooseVmSettings({ requested: input, image: imageSettings, nodes, supportsVersion2 });
   if (settings.hardwareVersion > 1) requireVersion2Replicas(deps, nodes);
+  if (settings.deletionProtection) requireFeature('projects', members);
   validateVmSettings({ ...settings, name: input.name });
   return settings;
 };
@@ -88,6 +89,7 @@ export const planEditedSettings = (
       hint: 'To return to version 1, restore a backup from before the hardware upgrade.',
     });
   validateVmSettings(edited);
+  if (changes.deletionProtection) requireFeature('projects', listReplicas(deps, nodes));
   if (edited.hardwareVersion > current.hardwareVersion || edited.onPanic !== current.onPanic)
     requireVersion2Replicas(deps, nodes);
   const before = getRequiredCapabilities(current);

@@ -22,7 +22,9 @@ import { planImportedHardware } from '@quorate/core/ova/import-plan';
 import { CHECKSUM_ALGORITHMS, type OvaMember, readOva } from '@quorate/core/ova/ova';
 import type { ByteRange } from '@quorate/core/ova/tar';
 import { z } from 'zod';
+import { getDefaultPool } from '../projects/admission';
 import { isRetryableVmJobError } from '../vm-job';
+import { admitVm, readProjectLimits } from './admission';
 import { isDefinedOnNode } from './delete';
 import type { VmsDeps } from './deps';
 import { planNewSettings } from './hardware';
@@ -36,7 +38,6 @@ import {
   requireNameFree,
   withMetadata,
 } from './provision';
-import { requireQuota } from './quota';
 import { type RequestContext, type TaskContext, type TaskHandler, type TaskPlan, updateTaskRecord } from './tasks';
 
 const MIB = 2 ** 20;
@@ -115,7 +116,7 @@ const planVm = async (
   const requests = imported.nics.map(({ network, mac }) => ({ network, mac: mac ?? undefined, forwards: [] }));
   const nics = await cluster.planNics({ name, requests });
   if (!start) cluster.requireSizeFits({ name, cpus, memoryBytes });
-  const pool = cluster.pool(options.pool).place;
+  const pool = cluster.pool(options.pool ?? getDefaultPool(await readProjectLimits(deps, name, context.signal))).place;
   const node = await cluster.place({
     name,
     cpus,
@@ -133,7 +134,8 @@ const planVm = async (
     image: null,
   }));
   const spec: VmSpec = { ...fields, ...settings, cpus, memoryBytes, disks, iso: null, seed: null, nics, ha: false };
-  requireQuota(deps.config, cluster.inventory, spec);
+  // A preview must report the same errors as the import.
+  await admitVm(deps, { before: undefined, after: newStoredVm(spec, node, start).value }, context.signal);
   const plan: VmImportPlan = {
     ...pickVmSettings(settings),
     name,
@@ -209,8 +211,7 @@ const importDisks = async (deps: VmsDeps, { file, diskFiles }: z.infer<typeof Pa
     disks.push({ ...disk, sizeBytes: await deps.pools.importDisk({ node: record.node, volume, source }, run) });
   }
   const spec = { ...record.spec, disks };
-  // A descriptor can understate the size of a disk.
-  requireQuota(deps.config, await deps.store.inventory(run.signal), spec);
+  // A descriptor can understate the size of a disk, so this write can exceed a quota.
   await updateTaskRecord(deps, { name: spec.name, run }, (current) => ({ ...current, spec }));
   return spec;
 };

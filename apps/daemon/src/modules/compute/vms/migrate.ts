@@ -10,12 +10,14 @@ import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { ComputeNameSchema, hasProcess } from '@quorate/core/compute/vm';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { getProjectOf } from '@quorate/core/resources/names';
 import { formatElapsed } from '@quorate/core/text/format';
 import { requireFeature } from '@quorate/core/versions/features';
 import { withTimeout } from '@quorate/kit/abort';
 import { randomHex } from '@quorate/kit/ids';
 import { z } from 'zod';
 import { commit } from '../../../platform/store/txn';
+import { requireAllowedPool } from '../projects/admission';
 import type { VmsDeps } from './deps';
 import { withMigrationSlots } from './migration-slots';
 import { type MigrationAttempt, resumeIfPausedByJob, type TransferResult, transferVm } from './migration-transfer';
@@ -65,6 +67,7 @@ const planTask = async (
   if (bytesPerSecond) requireFeature('migration-bandwidth', deps.observer.feed.get().members);
   const { inventory, place, pool } = await readPlacementState(deps, signal);
   const isNewPool = name !== undefined && getAllDisks(spec).some(({ volume }) => volume.pool.name !== name);
+  if (isNewPool) await requireAllowedPool(deps.resources, { project: getProjectOf(spec.name), pool: name }, signal);
   if (node === from && !isNewPool)
     throw new AppError('INVALID_INPUT', {
       message: `VM ${spec.name} is already on node ${from}`,

@@ -13,6 +13,7 @@ import { resolveImageName } from '@quorate/core/resources/references';
 import { commit } from '../../../platform/store/txn';
 import { findBuild } from '../catalogs/service';
 import { createPoolsStore } from '../pools/store';
+import { admitVm } from './admission';
 import type { UsableImage, VmsDeps } from './deps';
 import { planNewSettings } from './hardware';
 import type { PlacementState } from './placement-state';
@@ -99,10 +100,12 @@ export const withDownloadedImage = async (
   for (;;) {
     const found = await store.get(spec.name, run.signal);
     if (found?.value.task?.jobId !== run.id) throw supersededError(spec.name);
-    const updated = { ...found.value, spec: { ...found.value.spec, disks } };
+    const after = { ...found.value, spec: { ...found.value.spec, disks } };
     // Updating the allocation guard stops a concurrent deletion that has found the image unused.
-    const then = [store.put(updated), ...store.allocationGuardAt(0n).then];
-    const compares = [store.unchanged(spec.name, found.modRevision)];
+    const { allocationGuard } = await store.inventory(run.signal);
+    const { record: updated, guard } = await admitVm(deps, { before: found.value, after, allocationGuard }, run.signal);
+    const then = [store.put(updated), ...guard.then];
+    const compares = [store.unchanged(spec.name, found.modRevision), ...guard.compares];
     if ((await commit(deps, { compares, then }, { signal: run.signal })).ok) return { ...task, record: updated };
   }
 };

@@ -27,6 +27,7 @@ import {
   type PlacementRules,
   type PlacementRulesInput,
 } from '@quorate/core/compute/placement-rules';
+import { isAllowed } from '@quorate/core/compute/project-limits';
 import type { VmNic, VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Labels } from '@quorate/core/resources/metadata';
@@ -109,7 +110,12 @@ export const readPlacementState = async (deps: VmsDeps, signal: AbortSignal) => 
     pool,
     /** Throws `NODE_UNSCHEDULABLE` if even an empty node would be too small for the VM. */
     requireSizeFits: (vm: Parameters<typeof requireSizeFits>[0]): void => requireSizeFits(vm, cluster),
-    findEmptiestSharedPool: () => findEmptiestSharedPool(deps, pools, signal),
+    findEmptiestSharedPool: (allowed: readonly string[]) =>
+      findEmptiestSharedPool(
+        deps,
+        pools.filter(({ place }) => isAllowed(allowed, place.name)),
+        signal,
+      ),
     /** Assigns addresses to a VM's NICs. Throws `NOT_FOUND`, `INVALID_INPUT`, `IN_USE` or `QUOTA_EXCEEDED`. */
     planNics: ({ name, requests, currentNics = [], node = '' }: NicsRequest): Promise<VmNic[]> => {
       const neighbors = [...cluster.load.on(node).vms.values()].filter((vm) => vm.name !== name);

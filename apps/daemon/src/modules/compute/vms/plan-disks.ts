@@ -1,11 +1,13 @@
 /** Validates requests for new disks, both for a new VM and for a disk that is added later. */
 
+import { ALLOW_ALL, type ProjectSpec } from '@quorate/core/api/projects';
 import type { DiskRequest } from '@quorate/core/api/vm-disks';
 import type { CreateVmInput } from '@quorate/core/api/vms';
 import { requireHardwareVersion2 } from '@quorate/core/compute/hardware-rules';
 import type { DiskLimits, PoolLocation, VmDisk, VmSpec } from '@quorate/core/compute/vm';
 import { getVmSettings, type SomeVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
+import { getDefaultPool } from '../projects/admission';
 import type { VmsDeps } from './deps';
 import { getMinDiskBytes, requireDiskFits, requireImage } from './new-vm-image';
 import type { PlacementState } from './placement-state';
@@ -115,4 +117,24 @@ export const planNewVmDisks = async (
     disks.push(await planDisk(deps, { request, cluster, defaultPool: first.pool, vm: { name, ha } }, signal));
   validateDisks({ ...settings, name }, disks);
   return disks;
+};
+
+/**
+ * Chooses the pool of a new VM. An HA VM defaults to the shared pool with the most free space. Throws `INVALID_INPUT`
+ * if an HA VM would not get a shared pool.
+ */
+export const choosePool = async (
+  { pool: name, ha }: CreateVmInput,
+  cluster: PlacementState,
+  limits: ProjectSpec,
+): Promise<PoolLocation> => {
+  const chosen =
+    name !== undefined || !ha
+      ? cluster.pool(name ?? getDefaultPool(limits))
+      : await cluster.findEmptiestSharedPool(limits.pools);
+  if (chosen !== undefined && (chosen.isShared || !ha)) return chosen.place;
+  throw new AppError('INVALID_INPUT', {
+    message: `high availability requires a shared storage pool, but ${chosen === undefined ? `the ${limits.pools.includes(ALLOW_ALL) ? 'cluster' : 'project'} has none` : `pool ${chosen.place.name} is not shared`}`,
+    hint: 'Use a shared pool, or create one with "quorate pool create --shared".',
+  });
 };

@@ -25,6 +25,7 @@ import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { getDiskOptions } from '../backups/devices';
+import { readProjectLimits } from './admission';
 import { getCustomNetworkWarnings, planNewSeed, SEED_PAYLOAD_SHAPE, writeNewSeed } from './cloud-init';
 import { confirmRecord, isConfirmed } from './confirm-restored-records';
 import { createOrRollBack } from './delete';
@@ -33,10 +34,9 @@ import { cloneFirmware, provideFirmwareForNewVm } from './firmware';
 import { planNewSettings, requireVersion2Replicas } from './hardware';
 import { resolveIsos, withInsertedIsos } from './isos';
 import { applyImageDefaults, withDownloadedImage } from './new-vm-image';
-import { getRequirements, type PlacementState, planPlacementRules, readPlacementState } from './placement-state';
-import { planNewVmDisks, withFirstDiskFields } from './plan-disks';
+import { getRequirements, planPlacementRules, readPlacementState } from './placement-state';
+import { choosePool, planNewVmDisks, withFirstDiskFields } from './plan-disks';
 import { requireStopped } from './queries';
-import { requireQuota } from './quota';
 import { planRestoredVm, requireSameProject } from './restore-plan';
 import { withSshForward } from './ssh-forward';
 import type { StoredVm } from './store';
@@ -107,22 +107,12 @@ export const withMetadata = (vm: StoredVm, metadata: StoredVm['value']['metadata
   value: { ...vm.value, metadata },
 });
 
-/**
- * Chooses the pool of a new VM. An HA VM defaults to the shared pool with the most free space. Throws `INVALID_INPUT`
- * if an HA VM would not get a shared pool.
- */
-const choosePool = async ({ pool: name, ha }: CreateVmInput, cluster: PlacementState): Promise<PoolLocation> => {
-  const chosen = name !== undefined || !ha ? cluster.pool(name ?? 'local') : await cluster.findEmptiestSharedPool();
-  if (chosen !== undefined && (chosen.isShared || !ha)) return chosen.place;
-  throw new AppError('INVALID_INPUT', {
-    message: `high availability requires a shared storage pool, but ${chosen === undefined ? 'the cluster has none' : `pool ${chosen.place.name} is not shared`}`,
-    hint: 'Use a shared pool, or create one with "quorate pool create --shared".',
-  });
-};
-
 const planCreate = async (deps: VmsDeps, request: CreateVmInput, context: RequestContext): Promise<TaskPlan> => {
   const { signal } = context;
-  const cluster = await readPlacementState(deps, signal);
+  const [cluster, limits] = await Promise.all([
+    readPlacementState(deps, signal),
+    readProjectLimits(deps, request.name, signal),
+  ]);
   const { input, image, iso } = await applyImageDefaults(deps, { request, nodes: cluster.nodes }, signal);
   const { name, cpus, memoryBytes, ha, start, cloudInit, nics: requests = DEFAULT_NICS } = input;
   const placement = planPlacementRules(deps, undefined, input);
@@ -133,7 +123,7 @@ const planCreate = async (deps: VmsDeps, request: CreateVmInput, context: Reques
   const settings = planNewSettings(deps, { input, image: (image ?? iso)?.defaults, nodes: cluster.nodes });
   const isos = await resolveIsos(deps, { vm: { ...settings, name }, secondIso: input.secondIso }, signal);
   validateNicOptions({ ...settings, name, nics });
-  const pool = await choosePool(input, cluster);
+  const pool = await choosePool(input, cluster, limits);
   const first = { pool, sizeBytes: input.diskBytes, image: image?.name ?? null };
   const plannedDisks = await planNewVmDisks(deps, { input, settings, cluster, first }, signal);
   const pools = plannedDisks.map((disk) => ({ name: disk.pool.name, bytes: 0 }));
@@ -157,10 +147,12 @@ const planCreate = async (deps: VmsDeps, request: CreateVmInput, context: Reques
   const access = {
     loginUser: seedPlan.user,
     cloudInit: seedPlan.summary,
-    nics: seedPlan.hasKeys && input.forwardSsh !== false ? await withSshForward(deps, { node, nics }, signal) : nics,
+    nics:
+      seedPlan.hasKeys && input.forwardSsh !== false
+        ? await withSshForward(deps, { node, nics, limits }, signal)
+        : nics,
   };
   const spec = { ...fields, ...settings, ...access, cpus, memoryBytes, disks, iso: null, seed, ha, placement };
-  requireQuota(deps.config, cluster.inventory, spec);
   return {
     records: [withMetadata(newStoredVm(spec, node, start), { labels: input.labels, description: input.description })],
     payload: {
@@ -220,7 +212,6 @@ const planClone = async (
     nics,
     seed: originalSpec.seed && volume(originalSpec.seed.pool, 'seed', originalSpec.seed.format),
   };
-  requireQuota(deps.config, cluster.inventory, spec);
   return {
     records: [withMetadata(newStoredVm(spec, node, start), { labels: original.value.metadata?.labels }), original],
     payload: { from: name },
@@ -239,7 +230,8 @@ const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, context: 
   const cluster = await readPlacementState(deps, signal);
   const template = await deps.backups.getVmTemplate(input, signal);
   const { cpus, memoryBytes, placement, labels = {}, hasSeed, includesSeed, disks: backupDisks } = template;
-  const { identity, nics, pool, ha } = await planRestoredVm(deps, { input, template, cluster }, signal);
+  const limits = await readProjectLimits(deps, name, signal);
+  const { identity, nics, pool, ha } = await planRestoredVm(deps, { input, template, cluster, limits }, signal);
   const pools = [{ name: pool.name, bytes: backupDisks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) }];
   // The rules must not prevent a restore, for example in a rebuilt cluster whose nodes have no labels yet.
   const requirements = { name, cpus, pools, nics, placement, labels, node: input.node, ignoresRules: !start };
@@ -258,7 +250,6 @@ const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, context: 
   const seed = hasSeed ? volume(pool, 'seed', includesSeed ? 'qcow2' : 'raw') : null;
   const hardware = { ...settings, ...nameFirmwareVolumes({ ...fields, disks }, template.firmwareVolumes ?? []) };
   const spec = { ...fields, ...identity, ...hardware, cpus, memoryBytes, disks, iso: null, seed, nics, ha, placement };
-  requireQuota(deps.config, cluster.inventory, spec);
   return {
     records: [withMetadata(newStoredVm(spec, node, start), { labels, description: template.description })],
     payload: { backup: id, ...(input.allowUnauthenticated ? { allowUnauthenticated: true } : {}) },

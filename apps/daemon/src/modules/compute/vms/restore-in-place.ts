@@ -5,6 +5,7 @@
 import type { RestoreSource } from '@quorate/core/api/vm-backups';
 import type { RestoreInPlaceInput, RestoreInPlacePlan } from '@quorate/core/api/vm-restore-in-place';
 import type { VmChange, VmTask } from '@quorate/core/api/vms';
+import { requireUnprotected } from '@quorate/core/compute/deletion-protection';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { getOwnedVolumes, includesVolume, type VmSpec, type Volume, VolumeSchema } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
@@ -21,7 +22,6 @@ import { createOperationFactory, type Plan } from './operation';
 import { getRequirements, readPlacementState } from './placement-state';
 import { validateDisks } from './plan-disks';
 import { requireStopped } from './queries';
-import { requireQuota } from './quota';
 import { planRestoredSpec } from './restore-in-place-plan';
 import { requireNotRunningElsewhere } from './running-elsewhere';
 import type { VmRecord } from './store';
@@ -33,6 +33,7 @@ import {
   type TaskContext,
   type TaskHandler,
   updateTaskRecord,
+  withReservedDiskSpace,
 } from './tasks';
 import { waitForChange } from './wait-for-change';
 
@@ -142,6 +143,7 @@ type Request = { readonly record: VmRecord; readonly template: Template; readonl
 
 const planTask = async (deps: VmsDeps, { record, template, input }: Request, signal: AbortSignal): Promise<Plan> => {
   if (record.spec.id !== template.id) throw originalNotFoundError(template);
+  requireUnprotected(record.spec, 'replace the disks of');
   const stopped = await planStoppedRecord(deps, record, signal);
   requireConfirmation(record.spec, input);
   if ((record.restoreVolumes?.length ?? 0) >= MAX_PENDING_CLEANUPS)
@@ -160,7 +162,6 @@ const planTask = async (deps: VmsDeps, { record, template, input }: Request, sig
   const volumeSuffix = randomHex(4);
   const { spec, volumes, warnings } = planRestoredSpec(record.spec, template, volumeSuffix);
   validateDisks(spec, spec.disks);
-  requireQuota(deps.config, cluster.inventory, spec);
   const pools = [...new Set(volumes.map(({ pool }) => pool.name))].map((name) => {
     const disks = template.disks.filter((_, index) => volumes[index]?.pool.name === name);
     return { name, bytes: disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) };
@@ -169,7 +170,12 @@ const planTask = async (deps: VmsDeps, { record, template, input }: Request, sig
   const withoutStart = { memoryBytes: 0, nics: [], ignoresRules: true };
   await cluster.place({ ...getRequirements(spec), pools, node, ...(start ? {} : withoutStart) });
   const seed = await planSeed(deps, { record: stopped.record, template, volumeSuffix }, signal);
-  return { ...stopped, payload: { backup, seed, allowUnauthenticated, volumeSuffix, start }, warnings };
+  return {
+    ...stopped,
+    payload: { backup, seed, allowUnauthenticated, volumeSuffix, start },
+    warnings,
+    plannedSpec: spec,
+  };
 };
 
 /** Returns a new volume for the seed if the VM's seed is lost, because the VM could not start without it. */
@@ -205,7 +211,9 @@ const restoreAndSwitch = async (
     return { ...current, restoreVolumes: [...restoreVolumes, entry] };
   });
   deps.failpoint('restore-in-place.recorded');
-  await deps.backups.restoreDisks({ ...source, node, volumes }, run);
+  await withReservedDiskSpace(deps, { ...task, plannedSpec: spec }, () =>
+    deps.backups.restoreDisks({ ...source, node, volumes }, run),
+  );
   if (seed !== null && !template.includesSeed)
     await writeNewSeed({ ...task, record: { ...record, spec } }, { user: null });
   deps.failpoint('restore-in-place.written');
@@ -223,7 +231,7 @@ const switchVolumes = async (
   { spec, backup }: { readonly spec: VmSpec; readonly backup: string },
   { id: jobId, signal }: JobRun,
 ): Promise<void> => {
-  const { config, events, store } = deps;
+  const { events, store } = deps;
   const { name } = spec;
   for (;;) {
     const inventory = await store.inventory(signal);
@@ -232,8 +240,6 @@ const switchVolumes = async (
     const { task, restoreVolumes = [] } = current;
     const staged = restoreVolumes.find((entry) => entry.jobId === jobId && entry.deleteUntilMs === null);
     if (task?.jobId !== jobId || staged === undefined) throw supersededError(name);
-    // Other VMs may have used up the quota since the request.
-    requireQuota(config, inventory, spec);
     const replaced = getOwnedVolumes(current.spec).filter((volume) => !includesVolume(getOwnedVolumes(spec), volume));
     const put = store.put({
       ...current,

@@ -1,3 +1,4 @@
+import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/api/projects';
 import { RestoreVmBackupInputSchema } from '@quorate/core/api/vm-backups';
 import { createAddressIndex, planNics } from '@quorate/core/compute/network';
 import { VmSpecSchema } from '@quorate/core/compute/vm';
@@ -42,7 +43,7 @@ const plan = (request: object, { idsOnNode = [] as string[], isAuthenticated = t
   };
   const input = RestoreVmBackupInputSchema.parse({ id: 'backup000001', as: 'erp', ...request });
   const template = { ...spec, networks: ['lan'], hasSeed: false, disks: [], devices, isAuthenticated };
-  const restore = { input, template, cluster: cluster as unknown as PlacementState };
+  const restore = { input, template, cluster: cluster as unknown as PlacementState, limits: UNRESTRICTED_PROJECT_SPEC };
   return planRestoredVm(deps as unknown as VmsDeps, restore, new AbortController().signal);
 };
 

@@ -3,6 +3,8 @@
  * guest boots. A VM that is restored under the original's name also gets the original's identity: its ID, which is the
  * guest's system UUID and part of its cloud-init instance ID, its MAC and IP addresses, its port forwards, and HA.
  */
+
+import type { ProjectSpec } from '@quorate/core/api/projects';
 import type { RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
 import { getSlot, MAX_NICS, type PoolLocation, type VmNic } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
@@ -10,6 +12,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { getLocalName, getProjectOf, isSameProject } from '@quorate/core/resources/names';
 import { withTimeout } from '@quorate/kit/abort';
 import { getGuestFields, getNicOptions } from '../backups/devices';
+import { getDefaultPool } from '../projects/admission';
 import type { VmsDeps } from './deps';
 import { LOCATE_TIMEOUT_MS } from './locator';
 import type { PlacementState } from './placement-state';
@@ -18,7 +21,13 @@ import type { PlacementState } from './placement-state';
 const NIC_OPTIONS = ['model', 'vlan', 'rateLimitMbps', 'securityGroups', 'antiSpoofing'] as const;
 
 type Template = Awaited<ReturnType<VmsDeps['backups']['getVmTemplate']>>;
-type Restore = { readonly input: RestoreVmBackupInput; readonly template: Template; readonly cluster: PlacementState };
+type Restore = {
+  /** The limits of the VM's project. */
+  readonly limits: ProjectSpec;
+  readonly input: RestoreVmBackupInput;
+  readonly template: Template;
+  readonly cluster: PlacementState;
+};
 
 const NEW_IDENTITY_HINT = 'Restore the backup under another name, or with --new-identity.';
 
@@ -93,9 +102,9 @@ const planRestoredNics = async (deps: VmsDeps, restore: Restore, keepsIdentity: 
   });
 };
 
-const choosePool = ({ input, cluster }: Restore, preferred: string | undefined, ha: boolean): PoolLocation => {
+const choosePool = ({ input, cluster, limits }: Restore, preferred: string | undefined, ha: boolean): PoolLocation => {
   const existing = cluster.pools.find(({ place }) => place.name === preferred)?.place.name;
-  const { place, isShared } = cluster.pool(input.pool ?? existing ?? 'local');
+  const { place, isShared } = cluster.pool(input.pool ?? existing ?? getDefaultPool(limits));
   if (isShared || !ha) return place;
   throw new AppError('INVALID_INPUT', {
     message: `high availability requires a shared storage pool, but pool ${place.name} is not shared`,

@@ -1,5 +1,8 @@
 /** Gives a new VM a port forward to its SSH server, and finds the address at which users reach that port. */
+
+import type { ProjectSpec } from '@quorate/core/api/projects';
 import { networkCalls } from '@quorate/core/compute/network-calls';
+import { isAllowed } from '@quorate/core/compute/project-limits';
 import { getSshAccess, listCandidatePorts, SSH_PORT, type SshAccess } from '@quorate/core/compute/ssh-access';
 import type { VmNic } from '@quorate/core/compute/vm';
 import { withTimeout } from '@quorate/kit/abort';
@@ -16,21 +19,24 @@ const ASSUMED_PORTS = '22000-32767';
  * Adds a forward to port 22 to the first NIC on an overlay network. The port is unique in the cluster, so that it never
  * prevents a migration or a failover. The plan must therefore be written with the allocation guard.
  *
- * @returns The NICs, which are unchanged if they already have a forward, or if the node has no port for one.
+ * @returns The NICs, which are unchanged if they already have a forward, or if the node or the project has no
+ *   port for one.
  */
 export const withSshForward = async (
   { links, nodeRecords, resources, store }: VmsDeps,
-  { node, nics }: { readonly node: string; readonly nics: VmNic[] },
+  { node, nics, limits }: { readonly node: string; readonly nics: VmNic[]; readonly limits: ProjectSpec },
   signal: AbortSignal,
 ): Promise<VmNic[]> => {
   const target = nics.find(({ network }) => network.type === 'nat');
-  if (target === undefined || nics.some(({ forwards }) => forwards.length > 0)) return nics;
+  if (target === undefined || limits.publishedPorts === '' || nics.some(({ forwards }) => forwards.length > 0))
+    return nics;
   const allowedPorts = (await nodeRecords.read(signal)).get(node)?.value.facts.forwardPorts ?? ASSUMED_PORTS;
   const balancers = await createLoadBalancersStore(resources).read(signal);
   const isFree = (port: string) => store.cache.find('port', port).length + balancers.find('port', port).length === 0;
   const ports: number[] = [];
   for (const port of listCandidatePorts(allowedPorts, Math.random()))
-    if (isFree(String(port)) && ports.push(port) === MAX_CANDIDATES) break;
+    if (isAllowed(limits.publishedPorts, port) && isFree(String(port)) && ports.push(port) === MAX_CANDIDATES) break;
+  if (ports.length === 0) return nics;
   // If the node cannot check the ports now, it still checks the chosen port when it starts the VM.
   const { port: hostPort } = await links
     .call({ node, call: networkCalls.findFreePort }, { ports }, { signal: withTimeout(signal, CHECK_TIMEOUT_MS) })

@@ -110,6 +110,8 @@ const VmRecordSchema = z.object({
   isMade: z.boolean().optional(),
   /** True if the VM should be running, no node can take it, and an event has reported this. */
   isStranded: z.boolean().optional(),
+  /** The size that the VM's process may still have after the spec was reduced. It counts toward the project's quota. */
+  runningSize: VmSpecSchema.pick({ cpus: true, memoryBytes: true }).optional(),
   /** Set during a site restore, until the VM's volumes exist again. */
   lost: z.object({ wasRunning: z.boolean() }).optional(),
   /** True if failover stopped the VM because it reached the restart limit. */
@@ -125,6 +127,8 @@ const VmRecordSchema = z.object({
       kind: z.string(),
       isDone: z.boolean(),
       asked: z.string(),
+      /** The total size of the VM's disks after the job. It counts toward the quotas until the job is done. */
+      reservedDiskBytes: z.number().optional(),
       generation: z.number().int(),
     })
     .nullable(),

@@ -7,13 +7,16 @@ import type { Job } from '@quorate/core/api/jobs';
 import type { VmTask } from '@quorate/core/api/vms';
 import type { Warning } from '@quorate/core/api/warnings';
 import type { NodeCall } from '@quorate/core/compute/link';
+import { getVmUsage } from '@quorate/core/compute/project-limits';
 import { hasTaskTrait, type TaskKindName } from '@quorate/core/compute/task-kinds';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import type { VmSpec } from '@quorate/core/compute/vm';
+import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { z } from 'zod';
 import { commit, type MutationContext, type Txn } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
-import { buildVmJob } from '../vm-job';
+import { buildVmJob, isRetryableVmJobError } from '../vm-job';
+import { admitVm } from './admission';
 import { getOpenChange, withoutOpenChange } from './change-state';
 import { confirmRecord, isConfirmed } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
@@ -27,6 +30,8 @@ const GUARDED_KINDS: readonly TaskKindName[] = [
   'vm.recover',
   'vm.import',
   'vm.edit',
+  'vm.grow',
+  'vm.add-disk',
   'vm.start',
   'vm.move',
 ];
@@ -106,6 +111,8 @@ export type TaskPlan = {
   readonly warnings?: Warning[];
   /** The guard of the inventory that the plan is based on. It is required if the task allocates a shared resource. */
   readonly allocationGuard?: Txn;
+  /** The spec that the job will record, if it adds disk space. That space is reserved when the task starts. */
+  readonly plannedSpec?: VmSpec;
 };
 type TaskRequest = {
   readonly name: string;
@@ -159,7 +166,12 @@ const writeTask = async (
       await confirmRecord(deps, found, signal);
       continue;
     }
-    const { records, payload, secrets, warnings, allocationGuard } = await plan(found);
+    const { records, payload, secrets, warnings, allocationGuard, plannedSpec } = await plan(found);
+    const [{ value: after }, ...locked] = records;
+    // A site restore recreates a VM that the project already has, in whichever pool is left.
+    const before = kind === 'vm.recover' ? after : found?.value;
+    const { record, guard } = await admitVm(deps, { before, after, plannedSpec, allocationGuard }, signal);
+    const reservedDiskBytes = plannedSpec && getVmUsage(plannedSpec).diskBytes;
     const job = { ...buildVmJob(kind, { ...payload, name }), secrets };
     const { enqueue } = await deps.queue.jobFactory.prepare(job, actor.name);
     const unchanged = records.map(({ value, modRevision }) => store.unchanged(value.spec.name, modRevision));
@@ -168,13 +180,13 @@ const writeTask = async (
     const accepted =
       idempotency !== undefined && hasTaskTrait(kind, 'acceptsAdoptedVm') ? { isAdopted: undefined } : {};
     const jobId = await enqueue({
-      compares: [...unchanged, ...(allocationGuard?.compares ?? [])],
+      compares: [...unchanged, ...guard.compares],
       ops: (id) => {
-        const task = { jobId: id, kind, isDone: false, asked: requestId, generation };
-        const puts = records
-          .map(({ value }) => (hasTaskTrait(kind, 'setsPowerState') ? withoutOpenChange(value) : value))
+        const task = { jobId: id, kind, isDone: false, asked: requestId, generation, reservedDiskBytes };
+        const puts = [record, ...locked.map(({ value }) => value)]
+          .map((value) => (hasTaskTrait(kind, 'setsPowerState') ? withoutOpenChange(value) : value))
           .map((value) => store.put({ ...value, ...accepted, generation, task }));
-        return [...puts, ...(allocationGuard?.then ?? [])];
+        return [...puts, ...guard.then];
       },
     });
     if (jobId !== null) return { name, node: records[0].value.node, jobId, ...(warnings?.length ? { warnings } : {}) };
@@ -204,19 +216,51 @@ type Outcome = ((record: VmRecord) => VmRecord) | 'removed' | 'done' | undefined
 /**
  * Updates a VM's record if it still names this job.
  *
- * @throws AppError `JOB_LEASE_LOST` if another job has taken over the VM.
+ * @throws AppError `JOB_LEASE_LOST` if another job has taken over the VM, or `QUOTA_EXCEEDED`.
  */
 export const updateTaskRecord = async (
   deps: VmsDeps,
-  { name, run }: { readonly name: string; readonly run: JobRun },
+  { name, run, plannedSpec }: { readonly name: string; readonly run: JobRun; readonly plannedSpec?: VmSpec },
   change: (record: VmRecord) => VmRecord,
 ) => {
   const { store } = deps;
   for (;;) {
     const found = await store.get(name, run.signal);
     if (found?.value.task?.jobId !== run.id) throw supersededError(name);
-    const txn = { compares: [store.unchanged(name, found.modRevision)], then: [store.put(change(found.value))] };
+    const write = { before: found.value, after: change(found.value), plannedSpec, checksOnlyQuota: true };
+    const { record, guard } = await admitVm(deps, write, run.signal);
+    const txn = {
+      compares: [store.unchanged(name, found.modRevision), ...guard.compares],
+      then: [store.put(record), ...guard.then],
+    };
     if ((await commit(deps, txn, { signal: run.signal })).ok) return;
+  }
+};
+
+/**
+ * Runs the part of a job that gives a VM the disks of `plannedSpec`. The request has normally reserved their space. A
+ * final failure releases the space, so a job that a user retries must reserve it again.
+ *
+ * @throws AppError `QUOTA_EXCEEDED` before `work` runs, and the errors of `work`.
+ */
+export const withReservedDiskSpace = async <T>(
+  deps: VmsDeps,
+  { record, run, plannedSpec }: TaskContext & { readonly plannedSpec: VmSpec },
+  work: () => Promise<T>,
+): Promise<T> => {
+  const { name } = plannedSpec;
+  const reserve = (reservedDiskBytes: number | undefined) => (current: VmRecord) => ({
+    ...current,
+    task: current.task && { ...current.task, reservedDiskBytes },
+  });
+  if (record.task?.reservedDiskBytes === undefined)
+    await updateTaskRecord(deps, { name, run, plannedSpec }, reserve(getVmUsage(plannedSpec).diskBytes));
+  try {
+    return await work();
+  } catch (error) {
+    if (!run.signal.aborted && !isRetryableVmJobError(toAppError(error)))
+      await updateTaskRecord(deps, { name, run }, reserve(undefined)).catch(() => undefined);
+    throw error;
   }
 };
 

@@ -25,6 +25,7 @@ import { createResources } from '../../../../platform/resources/resource-store';
 import { createJobsEngine } from '../../../jobs/queue/engine';
 import { createJobFactory } from '../../../jobs/queue/job-factory';
 import { createJobsService } from '../../../jobs/queue/jobs-service';
+import { createProjectsService } from '../../projects/service';
 import type { VmsContext, VmsServiceDeps } from '../deps';
 import { startVmsService } from '../service';
 
@@ -147,6 +148,7 @@ export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOpt
   };
   return {
     vms: service.vms,
+    projects: createProjectsService(context as unknown as VmsContext),
     drain: service.drain,
     /** Connects a node again, as after an outage. */
     reconnect: (node: FakeNode) => void reconnected.push(linkNode(node, replica)),
@@ -181,6 +183,7 @@ const createFakeServices = (nodes: readonly FakeNode[]) => ({
       memoryBytes,
       state: isAlive ? 'ready' : 'not-ready',
       qemuVersion: '7.2.0',
+      capabilities: version === '0.4.0' ? ['projects'] : undefined,
     })),
   pools: {
     known: async () => [{ place: SHARED_POOL, isShared: true, nodes: nodes.map(({ name }) => name) }],

@@ -1,0 +1,27 @@
+/** Exports the quotas of projects and their usage in the Prometheus text format. */
+import type { Project } from '@quorate/core/api/projects';
+import { QUOTA_FIELDS } from '@quorate/core/compute/project-limits';
+import { Gauge, Registry } from 'prom-client';
+import type { ProjectsService } from './service';
+
+const TIMEOUT_MS = 2_000;
+const RESOURCE_LABELS = { vms: 'vms', cpus: 'cpus', memoryBytes: 'memory_bytes', diskBytes: 'disk_bytes' } as const;
+
+const render = (projects: readonly Project[]): Promise<string> => {
+  const registry = new Registry();
+  const createGauge = (name: string, help: string) =>
+    new Gauge({ name, help, labelNames: ['project', 'resource'], registers: [registry] });
+  const usage = createGauge('quorate_project_quota_used', "Amount that counts toward the project's quota.");
+  const limits = createGauge('quorate_project_quota_limit', "The project's quota. Absent if it is unlimited.");
+  for (const { name, spec, used } of projects)
+    for (const field of QUOTA_FIELDS) {
+      usage.labels(name, RESOURCE_LABELS[field]).set(used[field]);
+      const limit = spec.quota[field];
+      if (limit !== null) limits.labels(name, RESOURCE_LABELS[field]).set(limit);
+    }
+  return registry.metrics();
+};
+
+/** Returns the metrics, or an empty text if etcd cannot be read in time. */
+export const renderProjectMetrics = (projects: ProjectsService): Promise<string> =>
+  projects.list(AbortSignal.timeout(TIMEOUT_MS)).then(render, () => '');

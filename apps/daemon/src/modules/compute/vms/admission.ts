@@ -1,0 +1,67 @@
+/**
+ * Checks the write of a VM's record against the cluster's quota and the limits of the VM's project. `tasks.ts` and
+ * `changes.ts` call this file for every request and every job, so operations need no checks of their own. See
+ * ../projects/DESIGN.md.
+ */
+import type { ProjectSpec } from '@quorate/core/api/projects';
+import { getVmDemand, getVmUsage, needsMore } from '@quorate/core/compute/project-limits';
+import type { VmSpec } from '@quorate/core/compute/vm';
+import { getProjectOf } from '@quorate/core/resources/names';
+import type { Txn } from '../../../platform/store/txn';
+import { admitToProject } from '../projects/admission';
+import { requireProject } from '../projects/store';
+import { getCountedUsage, mayBeRunning } from '../projects/usage';
+import type { VmsDeps } from './deps';
+import { getRecordedUsage, requireQuota } from './quota';
+import type { VmRecord } from './store';
+
+type VmWrite = {
+  /** Undefined for a new VM. */
+  readonly before: VmRecord | undefined;
+  readonly after: VmRecord;
+  /** The spec that a job will record later. It is checked instead of the spec in `after`. */
+  readonly plannedSpec?: VmSpec | undefined;
+  /** Set for the write of a running job, whose pools, bridges and ports were checked with its request. */
+  readonly checksOnlyQuota?: boolean;
+  readonly allocationGuard?: Txn | undefined;
+};
+
+/**
+ * Admits a write. A write that needs nothing new always passes.
+ *
+ * @returns The record to write, and the guard that its transaction must include in place of `allocationGuard`.
+ * @throws AppError `NOT_FOUND` for the project, `PROJECT_RESTRICTED` or `QUOTA_EXCEEDED`.
+ */
+export const admitVm = async (
+  { config, resources, store }: VmsDeps,
+  { before, after, plannedSpec: spec = after.spec, checksOnlyQuota, allocationGuard }: VmWrite,
+  signal: AbortSignal,
+): Promise<{ readonly record: VmRecord; readonly guard: Txn }> => {
+  const statuses = before?.runningSize === undefined ? store.cache : await store.read(signal);
+  const counted = before && getCountedUsage(before, statuses);
+  const needed = getVmUsage(spec);
+  const change = checksOnlyQuota
+    ? { before: counted, after: needed }
+    : { before: before && { ...getVmDemand(before.spec), ...counted }, after: getVmDemand(spec) };
+  const growsInCluster = needsMore({ before: before && getRecordedUsage(before), after: needed });
+  const inventory = growsInCluster && allocationGuard === undefined ? await store.inventory(signal) : undefined;
+  let guard = allocationGuard ?? inventory?.allocationGuard;
+  if (needsMore(change)) {
+    const request = { ...change, project: getProjectOf(spec.name), vm: spec.name, allocationGuard: guard };
+    guard = await admitToProject(resources, request, signal);
+  }
+  // The cache is at least as recent as the guard.
+  if (growsInCluster) requireQuota(config, { vms: store.cache.all() }, spec);
+
+  const { cpus, memoryBytes } = counted ?? needed;
+  const isDownsized = cpus > spec.cpus || memoryBytes > spec.memoryBytes;
+  const runningSize = isDownsized && before && mayBeRunning(before, statuses) ? { cpus, memoryBytes } : undefined;
+  return { record: { ...after, runningSize }, guard: guard ?? { compares: [], then: [] } };
+};
+
+/** Returns the limits of the project of the VM with this full name. Throws `NOT_FOUND`. */
+export const readProjectLimits = async (
+  { resources }: Pick<VmsDeps, 'resources'>,
+  name: string,
+  signal: AbortSignal,
+): Promise<ProjectSpec> => (await requireProject(resources, getProjectOf(name), signal)).spec;

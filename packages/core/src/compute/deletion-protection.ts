@@ -1,0 +1,18 @@
+import { AppError } from '../errors/app-error';
+import type { VmSpec } from './vm';
+
+/**
+ * Throws `VM_PROTECTED` if a VM has deletion protection.
+ *
+ * @param action - Completes "cannot ... VM NAME", for example "delete".
+ */
+export const requireUnprotected = (
+  { name, deletionProtection }: Pick<VmSpec, 'name' | 'deletionProtection'>,
+  action: string,
+): void => {
+  if (deletionProtection !== true) return;
+  throw new AppError('VM_PROTECTED', {
+    message: `cannot ${action} VM ${name}, because the VM has deletion protection`,
+    hint: `Turn off the protection first with "quorate vm set ${name} --no-deletion-protection".`,
+  });
+};
