@@ -84,10 +84,12 @@ describe('procedure declarations', () => {
     expect(accountMutations.filter(({ meta }) => meta.record !== undefined && meta.record !== 'once')).toEqual([]);
   });
 
-  it('require an API token scope for every REST tag except session and account', () => {
+  it('require an API token scope for every REST tag except session, account and manifests', () => {
     expect(Object.entries(restTags).flatMap(([tag, scope]) => (scope === null ? [tag] : []))).toEqual([
       'session',
       'account',
+      // A manifest requires the scope of each resource in it.
+      'manifests',
     ]);
   });
 });

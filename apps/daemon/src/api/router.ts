@@ -9,6 +9,7 @@ import { clusterRoutes } from '../modules/cluster/routes';
 import { computeRoutes } from '../modules/compute/routes';
 import { dataRoutes } from '../modules/data/routes';
 import { jobsRoutes } from '../modules/jobs/routes';
+import { manifestsRoutes } from '../modules/manifests/routes';
 import { platformRoutes } from '../platform/routes';
 import { createTrpc, t } from '../platform/rpc/init';
 
@@ -20,6 +21,7 @@ const routes = {
   ...backupRoutes,
   ...dataRoutes,
   ...computeRoutes,
+  ...manifestsRoutes,
 };
 
 export const appRouter = t.router(routes);

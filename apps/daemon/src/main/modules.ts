@@ -17,6 +17,7 @@ import { startComputeModule } from '../modules/compute/module';
 import { imagesUsingFile } from '../modules/compute/pools/store';
 import { openDataModule, startDataModule } from '../modules/data/module';
 import { startJobsModule } from '../modules/jobs/module';
+import { startManifestsModule } from '../modules/manifests/module';
 import { startPlatform } from '../platform/module';
 import type { ApiServices } from '../platform/rpc/services';
 import { type Host, toJoinHost } from './host';
@@ -130,5 +131,6 @@ export const startModules = (
     ...data.services,
     ...backup.services,
     ...compute.services,
+    ...startManifestsModule(context, { queue }).services,
   };
 };

@@ -43,7 +43,17 @@ export const DiskRequestSchema = z.strictObject({
 });
 export type DiskRequest = z.output<typeof DiskRequestSchema>;
 
-export const AddVmDiskInputSchema = z.object({ name: FullNameSchema, ...DiskRequestSchema.shape });
+export const AddVmDiskInputSchema = z.object({
+  name: FullNameSchema,
+  ...DiskRequestSchema.shape,
+  slot: z
+    .number()
+    .int()
+    .min(0)
+    .max(MAX_DISKS - 1)
+    .optional()
+    .describe('A free slot for the disk. Default: the lowest free slot.'),
+});
 export type AddVmDiskInput = z.output<typeof AddVmDiskInputSchema>;
 
 export const VmDiskInputSchema = z.object({

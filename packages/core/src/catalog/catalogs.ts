@@ -25,6 +25,12 @@ export const toBuildName = (name: string, arch: CatalogArch, digest: string): st
 /** Returns true if an image name has the form that is reserved for the builds of catalog images. */
 export const isBuildName = (name: string): boolean => BUILD_NAME.test(name);
 
+/** Returns the catalog image to which a build belongs, such as `debian/13`, or null for any other image. */
+export const toCatalogImageName = (name: string): string | null => {
+  const prefix = BUILD_NAME.exec(name)?.[1];
+  return prefix === undefined ? null : prefix.slice(0, prefix.lastIndexOf('-')).replace('-', '/');
+};
+
 /** Returns all catalogs, with the built-in ones first. `readyImages` are the images that VMs can use. */
 export const mergeCatalogs = (customs: readonly CustomCatalog[], readyImages: readonly ReadyImage[]): Catalog[] => {
   const oldestFirst = readyImages.toSorted((a, b) => Date.parse(a.createdAt) - Date.parse(b.createdAt));

@@ -20,6 +20,11 @@ export const computeErrors = {
     ...conflict,
     remedy: 'Choose another node, or fix the problem described in the error message.',
   },
+  DATA_LOSS_NOT_ALLOWED: {
+    ...conflict,
+    remedy:
+      'Review the change with "quorate diff". To accept the loss, pass --allow-data-loss (allowDataLoss in the API).',
+  },
   QEMU_MISSING: { ...conflict, remedy: 'Run "sudo quorated node enable" on that host. The command installs QEMU.' },
   QEMU_FAILED: {
     http: 502,

@@ -6,15 +6,15 @@ const SIZE = /^(\d{1,15}(?:\.\d{1,3})?) ?(?:B|([KMGT])(?:iB?)?)$/;
 const MESSAGE = 'must be a size with a binary unit, such as 512MiB or 20GiB';
 
 /** Converts a valid size to bytes. Null and undefined are returned unchanged. */
-export const toBytes = <Empty extends null | undefined = never>(size: string | Empty): number | NoInfer<Empty> => {
-  if (typeof size !== 'string') return size;
+export const toBytes = <T extends string | null | undefined>(size: T): number | Exclude<T, string> => {
+  if (typeof size !== 'string') return size as Exclude<T, string>;
   const [, amount, unit = 'B'] = SIZE.exec(size) ?? [];
   return Math.ceil(Number(amount) * 1024 ** 'BKMGT'.indexOf(unit));
 };
 
 /** Formats bytes with the largest unit that is exact. Null and undefined are returned unchanged. */
-export const toSize = <Empty extends null | undefined = never>(bytes: number | Empty): string | NoInfer<Empty> => {
-  if (typeof bytes !== 'number') return bytes;
+export const toSize = <T extends number | null | undefined>(bytes: T): string | Exclude<T, number> => {
+  if (typeof bytes !== 'number') return bytes as Exclude<T, number>;
   const power = bytes === 0 ? 0 : UNITS.findLastIndex((_, index) => bytes % 1024 ** index === 0);
   return `${bytes / 1024 ** power}${UNITS[power]}`;
 };

@@ -19,6 +19,7 @@ import { fakeDuties } from './fake-duties';
 import { fakeFiles } from './fake-files';
 import { fakeDiagnostics, fakeKv } from './fake-kv-diagnostics';
 import { fakeLoadBalancers } from './fake-load-balancers';
+import { fakeManifests } from './fake-manifests';
 import { fakeNetworks } from './fake-networks';
 import { fakeNodes } from './fake-nodes';
 import { fakeProjects } from './fake-projects';
@@ -187,6 +188,7 @@ const fakeFeatureServices = (record: RecordCall) =>
     imageCatalogs: fakeImageCatalogs(),
     nodes: fakeNodes(),
     resources: fakeResources(),
+    manifests: fakeManifests(),
     maxAgeMs: () => 42_000,
     duties: fakeDuties(clusterStatus),
     restore: fakeRestore(record),

@@ -103,6 +103,8 @@ export const restTags = {
   'SSH keys': 'vms',
   projects: 'vms',
   resources: 'vms',
+  // Each resource in a manifest requires the scope of its own routes.
+  manifests: null,
   diagnostics: 'cluster',
 } as const satisfies Record<string, Scope | null>;
 type RestTag = keyof typeof restTags;

@@ -56,7 +56,7 @@ export const createPolicies = (deps: PoliciesDeps) => {
           clusterLimit: MAX_POLICIES,
           nouns: 'VM backup policies',
         });
-        return { spec, metadata };
+        return { spec, metadata: { ...metadata, createdBySet: mutation.actor.manifestSet } };
       };
       return savePolicy(deps, { name, plan }, mutation);
     },

@@ -168,6 +168,7 @@ const createMutations = (
           name,
           id,
           owner,
+          metadata: { createdBySet: mutation.actor.manifestSet },
           createdAt: new Date(clock.now()).toISOString(),
           createdBy: mutation.actor.name,
         };

@@ -181,6 +181,7 @@ const createNetworkMutations = (context: NetworksContext, deps: MutationDeps) =>
           ...plan,
           v: 1,
           id,
+          metadata: { createdBySet: actor.manifestSet },
           createdAt: new Date(clock.now()).toISOString(),
           createdBy: actor.name,
         };

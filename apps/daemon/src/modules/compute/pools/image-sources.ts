@@ -15,14 +15,9 @@ type Source = Pick<ImageRecord, 'file' | 'url' | 'sha256'> &
 
 const invalidInput = (message: string): AppError => new AppError('INVALID_INPUT', { message });
 
-/**
- * Returns the fields of a new image's record that describe its source.
- *
- * @throws AppError `INVALID_INPUT`, `NOT_FOUND`, `FILE_CORRUPT`, `VM_BUSY`, or `CONFLICT` if the file is incomplete or
- *   the request requires a newer cluster.
- */
-export const resolveSource = async (deps: PoolsDeps, input: AddImageInput, signal: AbortSignal): Promise<Source> => {
-  const { name, file, url, vm, sha256 = null, sha512, defaults, node, pool } = input;
+/** Throws `INVALID_INPUT` unless a request has exactly one source, and only the options that suit it. */
+export const validateSource = (input: AddImageInput): void => {
+  const { file, url, vm, sha256 = null, sha512, node, pool } = input;
   const hasChecksum = sha256 !== null || sha512 !== undefined;
   if ([file, url, vm].filter((source) => source !== undefined).length !== 1 || (url !== undefined && !hasChecksum))
     throw invalidInput(
@@ -33,6 +28,18 @@ export const resolveSource = async (deps: PoolsDeps, input: AddImageInput, signa
   if (input.disk !== undefined && vm === undefined) throw invalidInput('a disk number requires a VM');
   if (vm !== undefined && (hasChecksum || [node, pool, input.format].some((value) => value !== undefined)))
     throw invalidInput('an image of a VM is stored next to the VM, and takes no checksum, format, node or pool');
+};
+
+/**
+ * Returns the fields of a new image's record that describe its source.
+ *
+ * @throws AppError `INVALID_INPUT`, `NOT_FOUND`, `FILE_CORRUPT`, `VM_BUSY`, or `CONFLICT` if the file is incomplete or
+ *   the request requires a newer cluster.
+ */
+export const resolveSource = async (deps: PoolsDeps, input: AddImageInput, signal: AbortSignal): Promise<Source> => {
+  const { name, file, url, vm, sha256 = null, sha512, defaults, node, pool } = input;
+  validateSource(input);
+  const hasRange = input.offset !== undefined || input.length !== undefined;
   if (pool !== undefined) await findPool(deps, pool, signal);
   if (node !== undefined && !(await deps.nodes(signal)).some((candidate) => candidate.name === node))
     throw new AppError('NOT_FOUND', { message: `node ${node} does not exist`, hint: 'Run "quorate node list".' });

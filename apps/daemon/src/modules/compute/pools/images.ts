@@ -247,7 +247,10 @@ const add = async (
     );
     const jobId = await enqueue({
       compares: [images.unchanged(name, found?.modRevision ?? 0n), ...guard.compares],
-      ops: (id) => [images.put({ ...record, metadata: found?.value.metadata, jobId: id }), ...guard.then],
+      ops: (id) => [
+        images.put({ ...record, metadata: { ...found?.value.metadata, createdBySet: actor.manifestSet }, jobId: id }),
+        ...guard.then,
+      ],
     });
     if (jobId !== null) return { name, jobId };
   }

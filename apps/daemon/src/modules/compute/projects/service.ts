@@ -80,6 +80,8 @@ const saveProject = async (
   audit.change({ target: name, after: spec });
   requireFeature('projects', context.observer.feed.get().members);
   const requestId = idempotency.seed(`save project ${name}`).toString('hex', 0, 8);
+  const action = isNew ? 'created' : 'changed';
+  const origin = isNew ? { createdBySet: actor.manifestSet } : {};
   for (;;) {
     const found = await store.get(name, signal);
     if (found?.value.requestId === requestId) return;
@@ -107,12 +109,11 @@ const saveProject = async (
       ...found?.value,
       ...(isNew && { createdAt: new Date(context.clock.now()).toISOString(), createdBy: actor.name }),
       v: 1,
-      metadata: { ...found?.value.metadata, labels, description },
+      metadata: { ...found?.value.metadata, ...origin, labels, description },
       name,
       spec,
       requestId,
     };
-    const action = isNew ? 'created' : 'changed';
     const detail = `Project ${name} was ${action} by ${actor.name}`;
     const event = await context.events.toPut({ type: `project.${action}`, subject: name, detail }, signal);
     const txn = { compares: [store.unchanged(name, revision)], then: [store.put(record), event] };

@@ -165,7 +165,7 @@ const saveGroup = async (
     const { labels = found?.metadata.labels, description = found?.metadata.description } = input;
     const record: GroupRecord = {
       ...(found?.value ?? { v: 1, createdAt: new Date(context.clock.now()).toISOString(), createdBy: actor.name }),
-      metadata: { ...found?.value.metadata, labels, description },
+      metadata: { ...(found?.value.metadata ?? { createdBySet: actor.manifestSet }), labels, description },
       name,
       spec,
       requestId,

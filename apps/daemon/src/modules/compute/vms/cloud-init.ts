@@ -17,6 +17,7 @@ import { FALLBACK_USER } from '@quorate/core/compute/vm-defaults';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getLocalName } from '@quorate/core/resources/names';
 import { findMembersWithoutFeature, requireFeature } from '@quorate/core/versions/features';
+import { digestSecrets, SeedDigestsSchema } from '../cloud-init/digests';
 import { checkSeedSettings, toSeedSettings } from '../cloud-init/settings';
 import type { VmsDeps } from './deps';
 import { createOperationFactory, type Plan } from './operation';
@@ -71,6 +72,7 @@ export const planNewSeed = async (deps: VmsDeps, request: NewSeedRequest, contex
     user: settings.user ?? undefined,
     hasKeys: settings.sshKeys.length > 0,
     payload: toPayload(deps, settings),
+    digests: cloudInit && digestSecrets({ userData: null, networkConfig: null, ...cloudInit }, name, deps.clusterKey()),
     warnings,
   };
 };
@@ -181,7 +183,9 @@ const planChange = async (
       code: 'USER_DATA_ALREADY_RUN',
       message: 'If the guest has already booted, cloud-init does not repeat the steps that run once, such as "runcmd".',
     });
-  return { payload: { change: { ...change, id: randomBytes(8).toString('hex') } }, secrets: ['change'], warnings };
+  const digests = digestSecrets(input, spec.name, deps.clusterKey());
+  const payload = { change: { ...change, id: randomBytes(8).toString('hex') }, digests };
+  return { payload, secrets: Object.keys(payload), warnings };
 };
 
 /** Returns the image's user for a VM that was created without a user. Null keeps the user that the seed has. */
@@ -197,8 +201,8 @@ const findFirstUser = async ({ pools }: VmsDeps, spec: VmSpec, signal: AbortSign
 export const createCloudInitHandler = (deps: VmsDeps): TaskHandler =>
   defineTaskHandler(deps, {
     kind: 'vm.cloud-init',
-    shape: { change: SeedChangeSchema },
-    work: async ({ change }, { record, fenced, call }) => {
+    shape: { change: SeedChangeSchema, digests: SeedDigestsSchema },
+    work: async ({ change, digests }, { record, fenced, call }) => {
       const { id, name, disks, seed, cloudInit: before } = record.spec;
       const pool = disks[0]?.volume.pool;
       const isSet = (value: string | null | undefined, wasSet = false) =>
@@ -215,6 +219,6 @@ export const createCloudInitHandler = (deps: VmsDeps): TaskHandler =>
       };
       if (seed === null) await call(seedCalls.create, { vm: spec, settings: {} });
       await call(seedCalls.change, { ...fenced, spec, change });
-      return (current) => ({ ...current, spec });
+      return (current) => ({ ...current, spec, seedDigests: { ...current.seedDigests, ...digests } });
     },
   });

@@ -23,6 +23,7 @@ import type { UsageCache } from './usage';
 export type VmsContext = Pick<
   ServiceContext,
   | 'clock'
+  | 'clusterKey'
   | 'config'
   | 'etcd'
   | 'resources'

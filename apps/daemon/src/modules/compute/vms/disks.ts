@@ -94,7 +94,13 @@ const planAdd = async (
   signal: AbortSignal,
 ): Promise<Plan> => {
   requireHardwareVersion2(spec, 'a second disk');
-  const slot = Array.from({ length: MAX_DISKS }, (_, index) => index).find((index) => !findDisk(spec, index));
+  if (input.slot !== undefined && findDisk(spec, input.slot) !== undefined)
+    throw new AppError('IN_USE', {
+      message: `VM ${spec.name} already has a disk in slot ${input.slot}`,
+      hint: 'Choose a different slot, or omit the slot.',
+    });
+  const slot =
+    input.slot ?? Array.from({ length: MAX_DISKS }, (_, index) => index).find((index) => !findDisk(spec, index));
   if (slot === undefined)
     throw new AppError('QUOTA_EXCEEDED', {
       message: `a VM can have at most ${MAX_DISKS} disks, including unused disks`,

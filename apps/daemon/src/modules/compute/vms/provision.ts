@@ -153,8 +153,10 @@ const planCreate = async (deps: VmsDeps, request: CreateVmInput, context: Reques
         : nics,
   };
   const spec = { ...fields, ...settings, ...access, cpus, memoryBytes, disks, iso: null, seed, ha, placement };
+  const vm = newStoredVm(spec, node, start);
+  const metadata = { labels: input.labels, description: input.description, createdBySet: context.actor.manifestSet };
   return {
-    records: [withMetadata(newStoredVm(spec, node, start), { labels: input.labels, description: input.description })],
+    records: [{ ...vm, value: { ...vm.value, metadata, seedDigests: seedPlan.digests } }],
     payload: {
       ...isos,
       iso: iso?.name ?? null,

@@ -28,6 +28,7 @@ import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keysForKind } from '../../../platform/store/keys';
 import { createCodec, type Stored } from '../../../platform/store/records';
 import type { Txn } from '../../../platform/store/txn';
+import { SeedDigestsSchema } from '../cloud-init/digests';
 
 const DELETED = keysForKind('compute/deleted');
 /** `createdAt` is that of the deleted VM. 0.3.2 did not record it. */
@@ -100,6 +101,8 @@ const VmRecordSchema = z.object({
   pausedByJobId: z.string().optional(),
   /** The last reboot job that shut down the guest. Later attempts of that job only start the VM. */
   shutDownByJobId: z.string().optional(),
+  /** Absent for a clone, a restored copy and a VM of 0.3.2, until its cloud-init settings change. */
+  seedDigests: SeedDigestsSchema.optional(),
   restoreVolumes: z.array(RestoreVolumesSchema).optional(),
   /** The last migration that was committed. */
   movedBy: z.object({ jobId: z.string(), attempt: z.string() }).optional(),

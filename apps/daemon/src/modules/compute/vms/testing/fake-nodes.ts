@@ -104,6 +104,7 @@ export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOpt
     failpoint: () => undefined,
     logger: silentLogger,
     observer: { feed: { get: () => ({ members: [{ id: MEMBER_ID, quorateVersion: version }] }) } },
+    clusterKey: () => null,
     untilServing: async () => undefined,
   };
 

@@ -1,0 +1,278 @@
+// Tests manifests through the REST API of a replica that is also a node, with real etcd and QEMU.
+
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { killQemusUnder } from '@quorate/agent/testing/test-node';
+import { VmSchema } from '@quorate/core/api/vms';
+import { installedQemu } from '@quorate/qemu/testing/installed';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { createApiHelpers } from './testing/api-helpers';
+import { createLocalReplica, type LocalReplica, runEtcdctl } from './testing/local-replica';
+import { createManifestClient, type ManifestClient, toDocument } from './testing/manifest-client';
+
+const EXTENDED = { tags: ['extended'], timeout: 120_000 };
+const DELETE = { mode: 'delete', allowDataLoss: true };
+const SSH_KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEB test';
+const DISK = Buffer.alloc(2 ** 20).fill(Buffer.from([0x55, 0xaa]), 510, 512);
+const sha256 = createHash('sha256').update(DISK).digest('hex');
+const server = createServer(({ url }, response) => response.end(url === '/SUMS' ? `${sha256}  disk.raw\n` : DISK));
+const getServerUrl = () => `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
+let replica: LocalReplica;
+let admin: ManifestClient;
+let interruptsRounds = false;
+
+const { query, mutate, expectJobSucceeds, waitForReadyNodes } = createApiHelpers(() => replica);
+const getVm = (name: string) => query(VmSchema, 'vms.get', { name });
+const vm = (metadata: string | object, spec: object = {}) =>
+  toDocument('VM', metadata, { image: 'tiny', memory: '16MiB', powerState: 'stopped', ...spec });
+const group = (metadata: string | object) => toDocument('SecurityGroup', metadata, { selector: 'app=none' });
+const readKeys = async (prefix: string, ...options: string[]) =>
+  (await runEtcdctl(replica, 'get', '--prefix', `/quorate/v1/${prefix}`, ...options)).stdout;
+const countAuditEntries = async (action: string, target: string) => {
+  const { entries } = (await replica.call('query', 'audit.list', { limit: 200 })) as {
+    entries: Record<string, unknown>[];
+  };
+  return entries.filter((entry) => entry.action === action && entry.target === target).length;
+};
+
+describe.skipIf(installedQemu === null)('manifests', () => {
+  beforeAll(async () => {
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    replica = await createLocalReplica('127.0.145.11', 'r0');
+    const failpoint = (name: string): void => {
+      if (name === 'manifest-after-step' && interruptsRounds) throw new Error('interrupted');
+    };
+    await replica.serve({ node: { enabled: true, accel: 'tcg' }, workers: { http_allow_local: true } }, { failpoint });
+    await waitForReadyNodes(1);
+    admin = await createManifestClient(replica, { name: 'admin', role: 'admin' });
+  });
+  afterAll(async () => {
+    server.close();
+    killQemusUnder(replica.dataDir);
+    await replica.remove();
+  });
+
+  it('reports all problems with their document and field, and changes nothing', async () => {
+    const nics = [{ network: 'default', address: '10.92.0.9' }];
+    const project = 'small';
+    const documents = [
+      group('valid'),
+      vm('typo', { memory: '2GB', cpu: 1 }),
+      group('valid'),
+      vm('missing', { image: 'none', nics: [{ network: 'none' }] }),
+      vm('first', { nics }),
+      vm('second', { nics }),
+      toDocument('Project', project, { quota: { memory: '24MiB' } }),
+      vm({ name: 'a', project }),
+      vm({ name: 'b', project }),
+      toDocument('LoadBalancer', { name: 'lb', project }, { port: 80, selector: 'a=b', published: { port: 28_080 } }),
+      { ...group('other'), kind: 'Pod' },
+      vm('catalog', { image: 'debian/1' }),
+      vm('firmware', { firmware: 'bios', secureBoot: true }),
+      group({ name: 'lost', project: 'none' }),
+    ];
+
+    expect(await admin.listProblems(documents)).toEqual([
+      '1 spec.memory INVALID_INPUT',
+      '1 spec.cpu INVALID_INPUT',
+      '2 metadata.name INVALID_INPUT',
+      '3 spec.image NOT_FOUND',
+      '3 spec.nics.0.network NOT_FOUND',
+      '4 spec.nics.0.address IN_USE',
+      '5 spec.nics.0.address IN_USE',
+      '8 spec.memory QUOTA_EXCEEDED',
+      '9 spec.published.port PROJECT_RESTRICTED',
+      '10 kind INVALID_INPUT',
+      '11 spec.image INVALID_INPUT',
+      '12 spec INVALID_INPUT',
+      '13 metadata.project NOT_FOUND',
+    ]);
+    expect(await admin.export({ kinds: ['Project', 'SecurityGroup', 'VM'] })).toEqual([]);
+  });
+
+  it('prunes only what the same set created in the same project', async () => {
+    const options = { set: 'app', prune: true };
+    const createByHand = (name: string) => mutate('securityGroups.create', { name, spec: { selector: 'a=b' } });
+    await createByHand('adopted');
+    await admin.apply([toDocument('Project', 'blog'), group({ name: 'own', project: 'blog' })], options);
+    await admin.apply([group('foreign')], { set: 'other' });
+    await admin.apply(['kept', 'own', 'adopted', 'foreign', 'recreated'].map(group), options);
+    await mutate('securityGroups.delete', { name: 'recreated' });
+    await createByHand('recreated');
+
+    expect(await admin.listProblems([group('kept')], { ...options, confirmed: [] })).toEqual(['null  CONFLICT']);
+    expect(await admin.apply([group('kept')], options)).toEqual(['delete SecurityGroup own']);
+    expect(await admin.apply([group('kept')], options)).toEqual([]);
+  });
+
+  it('limits a developer to their project, and a token to its scopes', async () => {
+    const hidden = group({ name: 'hidden', project: 'red' });
+    await admin.apply([toDocument('Project', 'red'), toDocument('Project', 'blue'), hidden]);
+    const token = { name: 'developer', role: 'member', projectRoles: { blue: 'developer' } };
+    const developer = await createManifestClient(replica, token);
+    const scoped = await createManifestClient(replica, { name: 'scoped', role: 'admin', scopes: ['kv'] });
+
+    expect(await developer.apply([group('own')], { set: 'app', prune: true })).toEqual([
+      'create SecurityGroup own.blue',
+    ]);
+    expect((await developer.export({})).map(({ metadata }) => metadata.name)).toEqual(['blue', 'own']);
+    await expect(developer.export({ name: 'hidden.red' })).rejects.toThrow('NOT_FOUND');
+    for (const options of [{}, DELETE]) {
+      const plan = await developer.plan([hidden], options);
+      expect(plan).toMatchObject({ resources: [], problems: [{ code: 'FORBIDDEN' }] });
+      expect(await developer.plan([group({ name: 'missing', project: 'red' })], options)).toEqual(plan);
+    }
+    expect(
+      await developer.listProblems([
+        toDocument('Project', 'blue', { pools: ['*'] }),
+        toDocument('Project', 'red'),
+        vm('spy', { nics: [{ network: 'default.red' }] }),
+        toDocument('Network', { name: 'default', project: 'red' }, { type: 'bridge', bridge: 'br0' }),
+      ]),
+    ).toEqual(['0  FORBIDDEN', '1 metadata FORBIDDEN', '2 spec.nics.0.network NOT_FOUND', '3 metadata FORBIDDEN']);
+    expect(await scoped.listProblems([hidden])).toEqual(['0 metadata FORBIDDEN']);
+    expect(await scoped.export({ kinds: ['SecurityGroup', 'Project'] })).toEqual([]);
+  });
+
+  it(
+    'creates a set in any order, changes nothing the second time, and recreates it from an export',
+    EXTENDED,
+    async () => {
+      const named = (name: string) => ({ name, project: 'shop', labels: { app: 'shop' }, description: 'Shop' });
+      const cloudInit = { password: 'hidden-1', sshKeys: [SSH_KEY], userData: '#!/bin/sh\necho hidden-2' };
+      const disks = [{ size: '8192KiB' }, { slot: 2, size: '2MiB', limits: { iops: 50 } }, { slot: 3, detached: true }];
+      const documents = [
+        toDocument('BackupPolicy', named('nightly'), {
+          selector: '',
+          schedule: { cron: '0 3 1 1 *' },
+          destination: { node: 'r0' },
+        }),
+        toDocument('LoadBalancer', named('lb'), { network: 'lan', port: 80, selector: 'app=shop' }),
+        vm(named('app'), { image: 'base-1.0', cloudInit, nics: [{ network: 'lan' }], spread: ['db'] }),
+        vm(named('db'), { disks, nics: [{ network: 'lan', address: '10.77.0.3' }], startOrder: 5 }),
+        toDocument('Image', named('base-1.0'), {
+          url: `${getServerUrl()}?key=hidden-3`,
+          sha256,
+          defaults: { memory: '32MiB' },
+        }),
+        group(named('firewall')),
+        toDocument('Network', named('lan'), { cidr: '10.77.0.0/24', rules: { deny: ['192.0.2.0/24'] } }),
+        toDocument('Project', 'shop', { publishedPorts: '22000-22099', quota: { disk: '1100MiB' } }),
+      ];
+      const options = { set: 'shop' };
+      expect(JSON.stringify(await admin.plan(documents))).not.toContain('hidden-');
+
+      expect(await admin.apply(documents, options)).toHaveLength(documents.length);
+      expect((await getVm('app.shop')).nics[0]?.forwards).toMatchObject([{ guestPort: 22 }]);
+      const exported = await admin.export(options);
+      expect(exported).toHaveLength(documents.length);
+      const readRecords = async () => JSON.parse(await readKeys('compute/vms/', '-w', 'json')).kvs;
+      const records = await readRecords();
+      expect(await admin.apply(documents, { ...options, prune: true })).toEqual([]);
+      expect(await admin.apply(exported, options)).toEqual([]);
+      expect(await readRecords()).toEqual(records);
+      expect(JSON.stringify(exported) + (await readKeys(''))).not.toContain('hidden-');
+
+      const network = toDocument('Network', named('lan'), { cidr: '10.78.0.0/24' });
+      expect(await admin.listProblems([network])).toEqual(['0 spec.cidr INVALID_INPUT']);
+      expect(await admin.listProblems([network], DELETE)).toEqual(['0  IN_USE']);
+      const relabeled = exported.map((entry) => ({ ...entry, metadata: { ...entry.metadata, labels: { a: 'b' } } }));
+      await admin.apply(relabeled);
+      expect(await admin.export(options)).toEqual(relabeled);
+      expect(await admin.apply(documents.toReversed(), DELETE)).toHaveLength(documents.length);
+      expect(await admin.export(options)).toEqual([]);
+      await admin.apply(exported, options);
+      expect(await admin.export(options)).toEqual(exported);
+    },
+  );
+
+  it('applies several changes to a running VM, and says which need a restart', EXTENDED, async () => {
+    const spec = { powerState: 'running', nics: [], cloudInit: { password: 'first' } };
+    await admin.apply([vm('busy', spec)]);
+    const disks = [{ size: '8MiB' }, { size: '1MiB' }];
+    const changed = [vm('busy', { ...spec, cpus: 2, startOrder: 1, disks, cloudInit: { password: 'second' } })];
+
+    const { resources } = await admin.plan(changed);
+    expect(resources[0]?.changes.filter(({ needsRestart }) => needsRestart)).toEqual([
+      { path: ['spec', 'cpus'], from: 1, to: 2, needsRestart: true },
+      { path: ['spec', 'cloudInit', 'password'], isSecret: true, needsRestart: true },
+    ]);
+    await admin.apply(changed);
+    expect(await getVm('busy')).toMatchObject({
+      state: 'running',
+      isRestartNeeded: true,
+      cpus: 2,
+      disks: [{ sizeBytes: 8 * 2 ** 20 }, { sizeBytes: 2 ** 20 }],
+    });
+    await mutate('clusterKey.start', {});
+    await expect
+      .poll(() => replica.call('query', 'clusterKey.rotation'), { timeout: 30_000 })
+      .toMatchObject({ rotation: { now: null } });
+    expect(await admin.apply(changed)).toEqual([]);
+    await expectJobSucceeds('vms.setCloudInit', { name: 'busy', password: 'manual' });
+    expect(await admin.apply(changed)).toEqual(['update VM busy']);
+    await admin.apply(changed, DELETE);
+  });
+
+  it('destroys data only on request, and never that of a protected VM or a clone', EXTENDED, async () => {
+    const options = { set: 'data', prune: true };
+    const allowed = { ...options, allowDataLoss: true };
+    const sources = { x86_64: { files: ['disk.raw'], checksums: 'SUMS' } };
+    await mutate('imageCatalogs.set', {
+      name: 'test',
+      url: getServerUrl(),
+      images: [{ version: '1', title: 'Test', sources }],
+    });
+    await admin.apply([vm('data', { disks: [{ size: '8MiB' }, {}], deletionProtection: true })], options);
+    const withOneDisk = [vm('data', { disks: [{}] })];
+    const withNewImage = [vm('data', { image: 'test/1' })];
+    const withoutVm = [group('data')];
+
+    for (const documents of [withOneDisk, withNewImage, withoutVm])
+      expect(await admin.listProblems(documents, allowed)).toEqual([expect.stringContaining('VM_PROTECTED')]);
+    await admin.apply([vm('data', { deletionProtection: false, nics: [{ network: 'default', model: 'e1000e' }] })]);
+    for (const documents of [withOneDisk, withNewImage, withoutVm])
+      expect(await admin.listProblems(documents, options)).toEqual([expect.stringContaining('DATA_LOSS_NOT_ALLOWED')]);
+    expect(await admin.listProblems([vm('data', { diskSize: '4MiB' })], allowed)).toEqual([
+      '0 spec.diskSize INVALID_INPUT',
+    ]);
+
+    await admin.apply(withOneDisk, allowed);
+    expect((await getVm('data')).disks).toHaveLength(1);
+    await expectJobSucceeds('vms.clone', { name: 'data', as: 'copy' });
+    expect(await admin.apply(withNewImage, allowed)).toEqual(['replace VM data']);
+    expect(await admin.apply(withNewImage, options)).toEqual([]);
+    expect(await admin.export({ set: 'data' })).toMatchObject([{ spec: { disks: [{ image: 'test/1' }] } }]);
+    expect(await admin.apply(withoutVm, allowed)).toEqual(['delete VM data', 'create SecurityGroup data']);
+  });
+
+  it('reports a failed job without repeating it, and creates nothing that depends on it', EXTENDED, async () => {
+    const image = toDocument('Image', 'corrupt', { url: getServerUrl(), sha256: '0'.repeat(64) });
+
+    expect(await admin.tryApply([vm('blocked', { image: 'corrupt' }), image])).toMatchObject({
+      state: 'failed',
+      problems: [{ document: 1, message: expect.stringMatching(/checksum/) }],
+    });
+    expect(await countAuditEntries('images.add', 'corrupt')).toBe(1);
+    await expect(getVm('blocked')).rejects.toThrow();
+  });
+
+  it('creates nothing twice if every round is interrupted after its first change', EXTENDED, async () => {
+    const documents = [
+      vm('once', { disks: [{}, { slot: 2 }], nics: [{ network: 'once' }] }),
+      toDocument('Network', { name: 'once', labels: { a: 'b' } }),
+    ];
+    interruptsRounds = true;
+    await expect(admin.runRound(documents, { set: 'once' })).rejects.toThrow('INTERNAL');
+    await expect
+      .poll(() => admin.runRound(documents, { set: 'once' }), { timeout: 30_000 })
+      .toMatchObject({ state: 'done' });
+    interruptsRounds = false;
+
+    for (const action of ['networks.create', 'resources.networks.update', 'vms.create', 'vms.addDisk'])
+      expect(await countAuditEntries(action, 'once'), action).toBe(1);
+    expect(await admin.export({ set: 'once' })).toHaveLength(2);
+  });
+});

@@ -1,0 +1,34 @@
+import type { ManifestKind } from '@quorate/core/manifests/kinds';
+import type { KindHandler } from './kind-handler';
+import { alertChannelHandler } from './kinds/alert-channel';
+import { backupPolicyHandler } from './kinds/backup-policy';
+import { imageHandler } from './kinds/image';
+import { imageCatalogHandler } from './kinds/image-catalog';
+import { loadBalancerHandler } from './kinds/load-balancer';
+import { networkHandler } from './kinds/network';
+import { nodeHandler } from './kinds/node';
+import { projectHandler } from './kinds/project';
+import { scheduleHandler } from './kinds/schedule';
+import { securityGroupHandler } from './kinds/security-group';
+import { sshKeyHandler } from './kinds/ssh-key';
+import { storagePoolHandler } from './kinds/storage-pool';
+import { vmHandler } from './kinds/vm';
+
+const HANDLERS: { readonly [Kind in ManifestKind]: KindHandler<Kind> } = {
+  Node: nodeHandler,
+  StoragePool: storagePoolHandler,
+  Project: projectHandler,
+  ImageCatalog: imageCatalogHandler,
+  SSHKey: sshKeyHandler,
+  AlertChannel: alertChannelHandler,
+  Network: networkHandler,
+  SecurityGroup: securityGroupHandler,
+  Image: imageHandler,
+  VM: vmHandler,
+  LoadBalancer: loadBalancerHandler,
+  BackupPolicy: backupPolicyHandler,
+  Schedule: scheduleHandler,
+};
+
+/** Returns the handler of a kind. The caller must pass it only resources of that kind. */
+export const getHandler = <Kind extends ManifestKind>(kind: Kind): KindHandler<Kind> => HANDLERS[kind];

@@ -1,0 +1,38 @@
+import { getLocalName } from '@quorate/core/resources/names';
+import { createLoadBalancersStore } from '../../compute/load-balancers/store';
+import { describeMetadata, fieldError, type KindHandler } from '../kind-handler';
+import { atField, findSpec, referTo, toFullNetworkName } from './references';
+import { PRIORITY, requireUsableAddress } from './vm-nics';
+
+const NETWORK_PATH = ['spec', 'network'];
+
+/** The manifest handler for load balancers. */
+export const loadBalancerHandler: KindHandler<'LoadBalancer'> = {
+  readProcedure: 'loadBalancers.get',
+  uses: ['Network', 'VM'],
+  list: async ({ resources, signal }) =>
+    (await createLoadBalancersStore(resources).read(signal)).all().map((balancer) => ({
+      ...describeMetadata(balancer),
+      spec: { ...balancer.value.spec, address: balancer.value.address },
+    })),
+  resolve: ({ name, spec, current }, context) => {
+    const network = atField(NETWORK_PATH, () => toFullNetworkName(spec.network, name, context));
+    if (findSpec(context, 'Network', network)?.type === 'bridge')
+      throw fieldError(NETWORK_PATH, 'must be an overlay network');
+    requireUsableAddress({ ...spec, network }, ['spec'], context);
+    const keptAddress = current?.spec.network === network ? current.spec.address : undefined;
+    return { ...spec, network, address: spec.address ?? keptAddress };
+  },
+  toExport: ({ spec }) => ({ ...spec, network: getLocalName(spec.network) }),
+
+  getPriority: ({ spec, current }) => {
+    if (current !== undefined) return PRIORITY.update;
+    return spec.address === undefined ? PRIORITY.fixedPort : PRIORITY.fixedAddress;
+  },
+  references: ({ spec }) => referTo('Network', spec.network, NETWORK_PATH),
+  create: (balancer) => [{ procedure: 'loadBalancers.create', input: balancer }],
+  update: ({ name, labels, description, spec }) => [
+    { procedure: 'loadBalancers.update', input: { name, labels, description, spec } },
+  ],
+  remove: ({ name }) => [{ procedure: 'loadBalancers.delete', input: { name } }],
+};

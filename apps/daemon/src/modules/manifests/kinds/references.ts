@@ -1,0 +1,49 @@
+/** Converts between the names in documents and full names. Resources in the manifest count as existing. */
+import { isCatalogImageName } from '@quorate/core/api/image-catalogs';
+import type { FieldPath } from '@quorate/core/api/manifests';
+import { LOCAL_POOL } from '@quorate/core/api/pools';
+import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import type { ManifestKind } from '@quorate/core/manifests/kinds';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { getLocalName, getProjectOf } from '@quorate/core/resources/names';
+import { resolveImageName, resolveNetworkName } from '@quorate/core/resources/references';
+import type { PlanContext, Reference } from '../kind-handler';
+
+/** Runs `check`, and attributes its AppError to a field. */
+export const atField = <T>(fieldPath: FieldPath, check: () => T): T => {
+  try {
+    return check();
+  } catch (error) {
+    if (!isAppError(error)) throw error;
+    throw new AppError(error.code, { message: error.message, hint: error.hint, data: { fieldPath }, cause: error });
+  }
+};
+
+/** Returns the spec of a resource in the manifest, or else in the cluster. */
+export const findSpec = <Kind extends ManifestKind>({ desired, existing }: PlanContext, kind: Kind, name: string) =>
+  (desired(kind).get(name) ?? existing(kind).get(name))?.spec;
+
+/** Returns the full name of the network that the resource `holder` names. Throws `NOT_FOUND` for another project. */
+export const toFullNetworkName = (name: string, holder: string, context: PlanContext): string =>
+  resolveNetworkName(name, getProjectOf(holder), (fullName) => findSpec(context, 'Network', fullName)?.type);
+
+/** Like `toFullNetworkName`, for an image. The name of a catalog image is kept. */
+export const toFullImageName = (name: string, vm: string, context: PlanContext): string =>
+  isCatalogImageName(name)
+    ? name
+    : resolveImageName(name, getProjectOf(vm), (fullName) => findSpec(context, 'Image', fullName));
+
+/** Returns the shortest name under which a VM finds an image. An image of the project hides a public image. */
+export const toShortImageName = (fullName: string | undefined, vm: string, context: PlanContext) => {
+  if (fullName === undefined) return undefined;
+  const isHidden = findSpec(context, 'Image', `${fullName}@${getProjectOf(vm)}`) !== undefined;
+  return isHidden ? `${fullName}@${DEFAULT_PROJECT}` : getLocalName(fullName, 'image');
+};
+
+/** Returns the reference in a field, or nothing if the field is empty or names something that always exists. */
+export const referTo = (kind: ManifestKind, name: string | undefined, path: FieldPath): Reference[] => {
+  if (name === undefined || (kind === 'Image' && isCatalogImageName(name))) return [];
+  if (kind === 'StoragePool' && name === LOCAL_POOL) return [];
+  return kind === 'Network' && getLocalName(name) === DEFAULT_NETWORK.name ? [] : [{ kind, name, path }];
+};

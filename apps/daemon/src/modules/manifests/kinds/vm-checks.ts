@@ -1,0 +1,123 @@
+/** Runs the checks of the VM service that need no node, so that a plan reports their errors before anything changes. */
+import { isCatalogImageName } from '@quorate/core/api/image-catalogs';
+import { TINY_IMAGE } from '@quorate/core/api/images';
+import { BUILT_IN_CATALOGS } from '@quorate/core/catalog/built-in-catalogs';
+import { chooseVmSettings, validateVmSettings } from '@quorate/core/compute/hardware-rules';
+import { getSnapshotSlots } from '@quorate/core/compute/vm-disks';
+import { AppError } from '@quorate/core/errors/app-error';
+import { toBytes } from '@quorate/core/manifests/size';
+import { checkSeedSettings, toSeedSettings } from '../../compute/cloud-init/settings';
+import { tinyImage } from '../../compute/pools/ready-image';
+import { createPoolsStore } from '../../compute/pools/store';
+import { type NewVmImage, requireDiskFits } from '../../compute/vms/new-vm-image';
+import { validateDisks } from '../../compute/vms/plan-disks';
+import { createVmsStore } from '../../compute/vms/store';
+import { type Described, fieldError, type PlanContext, type Step, type Target, type Update } from '../kind-handler';
+import { toImageDefaults } from './image';
+import { atField, findSpec } from './references';
+import { getDiskPath, toDiskRequest } from './vm-disks';
+
+/** Returns what is known about an image, or null if it does not exist. Its sizes are null before the import. */
+export const findImage = (name: string | undefined, context: PlanContext): NewVmImage | null => {
+  if (name === undefined) return null;
+  const pending = { name, kind: 'disk', sizeBytes: null, virtualBytes: null } as const;
+  if (isCatalogImageName(name)) {
+    const [catalog = '', version] = name.split('/');
+    const entry = [
+      ...(context.desired('ImageCatalog').get(catalog)?.spec.images ?? []),
+      ...(context.existing('ImageCatalog').get(catalog)?.spec.images ?? []),
+      ...(BUILT_IN_CATALOGS.find((builtIn) => builtIn.name === catalog)?.images ?? []),
+    ].find((candidate) => candidate.version === version);
+    return entry === undefined ? null : { ...pending, defaults: entry.defaults };
+  }
+  const spec = context.existing('Image').get(name)?.spec ?? findSpec(context, 'Image', name);
+  if (spec === undefined) return null;
+  const { cache } = createPoolsStore(context.resources).images;
+  const content = name === TINY_IMAGE ? tinyImage() : cache.get(name)?.value.content;
+  const kind = content?.format === 'iso' ? 'iso' : 'disk';
+  return { ...pending, ...content, kind, defaults: toImageDefaults(spec.defaults) };
+};
+
+/** Throws `VM_PROTECTED` if the VM has deletion protection. */
+export const requireUnprotected = ({ name, spec }: Described<'VM'>): void => {
+  if (spec.deletionProtection)
+    throw new AppError('VM_PROTECTED', {
+      message: `VM ${name} and its disks are protected from deletion`,
+      hint: 'Apply "deletionProtection: false" first, in a separate change.',
+    });
+};
+
+/** Validates the resolved document of a new or changed VM. Throws `INVALID_INPUT`. */
+export const validateVm = async (target: Target<'VM'>, context: PlanContext): Promise<void> => {
+  const { name, spec } = target;
+  const { disks = [] } = spec;
+  const image = findImage(disks[0]?.image ?? spec.iso, context)?.defaults ?? {};
+  const settings = { name, ...chooseVmSettings({ requested: spec, image, nodes: [], supportsVersion2: true }) };
+  const diskRequests = disks.map((disk) => toDiskRequest(disk, name, context));
+  atField(['spec'], () => validateVmSettings(settings));
+  atField(['spec', 'disks'], () => validateDisks(settings, diskRequests));
+  validateImages(target, context);
+  if (spec.ha) requireSharedPools(target, context);
+  if (spec.cloudInit === undefined) return;
+  // Hashing a password is slow, and a network configuration can be checked only against the final NICs.
+  const seed = await toSeedSettings({ ...spec.cloudInit, password: undefined, networkConfig: undefined }, []);
+  const options = { name, nics: [], needsLogin: false, allowInvalid: spec.cloudInit.allowInvalid };
+  atField(['spec', 'cloudInit'], () => checkSeedSettings(seed, options));
+};
+
+const validateImages = ({ spec }: Described<'VM'>, context: PlanContext): void => {
+  for (const [index, { image: name, size }] of (spec.disks ?? []).entries()) {
+    const image = findImage(name, context);
+    const path = getDiskPath(spec, index, 'image');
+    if (image === null && isCatalogImageName(name ?? ''))
+      throw fieldError(path, 'is not in any catalog', 'Run "quorate image catalog list" to list the images.');
+    if (image?.kind === 'iso') throw fieldError(path, 'is an ISO image', 'Use the field "iso" instead.');
+    if (size !== undefined) atField(getDiskPath(spec, index, 'size'), () => requireDiskFits(toBytes(size), image));
+  }
+  for (const field of ['iso', 'secondIso'] as const) {
+    const image = findImage(spec[field], context);
+    if (isCatalogImageName(spec[field] ?? '') || (image?.kind === 'disk' && image.sizeBytes !== null))
+      throw fieldError(['spec', field], 'must be an ISO image');
+  }
+};
+
+const requireSharedPools = ({ spec }: Described<'VM'>, context: PlanContext): void => {
+  const shared = [...context.existing('StoragePool').values(), ...context.desired('StoragePool').values()]
+    .filter((pool) => pool.spec.shared || pool.spec.type === 'rbd')
+    .map(({ name }) => name);
+  if (shared.length === 0 || spec.disks?.some(({ pool }) => pool !== undefined && !shared.includes(pool)))
+    throw fieldError(['spec', 'ha'], 'high availability requires a shared storage pool for every disk');
+};
+
+/** Checks that the VM's state allows the steps of an update. Throws `INVALID_INPUT` or `VM_PROTECTED`. */
+export const validateVmUpdate = (update: Update<'VM'>, steps: readonly Step[], { resources }: PlanContext): void => {
+  const { name, spec, current } = update;
+  const stored = createVmsStore(resources).cache.get(name)?.value.spec;
+  const requireStopped = (field: string, alternative = ''): void => {
+    if (current.spec.powerState === 'running' && spec.powerState === 'running')
+      throw fieldError(
+        ['spec', field],
+        'this change requires a stopped VM',
+        `Apply it with "powerState: stopped"${alternative}.`,
+      );
+  };
+  if (spec.ha !== current.spec.ha) requireStopped('ha');
+  if (Number(spec.hardwareVersion) < Number(current.spec.hardwareVersion))
+    throw fieldError(['spec', 'hardwareVersion'], 'must not be lowered');
+  for (const { procedure, input } of steps) {
+    if (procedure === 'vms.setCloudInit' && stored?.seed === null) requireStopped('cloudInit');
+    if (procedure !== 'vms.deleteDisk') continue;
+    requireUnprotected(current);
+    requireUnprotected(update);
+    const snapshot = stored?.snapshots.find((entry) => getSnapshotSlots(entry).includes(Number(input.disk)));
+    if (snapshot !== undefined)
+      throw fieldError(
+        ['spec', 'disks'],
+        `disk ${input.disk} is part of snapshot ${snapshot.name}`,
+        'Delete the snapshot first.',
+      );
+    // A guest may never release a disk, and the deletion would then fail after the other changes.
+    if (!current.spec.disks?.some(({ slot, detached }) => slot === input.disk && detached))
+      requireStopped('disks', ', or apply "detached: true" for the disk first');
+  }
+};

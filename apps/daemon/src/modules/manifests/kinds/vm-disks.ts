@@ -1,0 +1,143 @@
+/** The disks of a VM in a manifest. The slot identifies a disk, and every resolved disk has one. */
+import { isCatalogImageName } from '@quorate/core/api/image-catalogs';
+import type { FieldChange, FieldPath } from '@quorate/core/api/manifests';
+import { toCatalogImageName } from '@quorate/core/catalog/catalogs';
+import type { VmSpec } from '@quorate/core/compute/vm';
+import { FIRST_DISK_SLOT, getAllDisks, getDiskBus } from '@quorate/core/compute/vm-disks';
+import { compareValues } from '@quorate/core/manifests/compare';
+import type { ManifestSpec } from '@quorate/core/manifests/documents';
+import { toBytes, toSize } from '@quorate/core/manifests/size';
+import type { ManifestDisk } from '@quorate/core/manifests/vm-spec';
+import { type Described, fieldError, type PlanContext, type Step, type Target } from '../kind-handler';
+import { atField, toFullImageName, toShortImageName } from './references';
+
+type Spec = ManifestSpec<'VM'>;
+
+const findDisk = (disks: readonly ManifestDisk[] | undefined, slot: number | undefined) =>
+  disks?.find((disk) => disk.slot === slot);
+
+/** Returns the path of a disk's field, which is its short form if the document uses that. */
+export const getDiskPath = (spec: Spec, index: number, field: 'image' | 'size' | 'pool'): FieldPath => {
+  const shortForm = field === 'size' ? 'diskSize' : field;
+  return index === 0 && spec[shortForm] !== undefined ? ['spec', shortForm] : ['spec', 'disks', index, field];
+};
+
+/** Converts the stored disks, including the detached ones. */
+export const describeDisks = (spec: VmSpec): ManifestDisk[] =>
+  getAllDisks(spec).map(({ slot, sizeBytes, image, volume, bus, limits }) => ({
+    slot,
+    size: toSize(sizeBytes),
+    image: image ?? undefined,
+    pool: volume.pool.name,
+    bus,
+    limits: limits && { ...limits, bytesPerSecond: toSize(limits.bytesPerSecond) },
+    detached: spec.unusedDisks?.some((disk) => disk.slot === slot) || undefined,
+  }));
+
+/** Returns the disks that the VM will have. Without `disks`, a document describes only the system disk. */
+export const resolveDisks = ({ name, spec, current }: Target<'VM'>, context: PlanContext): ManifestDisk[] => {
+  const [system, ...others] = current?.spec.disks ?? [];
+  const requests: ManifestDisk[] = spec.disks ?? [{ limits: system?.limits }];
+  const resolved = requests.map((disk, index) => {
+    const shortForms: Spec = index === 0 ? spec : {};
+    const { slot = index, image: named = shortForms.image, size = shortForms.diskSize, pool = shortForms.pool } = disk;
+    const path = getDiskPath(spec, index, 'image');
+    const image = named && atField(path, () => toFullImageName(named, name, context));
+    if (image && index > 0 && isCatalogImageName(image))
+      throw fieldError(path, 'must not be a catalog image, except for the system disk');
+    const existing = findDisk(current?.spec.disks, slot);
+    const kept = existing !== undefined && hasImage(existing, image) ? existing : undefined;
+    return {
+      slot,
+      size: size ?? kept?.size,
+      image: kept === undefined ? image : kept.image,
+      pool: pool ?? existing?.pool,
+      bus: disk.bus ?? existing?.bus,
+      limits: disk.limits,
+      detached: disk.detached || undefined,
+    };
+  });
+  return spec.disks === undefined ? [...resolved, ...others] : resolved;
+};
+
+/** Every build of a catalog image matches. A disk that was restored from a backup no longer records its image. */
+const hasImage = ({ image: actual }: ManifestDisk, image: string | undefined): boolean =>
+  image === undefined || actual === undefined || image === actual || image === toCatalogImageName(actual);
+
+/** Compares the disks by slot. `needsRestart` is set as if the VM were running. */
+export const compareDisks = (current: Spec, spec: Spec): FieldChange[] => {
+  const isSata = (disk: ManifestDisk) => getDiskBus(spec, disk) === 'sata';
+  const listed = (spec.disks ?? []).flatMap((disk, index): FieldChange[] => {
+    const existing = findDisk(current.disks, disk.slot);
+    const path = ['spec', 'disks', index];
+    if (existing === undefined) return [{ path, to: disk, needsRestart: isSata(disk) }];
+    return compareValues(existing, disk, path).map((change) => {
+      const field = change.path[3];
+      if (field === 'image' || field === 'size' || field === 'pool')
+        return { ...change, path: getDiskPath(spec, index, field), destroysData: field === 'image' || undefined };
+      if (field === 'bus') return { ...change, needsRestart: isSata(disk) !== isSata(existing) };
+      return { ...change, needsRestart: field === 'detached' && isSata(disk) };
+    });
+  });
+  const removed = (current.disks ?? []).filter(({ slot }) => findDisk(spec.disks, slot) === undefined);
+  return [...listed, ...removed.map((from) => ({ path: ['spec', 'disks'], from, destroysData: true }))];
+};
+
+/** Converts a resolved disk to the request that creates it. */
+export const toDiskRequest = ({ size, image, pool, bus, limits }: ManifestDisk, vm: string, context: PlanContext) => ({
+  sizeBytes: toBytes(size),
+  image: toShortImageName(image, vm, context),
+  pool,
+  bus,
+  limits: limits && { ...limits, bytesPerSecond: toBytes(limits.bytesPerSecond) },
+});
+
+/**
+ * Returns the steps that turn `currentDisks` into the disks of the spec. A disk with another image is replaced.
+ *
+ * @throws AppError `INVALID_INPUT` for a smaller size or another pool.
+ */
+export const planDiskSteps = (
+  { name, spec }: Described<'VM'>,
+  currentDisks: readonly ManifestDisk[],
+  context: PlanContext,
+): Step[] => {
+  const step = (action: string, disk = FIRST_DISK_SLOT, fields = {}): Step => ({
+    procedure: `vms.${action}`,
+    input: { name, disk, ...fields },
+    path: ['spec', 'disks'],
+  });
+  const kept = currentDisks.filter(({ slot, image }) =>
+    spec.disks?.some((disk) => disk.slot === slot && disk.image === image),
+  );
+  const steps: Step[] = [];
+  for (const { slot, detached } of currentDisks.filter((disk) => !kept.includes(disk))) {
+    if (!detached) steps.push(step('detachDisk', slot));
+    steps.push({ ...step('deleteDisk', slot, { confirm: name }), destroysData: true });
+  }
+  for (const [index, disk] of (spec.disks ?? []).entries()) {
+    const { slot, size = '0B', detached } = disk;
+    const request = toDiskRequest(disk, name, context);
+    const existing = findDisk(kept, slot) ?? { ...disk, detached: undefined };
+    if (!kept.includes(existing))
+      steps.push({ procedure: 'vms.addDisk', input: { name, slot, ...request }, path: ['spec', 'disks', index] });
+    if (disk.pool !== existing.pool)
+      throw fieldError(
+        getDiskPath(spec, index, 'pool'),
+        `must be ${existing.pool}, because a manifest does not move disks`,
+        `Run "quorate vm migrate ${name} --pool ${disk.pool}" first.`,
+      );
+    if (toBytes(size) < toBytes(existing.size ?? size))
+      throw fieldError(
+        getDiskPath(spec, index, 'size'),
+        `must be at least ${existing.size}, because disks cannot shrink`,
+      );
+    if (disk.size !== existing.size) steps.push(step('resize', slot, { sizeBytes: request.sizeBytes }));
+    if (disk.bus !== existing.bus || compareValues(existing.limits, disk.limits, []).length > 0) {
+      const { bytesPerSecond = null, iops = null } = request.limits ?? {};
+      steps.push(step('editDisk', slot, { bus: disk.bus, bytesPerSecond, iops }));
+    }
+    if (detached !== existing.detached) steps.push(step(detached ? 'detachDisk' : 'attachDisk', slot));
+  }
+  return steps;
+};

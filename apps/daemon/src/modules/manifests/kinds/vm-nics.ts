@@ -1,0 +1,96 @@
+/** The NICs of a VM in a manifest. A NIC keeps the addresses and the SSH port that Quorate has assigned to it. */
+import type { FieldPath } from '@quorate/core/api/manifests';
+import { DEFAULT_NETWORK, requireAvailable } from '@quorate/core/compute/network';
+import { planNicOptions } from '@quorate/core/compute/nic-options';
+import { SSH_PORT } from '@quorate/core/compute/ssh-access';
+import type { VmNic } from '@quorate/core/compute/vm';
+import type { ManifestNic } from '@quorate/core/manifests/vm-spec';
+import { fieldError, type PlanContext, type Target } from '../kind-handler';
+import { atField, findSpec, toFullNetworkName } from './references';
+
+/**
+ * The order of changes to VMs and load balancers. Updates release quota and addresses. Requested addresses and ports
+ * must be taken before automatic assignment can choose them.
+ */
+export const PRIORITY = { shrink: 4, update: 3, fixedAddress: 2, fixedPort: 1, automatic: 0 } as const;
+
+/** Converts a stored NIC. The filters are settings only on a bridge. */
+export const describeNic = (nic: VmNic): ManifestNic => ({
+  network: nic.network.name,
+  address: nic.address ?? undefined,
+  mac: nic.mac,
+  forwards: nic.forwards.length > 0 ? nic.forwards : undefined,
+  model: nic.model,
+  vlan: nic.vlan,
+  rateLimitMbps: nic.rateLimitMbps,
+  securityGroups: nic.network.type === 'bridge' ? (nic.securityGroups ?? false) : undefined,
+  antiSpoofing: nic.network.type === 'bridge' ? (nic.antiSpoofing ?? false) : undefined,
+});
+
+const findNetwork = (name: string, context: PlanContext) => {
+  const spec = context.existing('Network').get(name)?.spec ?? findSpec(context, 'Network', name);
+  if (spec === undefined) return undefined;
+  const { bridge = null, cidr = null, gateway = null, dns, vlan } = spec;
+  return { name, type: bridge === null ? 'nat' : 'bridge', bridge, cidr, gateway, dns, vlan, range: null } as const;
+};
+
+/** Throws `INVALID_INPUT` if a requested address does not suit its network. `path` leads to the object. */
+export const requireUsableAddress = (
+  { network: name, address }: Pick<ManifestNic, 'network' | 'address'>,
+  path: FieldPath,
+  context: PlanContext,
+): void => {
+  const network = findNetwork(name, context);
+  if (address === undefined || network === undefined) return;
+  if (network.cidr === null) throw fieldError([...path, 'address'], `is valid only if network ${name} has a "cidr"`);
+  atField([...path, 'address'], () => requireAvailable(network, address, () => undefined));
+};
+
+/** Returns the NICs that the VM will have. Like `vms.edit`, it pairs NICs by MAC address and then by network. */
+export const resolveNics = ({ name, spec, current }: Target<'VM'>, context: PlanContext): ManifestNic[] => {
+  if (spec.nics === undefined && current?.spec.nics !== undefined) return current.spec.nics;
+  const requests: ManifestNic[] = spec.nics ?? [{ network: DEFAULT_NETWORK.name }];
+  const currentNics = current?.spec.nics ?? [];
+  const unmatched = currentNics.filter(({ mac }) => !requests.some((request) => request.mac === mac));
+  const takeUnmatched = (network: string) => {
+    const index = unmatched.findIndex((nic) => nic.network === network);
+    return index < 0 ? undefined : unmatched.splice(index, 1)[0];
+  };
+  return requests.map((request, index) => {
+    const path = ['spec', 'nics', index];
+    const networkName = atField([...path, 'network'], () => toFullNetworkName(request.network, name, context));
+    const network = findNetwork(networkName, context);
+    const isBridge = network?.type === 'bridge';
+    const existing = request.mac ? currentNics.find(({ mac }) => mac === request.mac) : takeUnmatched(networkName);
+    const kept = existing?.network === networkName ? existing : undefined;
+    const sshForwards = kept?.forwards?.filter(({ guestPort }) => guestPort === SSH_PORT && spec.forwardSsh !== false);
+    const { forwards = sshForwards, address = kept?.address } = request;
+    if (address !== kept?.address) requireUsableAddress({ network: networkName, address }, path, context);
+    if (isBridge && forwards?.length) throw fieldError([...path, 'forwards'], 'is valid only in an overlay network');
+    const options = network && atField(path, () => planNicOptions({ ...request, network }, undefined));
+    return {
+      network: networkName,
+      address,
+      mac: request.mac ?? existing?.mac,
+      forwards: forwards?.length ? forwards : undefined,
+      model: request.model ?? existing?.model,
+      vlan: options?.vlan,
+      rateLimitMbps: options?.rateLimitMbps,
+      securityGroups: isBridge ? (request.securityGroups ?? kept?.securityGroups) : undefined,
+      antiSpoofing: isBridge ? (request.antiSpoofing ?? kept?.antiSpoofing) : undefined,
+    };
+  });
+};
+
+/** Converts resolved NICs to the list for `vms.edit`. */
+export const toNicRequests = (nics: readonly ManifestNic[] = [], currentNics: readonly ManifestNic[] = []) =>
+  nics.map((nic) => {
+    const existing = currentNics.find(({ mac }) => mac === nic.mac);
+    return {
+      ...nic,
+      vlan: nic.vlan ?? null,
+      rateLimitMbps: nic.rateLimitMbps ?? null,
+      // A developer may keep this filter off, but may not request that.
+      antiSpoofing: nic.antiSpoofing === existing?.antiSpoofing ? undefined : nic.antiSpoofing,
+    };
+  });

@@ -1,0 +1,110 @@
+/** Converts VM records to manifest specs, and compares those with documents. */
+import type { FieldChange } from '@quorate/core/api/manifests';
+import { toCatalogImageName } from '@quorate/core/catalog/catalogs';
+import { getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
+import { compareValues } from '@quorate/core/manifests/compare';
+import type { ManifestSpec } from '@quorate/core/manifests/documents';
+import { toSize } from '@quorate/core/manifests/size';
+import { getLocalName, getProjectOf } from '@quorate/core/resources/names';
+import { resolveReference } from '@quorate/core/resources/references';
+import { omitUnchangedSecrets } from '../../compute/cloud-init/digests';
+import { getOpenChange } from '../../compute/vms/change-state';
+import { createVmsStore, type VmRecord } from '../../compute/vms/store';
+import type { Described, PlanContext, Target } from '../kind-handler';
+import { atField, toFullImageName, toShortImageName } from './references';
+import { compareDisks, describeDisks, resolveDisks } from './vm-disks';
+import { describeNic, resolveNics } from './vm-nics';
+
+type Spec = ManifestSpec<'VM'>;
+
+/** `compareDisks` handles the disks and their short forms. The other two fields are not part of a VM's state. */
+const NOT_COMPARED = new Set(['disks', 'image', 'diskSize', 'pool', 'node', 'forwardSsh']);
+const RESTART_FIELDS = [
+  'cpus',
+  'memory',
+  'cloudInit',
+  ...VM_SETTING_ENTRIES.filter(([, { needsRestart }]) => needsRestart).map(([name]) => name),
+];
+/** Hardware version 1 has no hot-plug. */
+const VERSION_1_RESTART_FIELDS = [...RESTART_FIELDS, 'nics', 'iso'];
+
+const omitEmptyLists = (placement: Spec['placement'] = {}): Spec['placement'] => {
+  const lists = Object.entries(placement).filter(([, list]) => list?.length);
+  return lists.length === 0 ? undefined : Object.fromEntries(lists);
+};
+
+/** Converts a VM's record. References have full names. */
+export const describeVm = (record: VmRecord): Spec => {
+  const { spec } = record;
+  const { spread, ...placement } = spec.placement ?? { spread: [] };
+  return {
+    cpus: spec.cpus,
+    memory: toSize(spec.memoryBytes),
+    disks: describeDisks(spec),
+    iso: spec.iso?.image,
+    secondIso: spec.secondIso?.image,
+    nics: spec.nics.map(describeNic),
+    cloudInit: spec.loginUser === undefined ? undefined : { user: spec.loginUser },
+    placement: omitEmptyLists(placement),
+    spread: spread.length > 0 ? spread : undefined,
+    ha: spec.ha,
+    powerState: getOpenChange(record)?.power?.state ?? record.wanted,
+    ...getVmSettings(spec),
+  };
+};
+
+/** Replaces full names with local names, so that the document also applies in another project or cluster. */
+export const exportVm = ({ name, spec }: Described<'VM'>, context: PlanContext): Spec => ({
+  ...spec,
+  disks: spec.disks?.map((disk, index) => {
+    const catalogImage = index === 0 && disk.image !== undefined ? toCatalogImageName(disk.image) : null;
+    return { ...disk, image: catalogImage ?? toShortImageName(disk.image, name, context) };
+  }),
+  iso: toShortImageName(spec.iso, name, context),
+  secondIso: toShortImageName(spec.secondIso, name, context),
+  nics: spec.nics?.map((nic) => ({ ...nic, network: getLocalName(nic.network) })),
+  spread: spec.spread?.map((other) => getLocalName(other)),
+});
+
+/** Implements `KindHandler.resolve`. Omitted ISO images and placement rules are removed, and other fields are kept. */
+export const resolveVm = async (target: Target<'VM'>, context: PlanContext): Promise<Spec> => {
+  const { name, spec, current } = target;
+  const resolveIso = (field: 'iso' | 'secondIso', image = spec[field]) =>
+    image && atField(['spec', field], () => toFullImageName(image, name, context));
+  const spread = atField(['spec', 'spread'], () => spec.spread?.map((vm) => resolveReference(vm, getProjectOf(name))));
+  return {
+    ...current?.spec,
+    ...spec,
+    disks: resolveDisks(target, context),
+    iso: resolveIso('iso'),
+    secondIso: resolveIso('secondIso'),
+    nics: resolveNics(target, context),
+    cloudInit: await resolveCloudInit(target, context),
+    placement: omitEmptyLists(spec.placement),
+    spread: spread?.length ? spread : undefined,
+    node: current === undefined ? spec.node : undefined,
+  };
+};
+
+const resolveCloudInit = async ({ name, spec: { cloudInit }, current }: Target<'VM'>, context: PlanContext) => {
+  if (current === undefined || cloudInit === undefined) return cloudInit ?? current?.spec.cloudInit;
+  // A caller who cannot replace the secrets must not be able to test guesses against them.
+  const mayCompare = await context.isAllowed('vms.setCloudInit', name, getProjectOf(name));
+  const digests = mayCompare ? createVmsStore(context.resources).cache.get(name)?.value.seedDigests : undefined;
+  return { ...current.spec.cloudInit, ...omitUnchangedSecrets(cloudInit, { name, digests }, context.clusterKey()) };
+};
+
+/** Lists the differences between a VM and its resolved document. */
+export const compareVms = (current: Spec, spec: Spec): FieldChange[] => {
+  const keepsRunning = current.powerState === 'running' && spec.powerState === 'running';
+  const restartFields = current.hardwareVersion === 1 ? VERSION_1_RESTART_FIELDS : RESTART_FIELDS;
+  const changes = (Object.keys(spec) as (keyof Spec)[])
+    .filter((field) => spec[field] !== current[field] && !NOT_COMPARED.has(field))
+    .flatMap((field) => compareValues(current[field], spec[field], ['spec', field]))
+    .filter(({ path }) => path[2] !== 'allowInvalid')
+    .map((change) => ({ ...change, needsRestart: restartFields.includes(String(change.path[1])) }));
+  return [...changes, ...compareDisks(current, spec)].map((change) => ({
+    ...change,
+    needsRestart: (keepsRunning && change.needsRestart) || undefined,
+  }));
+};

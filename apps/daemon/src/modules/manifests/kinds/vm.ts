@@ -1,0 +1,139 @@
+/** The manifest handler for VMs. */
+import { NO_PLACEMENT_RULES } from '@quorate/core/compute/placement-rules';
+import { pickVmSettings } from '@quorate/core/compute/vm-settings';
+import { toBytes } from '@quorate/core/manifests/size';
+import { toConvergedCondition } from '../../compute/vms/change-state';
+import { createVmsStore, type VmRecord } from '../../compute/vms/store';
+import {
+  type Described,
+  describeMetadata,
+  type Existing,
+  type KindHandler,
+  type PlanContext,
+  type Step,
+  type Target,
+  type Update,
+} from '../kind-handler';
+import { readWithActiveJobs } from './active-jobs';
+import { referTo, toShortImageName } from './references';
+import { requireUnprotected, validateVm, validateVmUpdate } from './vm-checks';
+import { getDiskPath, planDiskSteps, toDiskRequest } from './vm-disks';
+import { PRIORITY, toNicRequests } from './vm-nics';
+import { compareVms, describeVm, exportVm, resolveVm } from './vm-spec';
+
+const describeChange = (record: VmRecord): Existing<'VM'>['change'] => {
+  const condition = toConvergedCondition(record, true);
+  if (condition === null || condition.status === 'true') return undefined;
+  return { message: condition.message, errorCode: record.change?.error?.code };
+};
+
+const getPriority = ({ spec, current }: Target<'VM'>): number => {
+  if (current !== undefined) {
+    const hasLessMemory = Number(toBytes(spec.memory)) < Number(toBytes(current.spec.memory));
+    return hasLessMemory || Number(spec.cpus) < Number(current.spec.cpus) ? PRIORITY.shrink : PRIORITY.update;
+  }
+  if (spec.nics?.some(({ address }) => address)) return PRIORITY.fixedAddress;
+  return spec.nics?.some(({ forwards }) => forwards) ? PRIORITY.fixedPort : PRIORITY.automatic;
+};
+
+const planCreate = async (vm: Described<'VM'>, context: PlanContext): Promise<Step[]> => {
+  await validateVm({ ...vm, current: undefined }, context);
+  const { name, labels, description, spec } = vm;
+  const { memory, disks = [], powerState, cloudInit } = spec;
+  // A new VM gets attached disks in consecutive slots. Any other disk is added afterward.
+  const end = disks.findIndex(({ slot, detached }, index) => slot !== index || detached);
+  const initialDisks = end < 0 ? disks : disks.slice(0, end);
+  const input = {
+    name,
+    labels,
+    description,
+    ...pickVmSettings(spec),
+    cpus: spec.cpus,
+    memoryBytes: toBytes(memory),
+    disks: initialDisks.map((disk) => toDiskRequest(disk, name, context)),
+    iso: toShortImageName(spec.iso, name, context),
+    secondIso: toShortImageName(spec.secondIso, name, context),
+    nics: spec.nics,
+    forwardSsh: spec.forwardSsh,
+    cloudInit: cloudInit && Object.fromEntries(Object.entries(cloudInit).filter(([, value]) => value !== null)),
+    node: spec.node,
+    placement: spec.placement,
+    spread: spec.spread,
+    ha: spec.ha,
+    start: powerState !== 'stopped',
+  };
+  return [{ procedure: 'vms.create', input }, ...planDiskSteps(vm, initialDisks, context)];
+};
+
+/** A stop comes first and a start comes last, so that the other changes need no further restart. */
+const planUpdate = async (update: Update<'VM'>, context: PlanContext): Promise<Step[]> => {
+  await validateVm(update, context);
+  const { name, spec, current, changes } = update;
+  const hasChanged = (field: string) => changes.some(({ path }) => path[1] === field);
+  const { spread: _, ...noSelectors } = NO_PLACEMENT_RULES;
+  const edits = Object.entries({
+    ...pickVmSettings(spec),
+    cpus: spec.cpus,
+    memoryBytes: toBytes(spec.memory),
+    iso: toShortImageName(spec.iso, name, context) ?? null,
+    secondIso: toShortImageName(spec.secondIso, name, context) ?? null,
+    nics: toNicRequests(spec.nics, current.spec.nics),
+    ha: spec.ha,
+    placement: { ...noSelectors, ...spec.placement },
+    spread: spec.spread ?? [],
+  }).filter(([field]) => hasChanged(field === 'memoryBytes' ? 'memory' : field));
+  const steps: Step[] = [];
+  const power = { input: { name }, path: ['spec', 'powerState'] };
+  if (hasChanged('powerState') && spec.powerState === 'stopped') steps.push({ procedure: 'vms.stop', ...power });
+  if (edits.length > 0)
+    steps.push({ procedure: 'vms.edit', input: { name, ...Object.fromEntries(edits) }, path: ['spec'] });
+  steps.push(...planDiskSteps(update, current.spec.disks ?? [], context));
+  if (hasChanged('cloudInit'))
+    steps.push({ procedure: 'vms.setCloudInit', input: { name, ...spec.cloudInit }, path: ['spec', 'cloudInit'] });
+  if (hasChanged('powerState') && spec.powerState === 'running') steps.push({ procedure: 'vms.start', ...power });
+  validateVmUpdate(update, steps, context);
+  return steps;
+};
+
+export const vmHandler: KindHandler<'VM'> = {
+  readProcedure: 'vms.get',
+  labelProcedure: 'resources.vms.update',
+  uses: ['Node', 'StoragePool', 'ImageCatalog', 'Network', 'Image', 'LoadBalancer'],
+  secretFields: ['password', 'sshKeys', 'userData', 'userDataBase64', 'networkConfig'].map(
+    (field) => `cloudInit.${field}`,
+  ),
+  list: async (context) => {
+    const vms = await readWithActiveJobs(context, createVmsStore(context.resources), ({ value: { task } }) =>
+      task?.isDone === false ? task.jobId : undefined,
+    );
+    return vms.map(({ resource, jobId }) => ({
+      spec: describeVm(resource.value),
+      jobId,
+      change: describeChange(resource.value),
+      ...describeMetadata(resource),
+    }));
+  },
+  resolve: resolveVm,
+  toExport: exportVm,
+  getPriority,
+  references: ({ spec }) => [
+    ...(spec.disks ?? []).flatMap(({ image, pool }, index) => [
+      ...referTo('Image', image, getDiskPath(spec, index, 'image')),
+      ...referTo('StoragePool', pool, getDiskPath(spec, index, 'pool')),
+    ]),
+    ...(spec.nics ?? []).flatMap(({ network }, index) =>
+      referTo('Network', network, ['spec', 'nics', index, 'network']),
+    ),
+    ...referTo('Image', spec.iso, ['spec', 'iso']),
+    ...referTo('Image', spec.secondIso, ['spec', 'secondIso']),
+    ...referTo('Node', spec.node, ['spec', 'node']),
+  ],
+  compare: ({ spec, current }) => compareVms(current.spec, spec),
+  needsReplacement: ({ spec, current }) => spec.disks?.[0]?.image !== current.spec.disks?.[0]?.image,
+  create: planCreate,
+  update: planUpdate,
+  remove: (vm) => {
+    requireUnprotected(vm);
+    return [{ procedure: 'vms.delete', input: { name: vm.name, confirm: vm.name }, destroysData: true }];
+  },
+};

@@ -1,0 +1,97 @@
+/** Plans the change of one resource with the handler of its kind. */
+import type { FieldChange, PlannedResource } from '@quorate/core/api/manifests';
+import { compareValues } from '@quorate/core/manifests/compare';
+import type { ManifestKind } from '@quorate/core/manifests/kinds';
+import type { ParsedDocument } from './documents';
+import { getHandler } from './handlers';
+import { type Described, type Existing, fieldError, type PlanContext, type Step } from './kind-handler';
+
+/** A resource in a plan. `desired` is the resolved document, and is absent for a deletion. */
+export type PlanItem<Kind extends ManifestKind = ManifestKind> = Omit<PlannedResource, 'destroysData'> & {
+  readonly current: Existing<Kind> | undefined;
+  readonly desired: Described<Kind> | undefined;
+  readonly steps: readonly Step[];
+};
+
+/** Returns the items of one kind that change something. */
+export const listChanged = <Kind extends ManifestKind>(items: readonly PlanItem[], kind: Kind) =>
+  items.filter((item) => item.kind === kind && item.action !== 'none') as unknown as PlanItem<Kind>[];
+
+/** Returns the public part of an item. The steps and the resolved document can contain secrets. */
+export const toPlannedResource = ({ kind, name, document, action, changes, steps }: PlanItem): PlannedResource => ({
+  kind,
+  name,
+  document,
+  action,
+  changes,
+  destroysData: steps.some(({ destroysData }) => destroysData),
+});
+
+/** Plans the deletion of a resource, which does not need to exist. Throws the errors of the handler. */
+export const planDeletion = (
+  { kind, name, document }: Pick<PlanItem, 'kind' | 'name' | 'document'>,
+  context: PlanContext,
+): PlanItem => {
+  const current = context.existing(kind).get(name);
+  const steps = current === undefined || current.isBuiltIn ? [] : getHandler(kind).remove(current, context);
+  const action = steps.length > 0 ? 'delete' : 'none';
+  return { kind, name, document, action, changes: [], current, desired: undefined, steps };
+};
+
+/** Plans the creation or the update of a document's resource. Throws the errors of the handler. */
+export const planDocument = async (parsed: ParsedDocument, context: PlanContext): Promise<PlanItem> => {
+  const { kind, name, document, resource } = parsed;
+  const handler = getHandler(kind);
+  const current = context.existing(kind).get(name);
+  if (current === undefined || current.isIncomplete) return planCreation(parsed, context);
+
+  const desired = { ...resource, spec: (await handler.resolve?.({ ...resource, current }, context)) ?? resource.spec };
+  const specChanges = handler.compare?.({ ...desired, current }) ?? compareValues(current.spec, desired.spec, ['spec']);
+  const metadataChanges = compareMetadata(current, desired);
+  const changes = hideSecrets(kind, [...metadataChanges, ...specChanges]);
+  const update = { ...desired, current, changes: specChanges };
+  if (handler.needsReplacement?.(update)) {
+    const creation = await planCreation(parsed, context);
+    const steps = [...handler.remove(current, context), ...creation.steps];
+    return { ...creation, action: 'replace', changes, current, steps };
+  }
+  const needsUpdate = (handler.labelProcedure === undefined ? changes : specChanges).length > 0;
+  const steps = [
+    ...(metadataChanges.length > 0 ? planLabels(parsed, current) : []),
+    ...(needsUpdate ? await handler.update(update, context) : []),
+  ];
+  return { kind, name, document, action: steps.length > 0 ? 'update' : 'none', changes, current, desired, steps };
+};
+
+const planCreation = async (parsed: ParsedDocument, context: PlanContext): Promise<PlanItem> => {
+  const { kind, name, document, resource } = parsed;
+  const handler = getHandler(kind);
+  const spec = (await handler.resolve?.({ ...resource, current: undefined }, context)) ?? resource.spec;
+  const desired = { ...resource, spec };
+  const metadataChanges = compareMetadata(undefined, desired);
+  const steps = [...(await handler.create(desired, context))];
+  if (metadataChanges.length > 0 && steps[0]?.input.labels === undefined) steps.push(...planLabels(parsed, undefined));
+  const changes = hideSecrets(kind, [...metadataChanges, ...compareValues(undefined, resource.spec, ['spec'])]);
+  return { kind, name, document, action: 'create', changes, current: undefined, desired, steps };
+};
+
+const compareMetadata = (current: Described<ManifestKind> | undefined, desired: Described<ManifestKind>) => [
+  ...compareValues(current?.labels, desired.labels, ['metadata', 'labels']),
+  ...compareValues(current?.description || undefined, desired.description || undefined, ['metadata', 'description']),
+];
+
+const planLabels = ({ kind, resource }: ParsedDocument, current: Existing<ManifestKind> | undefined): Step[] => {
+  const { labelProcedure: procedure } = getHandler(kind);
+  const { name, labels, description } = resource;
+  if (procedure === undefined) return [];
+  if (current?.isBuiltIn) throw fieldError(['metadata'], `${name} is built in and cannot have labels or a description`);
+  const removed = Object.fromEntries(Object.keys(current?.labels ?? {}).map((key) => [key, null]));
+  return [{ procedure, input: { name, labels: { ...removed, ...labels }, description }, path: ['metadata'] }];
+};
+
+const hideSecrets = (kind: ManifestKind, changes: readonly FieldChange[]): FieldChange[] =>
+  changes.map((change) => {
+    const field = `${change.path.join('.')}.`;
+    const isSecret = getHandler(kind).secretFields?.some((secret) => field.startsWith(`spec.${secret}.`));
+    return isSecret ? { ...change, from: undefined, to: undefined, isSecret } : change;
+  });

@@ -1,0 +1,148 @@
+/** Plans and validates a whole manifest. Nothing in this file changes the cluster. See DESIGN.md. */
+import type { FieldPath, ManifestProblem, PlanManifestInput } from '@quorate/core/api/manifests';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { getErrorDefinition } from '@quorate/core/errors/codes';
+import { isProjectKind, MANIFEST_KINDS, type ManifestKind } from '@quorate/core/manifests/kinds';
+import { toFullName } from '@quorate/core/resources/names';
+import type { ProjectScope } from '../../platform/rpc/project-scope';
+import { findReadDenial, type RequestContext, readPlanContext } from './cluster-view';
+import { findProject, parseDocuments, type ResourceId, toKey, toProblem } from './documents';
+import { getHandler } from './handlers';
+import type { PlanContext } from './kind-handler';
+import { type PlanItem, planDeletion, planDocument } from './plan-resource';
+import { findConflicts } from './validate-conflicts';
+import { findLimitProblems } from './validate-limits';
+import { findReferenceProblems } from './validate-references';
+
+export type Plan = {
+  /** The resources, in the order in which they must be changed. */
+  readonly items: readonly PlanItem[];
+  readonly problems: ManifestProblem[];
+  /** Returns the value of `createdBySet` for a new resource. */
+  readonly getSetName: (id: ResourceId) => string | undefined;
+};
+
+/** These kinds hold quota, addresses and ports that the new resources may need, so they are deleted first. */
+const DELETED_FIRST: readonly ManifestKind[] = ['VM', 'LoadBalancer', 'BackupPolicy', 'Schedule'];
+
+/** Returns the position of an item in the order of changes. Items of the same stage do not depend on each other. */
+export const getStage = ({ kind, desired }: PlanItem): number => {
+  // VMs and load balancers share addresses and ports, so `getPriority` must order them together.
+  if (desired !== undefined) return MANIFEST_KINDS.indexOf(kind === 'LoadBalancer' ? 'VM' : kind);
+  return (DELETED_FIRST.includes(kind) ? 0 : 2 * MANIFEST_KINDS.length) - MANIFEST_KINDS.indexOf(kind);
+};
+
+/**
+ * Returns the plan for a manifest, with all problems that can be found without changing anything.
+ *
+ * @throws AppError `INVALID_INPUT` for contradictory options, and the errors of a read.
+ */
+export const planManifest = async (
+  request: RequestContext,
+  input: PlanManifestInput,
+  projects: ProjectScope,
+): Promise<Plan> => {
+  const { mode, set, prune } = input;
+  if (prune && set === undefined)
+    throw new AppError('INVALID_INPUT', { message: 'pruning requires the name of a set', hint: 'Specify --set NAME.' });
+  const { documents: parsed, problems, declared } = parseDocuments(input, projects.current);
+  // A denied document must not affect the others. For example, it could declare another project's image to be public.
+  const documents: typeof parsed = [];
+  for (const document of parsed) {
+    const denial = await findReadDenial(request, document);
+    if (denial === null) documents.push(document);
+    else problems.push(toProblem(denial, document.document, ['metadata']));
+  }
+  const kinds: ManifestKind[] = ['Project', ...documents.map(({ kind }) => kind)];
+  if (mode === 'delete') kinds.push(...MANIFEST_KINDS.filter(isProjectKind));
+  const context = await readPlanContext(request, prune ? MANIFEST_KINDS : kinds, mode === 'apply' ? documents : []);
+  const setProjects = listSetProjects(documents, projects);
+  // An invalid document may describe any resource, so nothing can be pruned.
+  const setNames = prune && set && problems.length === 0 ? setProjects.map((project) => toFullName(set, project)) : [];
+  const report = (error: unknown, document: number | null, path?: FieldPath): void => {
+    if (!isAppError(error) || getErrorDefinition(error.code).http >= 500) throw error;
+    problems.push(toProblem(error, document, path));
+  };
+
+  const items: PlanItem[] = [];
+  for (const target of [...documents, ...(await listPruned(context, setNames, declared))]) {
+    try {
+      if (mode === 'delete' || target.document === null) items.push(planDeletion(target, context));
+      else items.push(await planDocument(target, context));
+    } catch (error) {
+      report(error, target.document);
+    }
+  }
+  for (const item of items)
+    for (const step of item.steps)
+      await context.caller.validate(step, findProject(item)).catch((error) => report(error, item.document, step.path));
+
+  const allProblems = problems.concat(
+    findReferenceProblems(items, context, declared),
+    findConflicts(items, context),
+    await findLimitProblems(items, context),
+    input.allowDataLoss ? [] : items.flatMap(findDataLoss),
+    input.confirmed === undefined ? [] : findUnconfirmed(items, new Set(input.confirmed)),
+  );
+  return {
+    items: sortItems(items),
+    problems: [...new Map(allProblems.map((problem) => [JSON.stringify(problem), problem])).values()].sort(
+      (a, b) => (a.document ?? -1) - (b.document ?? -1),
+    ),
+    getSetName: (id) => set && toFullName(set, findSetProject(id) ?? setProjects[0] ?? projects.current),
+  };
+};
+
+const findSetProject = (id: ResourceId): string | null => (id.kind === 'Project' ? id.name : findProject(id));
+
+/** Returns the projects in which a set is pruned: the selected project, and then those that the documents name. */
+const listSetProjects = (documents: readonly ResourceId[], { selected, current }: ProjectScope): string[] => {
+  const named = [...new Set(documents.flatMap((id) => findSetProject(id) ?? []))].sort();
+  return selected !== null || named.length === 0 ? [current, ...named] : named;
+};
+
+const listPruned = async (
+  context: PlanContext & RequestContext,
+  setNames: readonly string[],
+  declared: ReadonlySet<string>,
+) => {
+  const pruned: (ResourceId & { readonly document: null })[] = [];
+  for (const kind of MANIFEST_KINDS)
+    for (const { name, createdBySet = '' } of context.existing(kind).values()) {
+      if (!setNames.includes(createdBySet) || declared.has(toKey({ kind, name }))) continue;
+      if ((await findReadDenial(context, { kind, name })) === null) pruned.push({ kind, name, document: null });
+    }
+  return pruned;
+};
+
+const findDataLoss = (item: PlanItem): ManifestProblem[] => {
+  if (!item.steps.some(({ destroysData }) => destroysData)) return [];
+  const message =
+    item.action === 'delete'
+      ? `deleting ${toKey(item)} destroys its data`
+      : `this change ${item.action === 'replace' ? 'replaces' : 'updates'} ${toKey(item)} and destroys data`;
+  const path = item.changes.find(({ destroysData }) => destroysData)?.path;
+  return [toProblem(new AppError('DATA_LOSS_NOT_ALLOWED', { message }), item.document, path)];
+};
+
+const findUnconfirmed = (items: readonly PlanItem[], confirmed: ReadonlySet<string>): ManifestProblem[] =>
+  items
+    .filter(({ action, steps }) => action === 'delete' || steps.some(({ destroysData }) => destroysData))
+    .filter(({ kind, name }) => !confirmed.has(`${kind}/${name}`))
+    .map((item) => {
+      const message = `the plan has changed since it was confirmed, and would now ${item.action} ${toKey(item)}`;
+      return toProblem(
+        new AppError('CONFLICT', { message, hint: 'Review the new plan, and apply again.' }),
+        item.document,
+      );
+    });
+
+/** The order does not depend on the order of the documents. */
+const sortItems = (items: readonly PlanItem[]): PlanItem[] => {
+  const getPriority = ({ kind, action, desired, current }: PlanItem): number =>
+    desired === undefined || action === 'none' ? 0 : (getHandler(kind).getPriority?.({ ...desired, current }) ?? 0);
+  return items
+    .map((item) => ({ item, stage: getStage(item), priority: getPriority(item) }))
+    .sort((a, b) => a.stage - b.stage || b.priority - a.priority || (a.item.name < b.item.name ? -1 : 1))
+    .map(({ item }) => item);
+};

@@ -1,0 +1,139 @@
+/** Checks the sum of a plan's changes against the quotas, and against the pools, bridges and ports of each project. */
+import type { FieldPath, ManifestProblem } from '@quorate/core/api/manifests';
+import {
+  addUsage,
+  findProjectViolations,
+  formatQuotaAmount,
+  NO_USAGE,
+  type ProjectDemand,
+  QUOTA_FIELDS,
+  QUOTA_LABELS,
+} from '@quorate/core/compute/project-limits';
+import { getDefaultSize } from '@quorate/core/compute/vm-defaults';
+import type { ManifestSpec } from '@quorate/core/manifests/documents';
+import type { ManifestKind } from '@quorate/core/manifests/kinds';
+import { toBytes } from '@quorate/core/manifests/size';
+import { getCountedUsage, readUsage } from '../compute/projects/usage';
+import { getMinDiskBytes } from '../compute/vms/new-vm-image';
+import { getQuota, getUsedAmounts } from '../compute/vms/quota';
+import { createVmsStore } from '../compute/vms/store';
+import { findProject } from './documents';
+import type { PlanContext } from './kind-handler';
+import { toProjectSpec } from './kinds/project';
+import { findSpec } from './kinds/references';
+import { findImage } from './kinds/vm-checks';
+import { listChanged, type PlanItem } from './plan-resource';
+
+type Paths = Partial<Record<keyof ProjectDemand, FieldPath>>;
+type Change = ReturnType<typeof listChanges>[number];
+
+const NICS = ['spec', 'nics'];
+const PATHS: Partial<Record<ManifestKind, Paths>> = {
+  VM: { cpus: ['spec', 'cpus'], memoryBytes: ['spec', 'memory'], bridges: NICS, vlans: NICS, publishedPorts: NICS },
+  LoadBalancer: { publishedPorts: ['spec', 'published', 'port'] },
+  Image: { pools: ['spec', 'pool'] },
+  BackupPolicy: { pools: ['spec', 'destination', 'pool'] },
+};
+
+const getVmDemand = ({ cpus, memory, iso, disks = [], nics = [] }: ManifestSpec<'VM'>, context: PlanContext) => {
+  const defaults = getDefaultSize(findImage(disks[0]?.image ?? iso, context));
+  const sizes = disks.map(({ size, image: name }, index) => {
+    const image = findImage(name, context);
+    const emptyBytes = image === null ? getDefaultSize(null).diskBytes : 0;
+    return toBytes(size) ?? Math.max((index === 0 ? defaults.diskBytes : emptyBytes) ?? 0, getMinDiskBytes(image));
+  });
+  return {
+    vms: 1,
+    cpus: cpus ?? defaults.cpus,
+    memoryBytes: toBytes(memory) ?? defaults.memoryBytes,
+    diskBytes: sizes.reduce((sum, bytes) => sum + bytes, 0),
+    pools: disks.flatMap(({ pool }) => pool ?? []),
+    bridges: nics.map(({ network }) => network).filter((name) => findSpec(context, 'Network', name)?.type === 'bridge'),
+    vlans: nics.flatMap(({ vlan }) => vlan ?? []),
+    publishedPorts: nics.flatMap(({ forwards = [] }) => forwards.map(({ hostPort }) => hostPort)),
+  };
+};
+
+const listChanges = <Kind extends ManifestKind>(
+  items: readonly PlanItem[],
+  kind: Kind,
+  getDemand: (spec: ManifestSpec<Kind>) => ProjectDemand,
+) =>
+  listChanged(items, kind).map((item) => ({
+    name: item.name,
+    project: findProject(item),
+    document: item.document,
+    paths: PATHS[kind] as Paths | undefined,
+    before: item.current && getDemand(item.current.spec),
+    after: item.desired && getDemand(item.desired.spec),
+  }));
+
+/** A VM's counted usage includes the disk space that a job of an earlier round has reserved. */
+const listVmChanges = (items: readonly PlanItem[], context: PlanContext): Change[] => {
+  const { cache } = createVmsStore(context.resources);
+  const running = listChanged(items, 'VM').filter(
+    ({ action, current }) => action === 'update' && current?.spec.powerState === 'running',
+  );
+  const runningNames = new Set(running.map(({ name }) => name));
+  return listChanges(items, 'VM', (spec) => getVmDemand(spec, context)).map((change) => {
+    const record = cache.get(change.name)?.value;
+    if (record === undefined) return change;
+    const before = { ...change.before, ...getCountedUsage(record, cache) };
+    if (!runningNames.has(change.name)) return { ...change, before };
+    // A running VM releases CPUs and memory only at its next restart.
+    const cpus = Math.max(before.cpus, change.after?.cpus ?? 0);
+    const memoryBytes = Math.max(before.memoryBytes, change.after?.memoryBytes ?? 0);
+    return { ...change, before, after: { ...change.after, cpus, memoryBytes } };
+  });
+};
+
+/** Reports the limits that the plan would exceed. A project in the manifest counts with its new limits. */
+export const findLimitProblems = async (
+  items: readonly PlanItem[],
+  context: PlanContext,
+): Promise<ManifestProblem[]> => {
+  if (items.every(({ action }) => action === 'none')) return [];
+  const getUsage = await readUsage(context.resources, context.signal);
+  const changes = [
+    ...listVmChanges(items, context),
+    ...listChanges(items, 'LoadBalancer', ({ published }) => ({ publishedPorts: published ? [published.port] : [] })),
+    ...listChanges(items, 'Image', ({ pool }) => ({ pools: pool ? [pool] : [] })),
+    ...listChanges(items, 'BackupPolicy', ({ destination: { pool } }) => ({ pools: pool ? [pool] : [] })),
+  ];
+  const problems = [...new Set(changes.flatMap(({ project }) => project ?? []))].flatMap((name) => {
+    const spec = findSpec(context, 'Project', name);
+    if (spec === undefined) return [];
+    const own = changes.filter(({ project }) => project === name);
+    return findProjectViolations({ name, spec: toProjectSpec(spec), used: getUsage(name) }, own).map(
+      ({ index, field, ...problem }) => ({
+        ...problem,
+        document: own[index]?.document ?? null,
+        path: own[index]?.paths?.[field] ?? ['spec'],
+      }),
+    );
+  });
+  return [...problems, ...findClusterQuotaProblems(changes, context)];
+};
+
+const findClusterQuotaProblems = (
+  changes: readonly Change[],
+  { config, resources }: PlanContext,
+): ManifestProblem[] => {
+  const quota = getQuota(config);
+  const { cache } = createVmsStore(resources);
+  const used = getUsedAmounts(cache.all().map(({ value }) => value));
+  const released = changes.reduce((sum, { before = {} }) => addUsage(sum, before), NO_USAGE);
+  const requested = changes.reduce((sum, { after = {} }) => addUsage(sum, after), NO_USAGE);
+  return QUOTA_FIELDS.flatMap((field) => {
+    const growth = requested[field] - released[field];
+    if (quota[field] === 0 || growth <= 0 || used[field] + growth <= quota[field]) return [];
+    const last = changes.findLast(({ before, after }) => (after?.[field] ?? 0) > (before?.[field] ?? 0));
+    return {
+      document: last?.document ?? null,
+      path: last?.paths?.[field] ?? ['spec'],
+      code: 'QUOTA_EXCEEDED',
+      message: `the manifest would exceed the cluster's ${QUOTA_LABELS[field]} quota of ${formatQuotaAmount(field, quota[field])}`,
+      hint: 'Delete VMs, or ask an administrator to increase the vms.quota_* settings.',
+    };
+  });
+};
