@@ -7,6 +7,7 @@ import { actor } from './testing/fake-access';
 /**
  * The procedures that need no authentication. The `session` procedures are for sign-in and verify their own secrets.
  * `ca.successor` lets a client discover that its pinned CA was replaced.
+ * Editors download `manifests.schema` without credentials.
  */
 const OPEN_PROCEDURES = [
   'session.start',
@@ -18,6 +19,7 @@ const OPEN_PROCEDURES = [
   'session.passkeyFinish',
   'session.oidcFinish',
   'ca.successor',
+  'manifests.schema',
 ];
 /**
  * The mutations that a viewer may call. The service limits the token procedures to the caller's own tokens, and

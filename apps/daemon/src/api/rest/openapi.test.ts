@@ -51,7 +51,7 @@ describe('OpenAPI document', () => {
     expect(new Set(ids).size).toBe(ids.length);
   });
 
-  it('requires a bearer token except for health checks, the document itself, sign-in and CA discovery', () => {
+  it('requires a bearer token except for health checks, the document itself, the manifest schema, sign-in and CA discovery', () => {
     const open = Object.entries(document.paths).flatMap(([path, methods]) =>
       Object.entries(methods).flatMap(([method, operation]) =>
         operation.security?.length === 0 ? [`${method} ${path}`] : [],
@@ -59,6 +59,7 @@ describe('OpenAPI document', () => {
     );
     expect(open.filter((route) => !/ \/(api|healthz|readyz|v1\/health|openapi)/.test(route)).sort()).toEqual([
       'get /v1/ca/successor',
+      'get /v1/manifests/schema',
       'get /v1/session/start',
       'post /v1/session',
       'post /v1/session/oidc/finish',

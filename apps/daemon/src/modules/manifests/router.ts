@@ -15,8 +15,11 @@ import {
   type PlanManifestInput,
   PlanManifestInputSchema,
 } from '@quorate/core/api/manifests';
+import { createManifestJsonSchema } from '@quorate/core/manifests/json-schema';
+import { lazy } from '@quorate/kit/lazy';
+import { z } from 'zod';
 import { t } from '../../platform/rpc/init';
-import { operatorProcedure, viewerProcedure } from '../../platform/rpc/procedures';
+import { operatorProcedure, publicProcedure, viewerProcedure } from '../../platform/rpc/procedures';
 import type { ManifestRequest } from './caller';
 
 export type ManifestsService = {
@@ -34,6 +37,7 @@ declare module '../../platform/rpc/services' {
 const POST = { method: 'POST', status: 200, tag: 'manifests', bodyLimitBytes: MANIFEST_BODY_MAX_BYTES } as const;
 /** The calls that a round makes are audited and counted as writes individually. */
 const documentsProcedure = operatorProcedure.meta({ project: {}, record: 'never', writes: () => 0 });
+const getJsonSchema = lazy(createManifestJsonSchema);
 
 export const manifestsRouter = t.router({
   plan: documentsProcedure
@@ -48,6 +52,20 @@ export const manifestsRouter = t.router({
     .input(ApplyManifestInputSchema)
     .output(ManifestRoundSchema)
     .mutation(({ ctx, input, signal = ctx.closing }) => ctx.services.manifests.apply(input, { ...ctx, signal })),
+
+  // Editors cannot sign in, and the schema contains no data of the cluster.
+  schema: publicProcedure
+    .meta({
+      rest: {
+        method: 'GET',
+        status: 200,
+        tag: 'manifests',
+        path: '/v1/manifests/schema',
+        summary: 'Get the JSON Schema of manifests',
+      },
+    })
+    .output(z.looseObject({}))
+    .query(() => getJsonSchema()),
 
   export: viewerProcedure
     .meta({
