@@ -44,7 +44,9 @@ const validateCommand = async ({ variables, words: [name = '', ...args] }: Shell
   );
   if (envProblems.length > 0) return envProblems.join('; ');
   if (!isQuorateProgram(name)) return null;
-  const set = args.flatMap((word, index) => (args[index - 1] === '--set' ? [word.split('=')] : []));
+  const set = args.flatMap((word, index) =>
+    name === 'quorated' && args[index - 1] === '--set' ? [word.split('=')] : [],
+  );
   const unknown = overlayFlags(
     Object.fromEntries(set.map(([key = '', ...value]) => [key, value.join('=')])),
     configKeys.keys,

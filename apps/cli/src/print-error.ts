@@ -2,6 +2,7 @@
 
 import { type AppError, errorChain } from '@quorate/core/errors/app-error';
 import { toProblem } from '@quorate/core/errors/problem';
+import { ManifestError } from './manifests/problems';
 import { sanitizeLine } from './view/table';
 
 /** Formats an error for the terminal: its code and message, its causes, and a suggested fix. */
@@ -14,7 +15,7 @@ export const formatErrorText = (error: AppError): string => {
     ...(typeof requestId === 'string' && error.code === 'INTERNAL' ? [`  request: ${requestId}`] : []),
     `  to fix: ${sanitizeLine(error.hint)}`,
   ];
-  return `${lines.join('\n')}\n`;
+  return `${error instanceof ManifestError ? error.details : ''}${lines.join('\n')}\n`;
 };
 
 /** Formats an error for scripts, as the API's JSON problem document on one line. */

@@ -22,6 +22,8 @@ import { kvCommand } from './commands/kv';
 import { loadBalancerCommand } from './commands/load-balancer';
 import { loginCommand } from './commands/login';
 import { logoutCommand } from './commands/logout';
+import { applyCommand, deleteCommand, diffCommand } from './commands/manifest';
+import { exportCommand, schemaCommand } from './commands/manifest-export';
 import { metricsCommand } from './commands/metrics';
 import { networkCommand } from './commands/network';
 import { nodeCommand } from './commands/node';
@@ -68,6 +70,7 @@ const GROUPS: Readonly<Record<string, readonly CommandFactory[]>> = {
     sshKeyCommand,
     resourceCommand,
   ],
+  'Manifests:': [applyCommand, diffCommand, deleteCommand, exportCommand, schemaCommand],
   'Access to VMs:': [sshCommand, sshConfigCommand, portForwardCommand, inventoryCommand],
   'Cluster:': [clusterCommand, upgradeCommand, settingsCommand, certificateCommand, caCommand, clusterKeyCommand],
   'Backup and recovery:': [backupCommand, restoreCommand, recoverCommand, recoveryKitCommand, siteCommand],
@@ -142,6 +145,7 @@ Options override environment variables, and environment variables override the c
 
 Exit status:
   0    success
+  1    "quorate diff" found changes
   10   the job that the command waited for failed
   11   the job that the command waited for was canceled
   12   the job that the command waited for was quarantined

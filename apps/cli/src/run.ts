@@ -2,6 +2,7 @@ import { toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { type Command, CommanderError } from 'commander';
 import { type ActionWrapper, ExitStatus } from './commands/command';
+import { findManifestAction } from './commands/manifest-export';
 import { COMPLETE_COMMAND, printCandidates } from './completion/candidates';
 import { getOutputFormat } from './output';
 import { formatErrorJson, formatErrorText } from './print-error';
@@ -28,7 +29,7 @@ export const runQuorate = async (args: readonly string[], deps: SessionDeps): Pr
       const command = actionArgs.at(-1) as Command;
       const globals = command.optsWithGlobals<GlobalOptions>();
       const session = createSession(deps, globals);
-      await action(session, command.opts(), command.args);
+      await (findManifestAction(command) ?? action)(session, command.opts(), command.args);
       await session.saveDiscoveredReplicas();
     };
   const program = createProgram(run, { out: terminal.out });

@@ -41,11 +41,12 @@ describe('a VM on a silent node', () => {
 
 describe('output formats', () => {
   it('prints the same data as JSON and as YAML', async () => {
-    const { outputOf, getVm } = await connect();
-    const yaml = await outputOf('vm show web1 -o yaml');
-    expect(yaml).toMatch(/^---\nid: /);
-    expect(parse(yaml)).toEqual(await getVm('web1'));
-    expect(parse(yaml, { version: '1.1' })).toEqual(await getVm('web1'));
+    const { outputOf } = await connect();
+    const yaml = await outputOf('cluster member list -o yaml');
+    const json = JSON.parse(await outputOf('cluster member list -o json'));
+    expect(yaml).toMatch(/^---\n\w+:/);
+    expect(parse(yaml)).toEqual(json);
+    expect(parse(yaml, { version: '1.1' })).toEqual(json);
   });
 
   it.each([
@@ -62,7 +63,7 @@ describe('output formats', () => {
 
   it('prints errors as text with -o yaml, and as JSON with -o json', async () => {
     const { quorate } = await connect();
-    expect((await quorate('vm show missing -o yaml')).err).toMatch(/^error NOT_FOUND/);
+    expect((await quorate('vm disk list missing -o yaml')).err).toMatch(/^error NOT_FOUND/);
     expect(JSON.parse((await quorate('vm show missing -o json')).err)).toMatchObject({ code: 'NOT_FOUND' });
   });
 });

@@ -15,7 +15,6 @@ import {
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { parse } from 'yaml';
 import { runCommand } from './testing/run-command';
 
 const LONG_WAIT = { timeout: 45_000 };
@@ -32,7 +31,7 @@ const outputOf = async (line: string): Promise<string> => {
   if (status !== 0) throw new Error(`quorate ${line} exited with ${status}: ${err}`);
   return out;
 };
-const getVm = async (name: string): Promise<Vm> => parse(await outputOf(`vm get ${name} -o yaml`));
+const getVm = async (name: string): Promise<Vm> => JSON.parse(await outputOf(`vm get ${name} -o json`));
 const bootCount = async (name: string): Promise<number> =>
   (await outputOf(`vm logs ${name}`)).split(TINY_GREETING).length - 1;
 const eventTypes = async (subject: string) =>

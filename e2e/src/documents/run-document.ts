@@ -1,10 +1,10 @@
 /** Runs the examples of the documentation against a lab cluster, so that the `lab` drill can check that they work. */
-import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import { copyFileSync, cpSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { findCodeBlocks, readDocuments } from '../../../scripts/lib/documents.mjs';
 import { apiTokenFile, readApiToken } from '../harness/administrator';
 import type { Cluster } from '../harness/cluster';
-import { childEnv, executable } from '../harness/paths';
+import { childEnv, executable, repoRoot } from '../harness/paths';
 import { type CommandResult, runCommand } from '../harness/run-command';
 import { labCommandDir } from '../lab/lab-command';
 import { API_REFERENCE } from './commands';
@@ -30,6 +30,7 @@ export const runDocument = async (
   const bin = path.join(dir, 'bin');
   mkdirSync(bin, { recursive: true });
   copyFileSync(path.join(replica.dataDir, 'ca/cluster-ca.crt'), path.join(dir, 'cluster-ca.crt'));
+  cpSync(path.join(repoRoot(), 'examples'), path.join(dir, 'examples'), { recursive: true });
   copyFileSync(apiTokenFile(replica), path.join(dir, 'api-token'));
   writeFileSync(path.join(bin, 'sudo'), '#!/bin/sh\nexec "$@"\n', { mode: 0o755 });
   writeFileSync(

@@ -15,6 +15,8 @@ import { buildLinux, enableNodes, powerOffVms, provisionVmResources } from '../l
 import { createProgress } from '../lab/progress';
 
 const NETWORK_TOUR = 'docs/getting-started/network-tour.md';
+/** The drill `manifests` runs this tutorial. */
+const MANIFEST_TOUR = 'docs/getting-started/manifest-tour.md';
 
 describe('the lab', () => {
   const overlay = hasQemu() && canRunOverlay();
@@ -114,7 +116,7 @@ describe('the lab', () => {
     const snapshots = stdout.match(/quorate-\d\S*\.db/g) ?? [];
     const failed: string[] = [];
     for (const file of RUNNABLE_DOCUMENTS.filter(
-      (document) => !['docs/getting-started/quick-start.md', NETWORK_TOUR].includes(document),
+      (document) => !['docs/getting-started/quick-start.md', NETWORK_TOUR, MANIFEST_TOUR].includes(document),
     )) {
       const { code, stdout: out, stderr } = await runDocument(cluster, file, snapshots);
       if (code !== 0) failed.push(`${file} exited with status ${code}\n${out.slice(-1_000)}\n${stderr.slice(-2_000)}`);

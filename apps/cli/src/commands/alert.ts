@@ -28,6 +28,7 @@ import {
   readSecretLines,
   validateInput,
 } from './command';
+import { defineShowManifestCommand } from './manifest-export';
 import { formatFilteredList, withSearchOption } from './paging';
 import { showSecret } from './show-secret';
 
@@ -315,6 +316,7 @@ export const alertCommand = defineCommandGroup('alert', 'List and mute alerts, a
   listCommand,
   defineCommandGroup('channel', 'Manage alert channels (webhook, Slack, ntfy and email).', [
     channelListCommand,
+    defineShowManifestCommand('AlertChannel', 'an alert channel', 'ops'),
     channelSetCommand,
     channelTestCommand,
     channelDeleteCommand,

@@ -21,7 +21,7 @@ export type ActionWrapper = <O extends object>(
 /** Builds a command. The program passes in `run`, which the command uses to wrap its handler. */
 export type CommandFactory = (run: ActionWrapper) => Command;
 
-/** Thrown to exit with the status of another program, which has already printed its own error. */
+/** Thrown to exit with a status without printing an error, for example with the status of another program. */
 export class ExitStatus extends Error {
   readonly status: number;
   constructor(status: number) {

@@ -23,6 +23,7 @@ import type { Session } from '../session';
 import { formatBytes, formatTimeAgo } from '../view/format';
 import { formatTable } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { defineShowManifestCommand } from './manifest-export';
 import { followTask, NO_WAIT_OPTION, type TaskOptions, YES_OPTION } from './vm-task';
 
 type Row = CatalogImage & Pick<Catalog, 'builtInUrl' | 'url'>;
@@ -144,6 +145,7 @@ const deleteCommand: CommandFactory = (run) =>
 /** The `quorate image catalog` command group. */
 export const imageCatalogCommand = defineCommandGroup('catalog', 'Manage the catalogs of cloud images, and mirrors.', [
   listCommand,
+  defineShowManifestCommand('ImageCatalog', 'a custom catalog', 'company'),
   setCommand,
   deleteCommand,
 ]);

@@ -9,6 +9,7 @@ import {
 import { parseAuthorizedKey } from '@quorate/core/compute/authorized-keys';
 import { type Column, formatTable } from '../view/table';
 import { type CommandFactory, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { defineShowManifestCommand } from './manifest-export';
 import { readSshKeys } from './vm-cloud-init';
 
 const NAME_ARGUMENT = ['<name>', 'name of the key'] as const;
@@ -68,6 +69,7 @@ const deleteCommand: CommandFactory = (run) =>
 /** The `quorate ssh-key` command group. */
 export const sshKeyCommand = defineCommandGroup('ssh-key', 'Manage the SSH keys for your new VMs.', [
   listCommand,
+  defineShowManifestCommand('SSHKey', 'an SSH key', 'laptop'),
   createCommand,
   deleteCommand,
 ]);

@@ -90,7 +90,7 @@ const describeOption = (option: Option): TreeOption => ({
 
 const optionValues = (option: Option): ValueCompletion => {
   if (option.argChoices !== undefined) return { kind: 'choices', choices: option.argChoices };
-  if (/<(?:file|path)>$/.test(option.flags)) return { kind: 'files' };
+  if (/<(?:file|path(?:\.{3})?)>$/.test(option.flags)) return { kind: 'files' };
   const list = BY_OPTION[option.long ?? ''];
   return list === undefined ? { kind: 'free' } : { kind: 'listed', list };
 };

@@ -28,6 +28,7 @@ const NOUNS_THAT_ACCEPT_YES = ['vm', 'node', 'pool', 'image', 'network', 'securi
 
 /** The commands that show only the selected project, unless `--all-projects` is set. */
 const PROJECT_LISTS = [
+  'export',
   'status',
   'vm list',
   'vm backup list',

@@ -5,7 +5,7 @@
 
 import { editDistance } from '@quorate/kit/closest-match';
 import type { Command } from 'commander';
-import { commandNames, commandPath, descend, findSubcommand, flattenCommands, isLeaf } from './tree';
+import { commandNames, commandPath, descend, findSubcommand, flattenCommands, isLeaf, takesManifests } from './tree';
 import { getImpact, IMPACTS, type Impact, SYNONYMS } from './verbs';
 
 /** A command that the user may have meant, with the arguments to pass to it. */
@@ -53,13 +53,16 @@ const listInsteadOfShow = ({ command, args }: Suggestion): Suggestion => {
 
 /** Corrects the misspelled or misplaced words of a command line, and returns every plausible result. */
 const correct = (start: Command, typed: readonly string[]): readonly Suggestion[] => {
-  const { command: parent, rest } = descend(start, typed);
+  const found = descend(start, typed);
+  // "delete vm web" does not mean the command that deletes the resources in a manifest.
+  const { command: parent, rest } =
+    takesManifests(found.command) && found.rest.length > 0 ? { command: start, rest: typed } : found;
   const [word, next, ...others] = rest;
   if (isLeaf(parent) || word === undefined || word.startsWith('-')) return [{ command: parent, args: rest }];
   // kubectl puts the verb first: "delete vm web".
   const noun =
     findSubcommand(parent, next) ?? findSubcommand(parent, next?.replace(/s$/, '')) ?? nestedNoun(parent, next);
-  const matches = match(parent, word);
+  const matches = match(parent, word, next !== undefined);
   const isNounFirst = matches.some((command) => !isLeaf(command));
   const reordered = noun === undefined || isLeaf(noun) || isNounFirst ? [] : correct(noun, [word, ...others]);
   if (reordered.length > 0) return reordered;
@@ -74,14 +77,15 @@ const nestedNoun = (parent: Command, name: string | undefined): Command | undefi
   name === undefined ? undefined : closest(commandsNamed(parent, name).filter((command) => !isLeaf(command)))[0];
 
 /** Returns the commands below `parent` that an unknown word may stand for. */
-const match = (parent: Command, word: string): readonly Command[] => {
+const match = (parent: Command, word: string, hasArguments: boolean): readonly Command[] => {
   const { candidates, maxRank } = interpret(parent, word);
   for (const distance of new Set(candidates.map((candidate) => candidate.distance))) {
     const names = candidates
       .filter((candidate) => candidate.distance === distance)
       .flatMap((candidate) => expandSynonyms(candidate.word));
     const named = new Set(names.flatMap((name) => commandsNamed(parent, name)));
-    const found = closest([...named].filter((command) => impactRank(getImpact(command)) <= maxRank));
+    const fitting = [...named].filter((command) => !(hasArguments && takesManifests(command)));
+    const found = closest(fitting.filter((command) => impactRank(getImpact(command)) <= maxRank));
     if (found.length > 0) return found;
   }
   return [];

@@ -31,3 +31,6 @@ export const descend = (
   const child = findSubcommand(command, words[0]);
   return child === undefined ? { command, rest: words } : descend(child, words.slice(1));
 };
+
+/** Returns true for a command such as `quorate delete`, which takes manifest files instead of names. */
+export const takesManifests = (command: Command): boolean => command.options.some(({ long }) => long === '--filename');

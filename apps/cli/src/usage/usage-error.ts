@@ -2,7 +2,7 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Command, CommanderError } from 'commander';
 import { type Suggestion, suggest } from './suggest';
-import { commandPath, descend } from './tree';
+import { commandPath, descend, takesManifests } from './tree';
 
 /** Options of qm, virt-install and incus, and the options that they correspond to. */
 const OPTION_SYNONYMS: Readonly<Record<string, readonly string[]>> = {
@@ -55,6 +55,10 @@ export const usageError = (error: CommanderError, program: Command): AppError =>
   const invalid = (message: string, hint: string): AppError => new AppError('INVALID_INPUT', { message, hint });
   // Commander puts its own suggestion on a second line.
   const [message = '', similar = ''] = error.message.replace(/^error: /, '').split('\n');
+  if (error.code === 'commander.missingMandatoryOptionValue' && takesManifests(command)) {
+    const hasNames = command.name() === 'delete' && /^[^-/][^/]*(?<!\.ya?ml)$/.test(rest[0] ?? '');
+    return invalid(`"${path}" requires -f`, hasNames ? commandHint(program, program.args) : `Run "${path} -f FILE".`);
+  }
   switch (error.code) {
     case 'commander.help':
       return invalid(`"${path}" requires a subcommand`, seeHelp);

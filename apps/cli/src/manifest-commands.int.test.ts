@@ -1,0 +1,170 @@
+/** Manifests from the command line on one real replica, with the kinds that require no QEMU. */
+import { appendFile, mkdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import {
+  createHost,
+  createQuoratedHarness,
+  type Host,
+  type QuoratedHarness,
+} from '@quorate/daemon/cli/testing/quorated';
+import { installedQemu } from '@quorate/qemu/testing/installed';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { type CommandOptions, runCommand } from './testing/run-command';
+
+const EXTENDED = { tags: ['extended'] };
+const ADDRESS = '127.0.202.38';
+const SSH_KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEB first';
+const env = { QUORATE_SECRET_URL: 'https://example.com/hunter2' };
+
+let quorated: QuoratedHarness;
+let host: Host;
+
+const quorate = (line: string, options: CommandOptions = {}) =>
+  runCommand(['--socket', join(host.dataDir, 's'), ...line.split(' ')], { env, ...options });
+const outputOf = async (line: string, input = ''): Promise<string> => {
+  const { status, out, err } = await quorate(line, { input });
+  if (status !== 0) throw new Error(`quorate ${line} exited with ${status}: ${out}${err}`);
+  expect(out + err).not.toContain('hunter');
+  return out;
+};
+const document = (kind: string, name: string, spec: string) =>
+  `---\napiVersion: quorate/v1\nkind: ${kind}\nmetadata: { name: ${name} }\nspec: { ${spec} }\n`;
+const group = (name: string, spec = 'selector: app=web') => document('SecurityGroup', name, spec);
+const save = async (name: string, text: string): Promise<string> => {
+  const file = join(quorated.directory, name);
+  await mkdir(join(file, '..'), { recursive: true });
+  await writeFile(file, text);
+  return file;
+};
+
+const CHANNEL = document('AlertChannel', 'ops', 'kind: webhook, url: !secret URL, severity: critical');
+const SCHEDULE = document(
+  'Schedule',
+  'ping',
+  'isPaused: true, timing: { every: 120m }, job: { kind: app.ping, payload: { hook: !secret URL, count: 1 }, secrets: [hook], retry: { cap: 60s }, timeout: 60s }',
+);
+
+describe('manifest commands', () => {
+  beforeAll(async () => {
+    quorated = await createQuoratedHarness();
+    host = await createHost(quorated.directory, { name: 'n1', address: ADDRESS });
+    if (installedQemu !== null) await appendFile(host.configFile, 'node: { enabled: true, accel: tcg }\n');
+    await quorated.serve(host.configFile).ready();
+    await host.call('mutation', 'access.init', { userName: 'ada', password: 'a password that is long enough' });
+  });
+  afterAll(() => quorated.remove());
+
+  it('names the file, line and field of every problem in a directory, and changes nothing', async () => {
+    const first = await save('bad/a.yaml', group('valid') + group('typo', 'selector: a=b, inbund: []'));
+    const second = await save(
+      'bad/more/b.yml',
+      document('LoadBalancer', 'lb', 'network: none, port: 80, selector: a=b'),
+    );
+    await save('bad/.github/ci.yaml', 'jobs: [');
+    const { status, err } = await quorate(`apply -f ${join(first, '..')} -f ${first}`);
+    expect(status).toBe(64);
+    expect(err).toContain(`${first}:10:24: spec.inbund is not a known field\n${second}:5:9: spec.network`);
+    expect(err).toContain('the manifests have 2 problems, so nothing was changed');
+    const { data } = JSON.parse((await quorate(`diff -f ${first} -o json`)).err);
+    expect(data.problems).toMatchObject([{ file: first, line: 10, column: 24, path: ['spec', 'inbund'] }]);
+    expect(await outputOf('security-group get -o yaml')).toBe('');
+  });
+
+  it('prunes only the named set, and only after confirmation', async () => {
+    await outputOf('apply -f - --set one', group('kept') + group('pruned'));
+    await outputOf('apply -f - --set two', group('other'));
+    const file = await save('one.yaml', group('kept', 'selector: app=db'));
+    const plan = await quorate(`diff -f ${file} --set one --prune`);
+    expect(plan.status).toBe(1);
+    expect(plan.out).toContain('~ update SecurityGroup kept\n    spec.selector: "app=web" -> "app=db"\n');
+    expect(plan.out).toContain('- delete SecurityGroup pruned\n');
+    const prune = `apply -f ${file} --prune --set`;
+    expect((await quorate(`${prune} two --yes`)).err).toContain('would delete the whole set');
+    expect((await quorate(`${prune} one`)).err).toContain('CONFIRMATION_REQUIRED');
+    expect((await quorate(`${prune} one`, { answer: 'two' })).err).toContain('CONFIRMATION_REQUIRED');
+    expect((await quorate(`${prune} one`, { answer: 'one' })).out).toContain('Done: 1 updated, 1 deleted.');
+    expect((await outputOf('export security-groups')).match(/(?<=name: ).*/g)).toEqual(['kept', 'other']);
+  });
+
+  it.each([
+    ['alert channel get ops', CHANNEL, 'critical', 'warning'],
+    ['schedule get ping', SCHEDULE, 'every: 2h', 'cron: " 0 3 * * * "'],
+    ['ssh-key get laptop', document('SSHKey', 'laptop', `publicKey: "${SSH_KEY}\\n"`), 'first', 'second'],
+    ['image catalog get debian', document('ImageCatalog', 'debian', 'url: "https://example.com/old"'), '/old', '/new'],
+  ])('creates, exports, updates and deletes the resource of "%s"', EXTENDED, async (...[get, manifest, from, to]) => {
+    expect(await outputOf('apply -f - --set kinds', manifest)).toContain('Done: 1 created.');
+    const exported = await outputOf(`${get} -o yaml`);
+    for (const same of [manifest, exported]) await outputOf('diff -f -', same);
+    expect(await outputOf('apply -f - --set kinds --yes', exported.replace(from, to))).toMatch(/1 (updated|replaced)/);
+    await outputOf('diff -f -', exported.replace(from, to));
+    await outputOf('apply -f - --set kinds --yes', exported);
+    // The updates had no secrets, so this shows that the stored secrets were kept.
+    await outputOf('diff -f -', manifest);
+    expect(await outputOf('export --set kinds')).toBe(exported);
+    expect((await quorate('delete -f - --yes', { input: manifest, env: {} })).out).toContain('Done: 1 deleted.');
+    expect((await quorate(`${get} -o yaml`)).err).toContain('NOT_FOUND');
+  });
+
+  it('updates a changed secret without showing it', async () => {
+    const input = CHANNEL + SCHEDULE;
+    await outputOf('apply -f -', input);
+    const option = `--secret-file URL=${await save('url', 'https://example.com/hunter3\n')}`;
+    expect(JSON.parse(await outputOf(`apply -f - ${option} -o json`, input))).toMatchObject({
+      state: 'done',
+      resources: Array(2).fill({ action: 'update', state: 'done', changes: [{ isSecret: true }] }),
+    });
+    const newEnv = { QUORATE_SECRET_URL: 'https://example.com/hunter3' };
+    expect((await quorate('diff -f -', { input, env: newEnv })).out).toBe('No changes to 2 resources.\n');
+    expect(await outputOf('audit list --all -o json')).toContain('alerts.putChannel');
+  });
+
+  it('gives an operator the same plan for a correct and an incorrect secret', async () => {
+    await outputOf('apply -f -', CHANNEL);
+    const created = await host.call('mutation', 'access.tokens.create', { name: 'operator', role: 'operator' });
+    const args = [
+      'diff',
+      '-f',
+      '-',
+      '--endpoint',
+      `http://${ADDRESS}:8080`,
+      '--token',
+      (created as { plaintext: string }).plaintext,
+    ];
+    const correct = await runCommand(args, { input: CHANNEL, env });
+    expect(correct.err).toContain('FORBIDDEN');
+    expect(await runCommand(args, { input: CHANNEL, env: { QUORATE_SECRET_URL: 'https://example.com/x' } })).toEqual(
+      correct,
+    );
+  });
+
+  it('serves the JSON Schema without authentication', EXTENDED, async () => {
+    const response = await fetch(`http://${ADDRESS}:8080/v1/manifests/schema`);
+    expect(await response.json()).toEqual(JSON.parse(await outputOf('schema')));
+  });
+
+  it.skipIf(installedQemu === null)('manages storage pools and the labels of nodes', EXTENDED, async () => {
+    await vi.waitFor(async () => expect(await outputOf('node ls')).toMatch(/n1 +ready/), { timeout: 30_000 });
+    const path = join(quorated.directory, 'pool');
+    const labels = 'labels: { rack: a }';
+    const input =
+      document('StoragePool', `fast, ${labels}`, `path: ${path}, nodes: [n1]`) + document('Node', `n1, ${labels}`, '');
+    // Only the node can find out that the directory is missing.
+    expect((await quorate('apply -f -', { input })).err).toMatch(/<stdin>:2:1: .*not all changes were applied/s);
+    await mkdir(path);
+    expect(await outputOf('apply -f - --set storage', input)).toContain('Done: 1 created, 1 unchanged.');
+    expect(await outputOf('export --set storage')).toBe(await outputOf('pool get fast -o yaml'));
+    for (const get of [
+      'export',
+      'pool get local',
+      'node get n1',
+      'network get default',
+      'image get tiny',
+      'project get default',
+    ])
+      await outputOf('diff -f -', await outputOf(`${get} -o yaml`));
+    expect((await quorate('diff -f -', { input: input.replace(path, '/srv') })).err).toContain(
+      'spec.path is immutable',
+    );
+    expect(await outputOf('delete -f - --yes', input)).toContain('Done: 1 deleted, 1 unchanged.');
+  });
+});

@@ -1,0 +1,56 @@
+import { describe, expect, it } from 'vitest';
+import { runCommand } from '../testing/run-command';
+import { parseManifests } from './parse';
+
+const parse = (text: string) => parseManifests([{ name: 'a.yaml', text }], () => 'hunter2');
+
+describe('parseManifests', () => {
+  it('expands aliases, merge keys and secrets, and keeps YAML 1.1 booleans and dates as text', () => {
+    const [document] = parse('a: &x { b: no, c: 2026-01-01 }\nd: { <<: *x, b: !secret KEY }');
+    expect(document?.value).toEqual({ a: { b: 'no', c: '2026-01-01' }, d: { b: 'hunter2', c: '2026-01-01' } });
+  });
+
+  it.each([
+    [[], 6, 1],
+    [['spec', 'nics', 1, 'network'], 10, 9],
+    [['spec', 'nics', 0], 9, 7],
+    [['spec', 'missing', 'nics'], 7, 1],
+  ])('finds the field %j after an empty document', (path, line, column) => {
+    const text = 'a: 1\n---\n# empty\n---\n\nkind: VM\nspec:\n  nics:\n    - network: a\n    - { network: b }\n';
+    expect(parse(text)[1]?.locate(path)).toEqual({ file: 'a.yaml', line, column, path });
+    expect(parse(text.replaceAll('\n', '\r\n'))[1]?.locate(path)).toMatchObject({ line, column });
+  });
+});
+
+describe('quorate apply before it connects', () => {
+  const repeatedAlias = `a: &a ${'x'.repeat(100_000)}\nb: [${'*a,'.repeat(200)}]`;
+  it.each([
+    ['a syntax error', 'a: hunter2\nb: c: d', '<stdin>:2:5: invalid YAML'],
+    ['a duplicate key', 'a: hunter2\na: 2', '<stdin>:2:1: invalid YAML: duplicated'],
+    ['a variable without the prefix', 'a:\n  b: !secret TOKEN', '<stdin>:2:3: a.b: the secret TOKEN is missing'],
+    ['an empty secret', 'a: !secret EMPTY', 'the secret EMPTY is missing or empty'],
+    ['a number that JSON cannot hold', 'a: [1, .inf]', '<stdin>:1:8: a[1] must be a finite number'],
+    ['a circular alias', 'a: &a [*a]', 'is nested too deeply'],
+    ['aliases that expand too far', repeatedAlias, 'exceed the limit of 16.0 MiB'],
+    ['empty input', '# nothing\n---\n', 'contain 0 documents'],
+  ])('rejects %s', async (_, input, message) => {
+    const env = { TOKEN: 'hunter2', QUORATE_SECRET_EMPTY: '' };
+    const { status, err } = await runCommand(['apply', '-f', '-'], { input, env });
+    expect({ status, err }).toEqual({ status: 64, err: expect.stringContaining(message) });
+    expect(err).not.toContain('hunter2');
+  });
+
+  it.each([
+    ['apply shop.yaml', 'Run "quorate apply -f FILE"'],
+    ['apply -f /dev/zero', 'the file is larger than 16.0 MiB'],
+    ['apply -f - --prune', '--prune requires --set'],
+    ['apply -f - --timeout 0s', 'invalid --timeout'],
+    ['apply -f - --secret-file KEY=hunter2', 'cannot read the file of the secret KEY: no such file'],
+    ['export virtual', 'Use one of these kinds'],
+    ['vm list --node n1 -o yaml', '--node cannot be combined with -o yaml'],
+  ])('rejects "%s"', async (line, message) => {
+    const { status, err } = await runCommand(line.split(' '));
+    expect({ status, err }).toEqual({ status: 64, err: expect.stringContaining(message) });
+    expect(err).not.toContain('hunter2');
+  });
+});
