@@ -7,8 +7,27 @@ import { QUORATE_VERSION } from '@quorate/core/version';
 import { insertResults, log, readVersion } from '../bench-jobs/report';
 import { repoRoot } from '../harness/paths';
 import { type FleetSize, withFleet } from './fleet';
+import { MANIFEST_FLEET, measureManifests } from './manifests';
 import { CREATED_VMS, measureFleet, measureSlowReplica } from './measurements';
-import { compareFleets, formatSize, type MeasuredFleet, type Report, reportSlowReplica } from './results';
+import {
+  compareFleets,
+  formatSize,
+  type MeasuredFleet,
+  type Report,
+  reportManifests,
+  reportSlowReplica,
+} from './results';
+
+/** A measurement, with the page in docs/benchmarks and the section that hold its results. */
+type Run = { readonly measure: (options: Options) => Promise<Report>; readonly page: string; readonly section: string };
+type Options = {
+  readonly small: FleetSize;
+  readonly large: FleetSize;
+  readonly replicas: number;
+  readonly run: Run;
+  readonly isDefault: boolean;
+  readonly needsHelp: boolean;
+};
 
 const DEFAULT_SIZES = { small: '5x10', large: '500x20' };
 const USAGE = `Usage: npm run bench:fleet -- [options]
@@ -17,6 +36,7 @@ const USAGE = `Usage: npm run bench:fleet -- [options]
   --large NODESxVMS  the large fleet (default: ${DEFAULT_SIZES.large})
   --replicas 1|3     the number of replicas (default: 1)
   --slow-replica     run only the large fleet, with three replicas, and limit one of them to a tenth of a CPU
+  --manifests        only compare applying an unchanged manifest of 1,000 VMs with listing those VMs
 `;
 
 const parseSize = (option: string, text: string): FleetSize => {
@@ -26,13 +46,14 @@ const parseSize = (option: string, text: string): FleetSize => {
   return { nodes, vmsPerNode };
 };
 
-const parseOptions = () => {
+const parseOptions = (): Options => {
   const { values } = parseArgs({
     options: {
       small: { type: 'string', default: DEFAULT_SIZES.small },
       large: { type: 'string', default: DEFAULT_SIZES.large },
       replicas: { type: 'string', default: '1' },
       'slow-replica': { type: 'boolean', default: false },
+      manifests: { type: 'boolean', default: false },
       help: { type: 'boolean', default: false },
     },
   });
@@ -41,12 +62,11 @@ const parseOptions = () => {
     small: parseSize('small', values.small),
     large: parseSize('large', values.large),
     replicas: Number(values.replicas),
-    hasSlowReplica: values['slow-replica'],
+    run: values.manifests ? RUNS.manifests : RUNS[values['slow-replica'] ? 'slowReplica' : 'fleets'],
     isDefault: values.small === DEFAULT_SIZES.small && values.large === DEFAULT_SIZES.large && values.replicas === '1',
     needsHelp: values.help,
   };
 };
-type Options = ReturnType<typeof parseOptions>;
 
 const runFleets = async ({ small, large, replicas }: Options): Promise<Report> => {
   const run = async (size: FleetSize): Promise<MeasuredFleet> => {
@@ -61,6 +81,15 @@ const runFleets = async ({ small, large, replicas }: Options): Promise<Report> =
 const runSlowReplica = async ({ large }: Options): Promise<Report> => {
   log(formatSize(large));
   return reportSlowReplica(large, await withFleet({ ...large, replicas: 3, extraVms: 0 }, measureSlowReplica));
+};
+
+const runManifests = async ({ replicas }: Options): Promise<Report> =>
+  reportManifests(await withFleet({ ...MANIFEST_FLEET, replicas, extraVms: 0 }, measureManifests));
+
+const RUNS = {
+  fleets: { measure: runFleets, page: 'fleet.md', section: 'fleet' },
+  slowReplica: { measure: runSlowReplica, page: 'fleet.md', section: 'slow replica' },
+  manifests: { measure: runManifests, page: 'manifests.md', section: 'manifest' },
 };
 
 const describeRun = (): string =>
@@ -87,13 +116,12 @@ export const runFleetBenchmark = async (): Promise<number> => {
     log('The fleet benchmark requires Linux, because it reads CPU times from /proc.');
     return 1;
   }
-  const { table, areTargetsMet } = await (options.hasSlowReplica ? runSlowReplica : runFleets)(options);
+  const { table, areTargetsMet } = await options.run.measure(options);
   const text = `${describeRun()}\n\n${table}`;
   process.stdout.write(`\n${text}`);
   if (options.isDefault) {
-    const page = path.join(repoRoot(), 'docs/benchmarks/fleet.md');
-    const section = options.hasSlowReplica ? 'slow replica' : 'fleet';
-    writeFileSync(page, insertResults(readFileSync(page, 'utf8'), section, text));
+    const page = path.join(repoRoot(), 'docs/benchmarks', options.run.page);
+    writeFileSync(page, insertResults(readFileSync(page, 'utf8'), options.run.section, text));
     log(`\nwritten to ${path.relative(process.cwd(), page)}`);
   }
   return areTargetsMet ? 0 : 1;

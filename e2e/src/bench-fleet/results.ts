@@ -1,5 +1,7 @@
 /** Compares the measurements of the fleet benchmark with their targets, and renders them as Markdown tables. */
+import { formatMs } from '../bench/stats';
 import { type FleetSize, LEASE_SECONDS } from './fleet';
+import { MANIFEST_FLEET, MANIFEST_ROUNDS, type ManifestResult } from './manifests';
 import { CONCURRENT_CREATIONS, type FleetResult, PAGE_SIZE, RENEWAL_SECONDS, SLOW_REPLICA } from './measurements';
 
 export type MeasuredFleet = FleetSize & FleetResult;
@@ -99,4 +101,30 @@ export const reportSlowReplica = (size: FleetSize, stoppedVms: number): Report =
   const cells = [label, String(stoppedVms), 'none', formatVerdict(stoppedVms === 0)];
   const table = renderTable(['Measurement', formatSize(size), 'Target', 'Status'], [cells]);
   return { table, areTargetsMet: stoppedVms === 0 };
+};
+
+/** Renders the times of the manifest benchmark as multiples of the time for listing the VMs. */
+export const reportManifests = ({ medianMs, hasWrittenResources }: ManifestResult): Report => {
+  const isFastEnough = (ms: number) => ms <= 3 * medianMs.list;
+  const timeCells = (args: string, ms: number) => [
+    `\`quorate ${args}\``,
+    formatMs(ms),
+    `${(ms / medianMs.list).toFixed(2)} ×`,
+  ];
+  const applyRow = (args: string, ms: number) => [
+    ...timeCells(args, ms),
+    'at most 3 ×',
+    formatVerdict(isFastEnough(ms)),
+  ];
+  const table = renderTable(
+    [formatSize(MANIFEST_FLEET), `Median of ${MANIFEST_ROUNDS}`, 'Ratio', 'Target', 'Status'],
+    [
+      [...timeCells('vm list --all', medianMs.list), '', ''],
+      applyRow('apply -f vms.yaml', medianMs.apply),
+      applyRow('apply -f vms.yaml --wait', medianMs.applyAndWait),
+      [...timeCells('--version', medianMs.startup), '', ''],
+      ['Resources written', hasWrittenResources ? 'some' : 'none', '', 'none', formatVerdict(!hasWrittenResources)],
+    ],
+  );
+  return { table, areTargetsMet: [medianMs.apply, medianMs.applyAndWait].every(isFastEnough) && !hasWrittenResources };
 };
