@@ -63,9 +63,9 @@ export const ImageSchema = z.object({
   phase: z.enum(['importing', 'ready', 'failed', 'deleting']),
   /** The format and the sizes are null until the image has been inspected. */
   format: ImageFormatSchema.nullable(),
-  sizeBytes: z.number().nullable(),
+  sizeBytes: z.number().int().nullable(),
   /** The disk size that a guest sees, or null for an ISO image. */
-  virtualBytes: z.number().nullable(),
+  virtualBytes: z.number().int().nullable(),
   /** The checksum of the source. Null during an import that was requested without it. */
   sha256: z.string().nullable(),
   /** The default settings of VMs. Replicas older than 0.4.0 omit them. */

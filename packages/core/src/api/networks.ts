@@ -24,9 +24,9 @@ export const NetworkSchema = z.object({
   dns: z.array(z.string()),
   searchDomains: z.array(z.string()).optional(),
   /** Absent if the guests use the default of 1500 bytes. */
-  mtu: z.number().optional(),
+  mtu: z.number().int().optional(),
   /** The VLAN of all NICs in a bridge network. */
-  vlan: z.number().optional(),
+  vlan: z.number().int().optional(),
   /** The addresses that are assigned to VMs, or null if the whole subnet is used. */
   range: RangeSchema.nullable(),
   /**

@@ -18,7 +18,7 @@ export const VmDiskInfoSchema = z.object({
   slot: z.number().int().optional(),
   pool: z.string(),
   volume: z.string(),
-  sizeBytes: z.number(),
+  sizeBytes: z.number().int(),
   image: z.string().nullable(),
   bus: DiskBusSchema.optional(),
   /** The serial number that the guest sees. Disks of hardware version 1 have none. */

@@ -77,7 +77,7 @@ export const VmSchema = z.object({
   /** True if the QEMU guest agent in the VM responds. */
   hasGuestAgent: z.boolean().optional(),
   cpus: z.number().int(),
-  memoryBytes: z.number(),
+  memoryBytes: z.number().int(),
   disks: z.array(VmDiskInfoSchema),
   /** The detached disks. Absent if there are none. */
   unusedDisks: z.array(VmDiskInfoSchema).optional(),

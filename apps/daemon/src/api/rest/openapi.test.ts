@@ -9,7 +9,7 @@ type Operation = {
   requestBody?: unknown;
   responses: Record<string, unknown>;
 };
-type Document = { openapi: string; paths: Record<string, Record<string, Operation>> };
+type Document = { openapi: string; paths: Record<string, Record<string, Operation>>; components: { schemas: object } };
 
 let served: ServedPublic;
 let document: Document;
@@ -36,7 +36,8 @@ describe('OpenAPI document', () => {
 
   it('has no dangling references or duplicate parameters, which would break client generators', () => {
     const references = [...JSON.stringify(document).matchAll(/"\$ref":"([^"]+)"/g)].map(([, target]) => target);
-    expect(new Set(references)).toEqual(new Set(['#/components/schemas/Problem', '#/components/responses/Problem']));
+    const schemas = Object.keys(document.components.schemas).map((name) => `#/components/schemas/${name}`);
+    expect(new Set(references)).toEqual(new Set([...schemas, '#/components/responses/Problem']));
     for (const { parameters = [] } of Object.values(document.paths).flatMap((methods) => Object.values(methods))) {
       const names = parameters.map(({ name }) => name.replaceAll('-', '').toLowerCase());
       expect(new Set(names).size).toBe(names.length);

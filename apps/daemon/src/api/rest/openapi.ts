@@ -11,6 +11,7 @@ import { HEALTH_BODY, HEALTH_ROUTES } from '../health-routes';
 import { PROBLEM_TYPE } from '../http/problem-reply';
 import { AUDIT_EXPORT_PATH } from './audit-export';
 import { METRICS_PATH } from './metrics-exposition';
+import { extractComponents } from './openapi-components';
 import { describeAccess, type RestOperation, restOperations } from './operations';
 import { streamingOperations } from './streaming-operations';
 
@@ -19,7 +20,9 @@ type Json = { readonly [key: string]: unknown };
 export const OPENAPI_PATH = '/openapi.json';
 
 /** Builds the OpenAPI document. It is identical on all replicas that run the same version. */
-export const openApiDocument = (): Json => ({
+export const openApiDocument = (): Json => toDocument(extractComponents(buildPaths(), toJsonSchema));
+
+const toDocument = ({ paths, schemas }: ReturnType<typeof extractComponents>): Json => ({
   openapi: '3.1.0',
   info: {
     title: 'Quorate',
@@ -30,7 +33,7 @@ export const openApiDocument = (): Json => ({
   },
   security: [{ bearer: [] }],
   tags: [...Object.keys(restTags), 'health', 'meta'].map((name) => ({ name })),
-  paths: buildPaths(),
+  paths,
   components: {
     securitySchemes: {
       bearer: {
@@ -46,7 +49,7 @@ export const openApiDocument = (): Json => ({
           'Browser session cookie, accepted only from the same origin. Without TLS, the cookie is named quorate-session.',
       },
     },
-    schemas: { Problem: problemSchema() },
+    schemas: { Problem: problemSchema(), ...schemas },
     responses: {
       Problem: {
         description: 'The request failed. `code` is a stable error code, and `hint` suggests a fix.',
