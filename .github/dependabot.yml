@@ -26,6 +26,18 @@ updates:
       - dependency-name: "@types/node"
         update-types: ["version-update:semver-major"]
 
+  - package-ecosystem: gomod
+    directory: /integrations/terraform-provider-quorate
+    schedule:
+      interval: weekly
+    cooldown:
+      default-days: 7
+    commit-message:
+      prefix: deps
+    groups:
+      provider:
+        patterns: ["*"]
+
   - package-ecosystem: github-actions
     directory: /
     schedule:

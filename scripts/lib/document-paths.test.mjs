@@ -7,7 +7,7 @@ import { readDocuments, stripCodeBlocks } from './documents.mjs';
 import { root } from './paths.mjs';
 
 const HISTORICAL_DOCUMENT = /^CHANGELOG\.md$|^docs\/decisions\//;
-const REPOSITORY_PATH = /^(?:apps|packages|scripts|e2e|deploy|docs)\//;
+const REPOSITORY_PATH = /^(?:apps|packages|scripts|e2e|deploy|docs|integrations)\//;
 /** Matches from the first path segment that contains a wildcard or a placeholder, such as `*.ts` or `<name>`. */
 const VARIABLE_SUFFIX = /[^/]*[*<{…].*$/;
 /** Matches from a build output directory, which does not exist in a fresh checkout. */

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, w
 import { delimiter, join } from 'node:path';
 import { etcdPrograms } from './etcd-programs.mjs';
 import { capture, which } from './exec.mjs';
-import { etcdVersionsDir, root } from './paths.mjs';
+import { etcdBin, etcdVersionsDir, root } from './paths.mjs';
 import { SetupProblem } from './problem.mjs';
 
 /** The exact versions, keyed by the names that tests use for them. */
@@ -46,7 +46,7 @@ export async function ensureEtcdVersions({ log }) {
  * @throws {SetupProblem} if Go is not installed or the build fails
  */
 export async function buildEtcd(version, bin) {
-  const go = which('go', [process.env.PATH ?? '', '/usr/local/go/bin'].join(delimiter));
+  const go = which('go', [etcdBin, process.env.PATH ?? '', '/usr/local/go/bin'].join(delimiter));
   if (go === undefined)
     throw new SetupProblem('Go was not found', { detail: 'Install Go 1.24 or newer and add "go" to the PATH.' });
   mkdirSync(etcdVersionsDir, { recursive: true });

@@ -11,6 +11,7 @@ import { ensureEtcdVersions } from './etcd-versions.mjs';
 import { withSetupLock } from './lock.mjs';
 import { ensureNetworkPrograms } from './network-programs.mjs';
 import { ensureNodeModules } from './node-modules.mjs';
+import { ensureOpenTofu } from './opentofu.mjs';
 import { canInstallPackages, provideTool } from './optional-tools.mjs';
 import { SetupProblem } from './problem.mjs';
 import { ensureQemu } from './qemu.mjs';
@@ -27,7 +28,8 @@ const minimumNode = [20, 19];
  *
  * @param {{ etcd?: boolean, etcdVersions?: boolean, chromium?: boolean, qemu?: boolean, qemu10?: boolean,
  *   debianGuest?: boolean, ceph?: boolean, restic?: boolean, resticVersions?: boolean, build?: boolean,
- *   network?: boolean, dashboard?: boolean }} needs `dashboard` selects whether the build includes the dashboard.
+ *   network?: boolean, openTofu?: boolean, dashboard?: boolean }} needs `dashboard` selects whether the build includes
+ *   the dashboard.
  * @param {{ require?: 'none' | 'installable' | 'all' }} [options] Which of Chromium, QEMU and the Linux guest fail the
  *   setup when they are needed and missing. `installable` means Chromium and QEMU, and only if setup could have
  *   installed them.
@@ -45,6 +47,7 @@ export async function setup(
     qemu10 = false,
     debianGuest = false,
     ceph = false,
+    openTofu = false,
     network = qemu,
     restic = qemu,
     resticVersions = false,
@@ -60,6 +63,9 @@ export async function setup(
     log,
     work: async () => {
       const tools = {};
+      // This step is first, because it can provide the Go that builds the additional etcd versions.
+      const tofuOptions = { isRequired: require === 'all', skips: 'Provider tests' };
+      const tofu = openTofu ? await provideTool(() => ensureOpenTofu({ log }), tofuOptions) : {};
       // All steps run even if one fails, so that a single run reports everything that is missing.
       const outcomes = await Promise.allSettled([
         ensureNodeModules({ log }).then(() =>
@@ -76,7 +82,8 @@ export async function setup(
       for (const problem of problems.slice(1)) printProblem(problem);
       if (problems.length > 0) throw problems[0];
       log(`${describe(tools)} (${((performance.now() - startedAt) / 1000).toFixed(1)} s)`);
-      return { env: childEnv(tools), etcdVersion: tools.etcd?.version, skipReasons: tools.skipReasons };
+      const skipReasons = tools.skipReasons.concat(tofu.skipReason ?? []);
+      return { env: childEnv(tools), etcdVersion: tools.etcd?.version, skipReasons };
     },
   });
 }

@@ -47,7 +47,16 @@ export const projects = [
   },
   {
     name: 'drills',
-    needs: { etcd: true, etcdVersions: true, build: true, chromium: true, qemu: true, debianGuest: true, ceph: true },
+    needs: {
+      etcd: true,
+      etcdVersions: true,
+      build: true,
+      chromium: true,
+      qemu: true,
+      debianGuest: true,
+      ceph: true,
+      openTofu: true,
+    },
     isLong: true,
   },
   { name: 'exclusive-drills', needs: { etcd: true, build: true, qemu: true }, isLong: true },

@@ -6,9 +6,9 @@ import { SCENARIOS } from './scenarios';
 
 /**
  * Commands that are covered elsewhere. `npm test` is this suite, the `lab` drill and the `npm-start` benchmark cover
- * `npm start`, and `npm run prove:documents` starts by building the packages.
+ * `npm start`, and `npm run prove:documents` starts by building the packages. The drill `opentofu` runs OpenTofu.
  */
-const COVERED_ELSEWHERE = ['npm test', 'npm start', 'npm run package'];
+const COVERED_ELSEWHERE = ['npm test', 'npm start', 'npm run package', 'tofu init', 'tofu apply'];
 
 it('every documented command is run in the lab or by a step of "npm run prove:documents"', () => {
   const commands = readDocumentedCommands();
@@ -18,7 +18,11 @@ it('every documented command is run in the lab or by a step of "npm run prove:do
   );
   // The drill `ceph` runs this command against a real Ceph.
   const cephCommand = findCommand(commands, 'quorate pool create ceph');
-  const covered = new Set([cephCommand, ...COVERED_ELSEWHERE, ...labCommands, ...scenarioCommands].map(withoutSudo));
+  // The drill `opentofu` installs the provider with this command.
+  const goCommand = findCommand(commands, 'go build');
+  const covered = new Set(
+    [goCommand, cephCommand, ...COVERED_ELSEWHERE, ...labCommands, ...scenarioCommands].map(withoutSudo),
+  );
   expect(
     commands.filter(({ text }) => !covered.has(withoutSudo(text))).map(({ file, text }) => `${file}: ${text}`),
   ).toEqual([]);

@@ -1,0 +1,133 @@
+package provider
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hashicorp/terraform-plugin-framework-validators/listvalidator"
+	"github.com/hashicorp/terraform-plugin-framework/resource"
+
+	"terraform-provider-quorate/internal/api"
+)
+
+type networkModel struct {
+	Metadata
+	Bridge        *string     `tfsdk:"bridge"`
+	CIDR          *string     `tfsdk:"cidr"`
+	Gateway       *string     `tfsdk:"gateway"`
+	DNS           []string    `tfsdk:"dns"`
+	SearchDomains []string    `tfsdk:"search_domains"`
+	MTU           *int64      `tfsdk:"mtu"`
+	VLAN          *int64      `tfsdk:"vlan"`
+	Range         *rangeModel `tfsdk:"range"`
+	Allow         []string    `tfsdk:"allow"`
+	Deny          []string    `tfsdk:"deny"`
+	IPv6CIDR      *string     `tfsdk:"ipv6_cidr"`
+	Domain        *string     `tfsdk:"domain"`
+}
+
+type rangeModel struct {
+	First *string `tfsdk:"first"`
+	Last  *string `tfsdk:"last"`
+}
+
+func newNetwork() resource.Resource {
+	dns := automatic.strings("DNS servers.")
+	// Quorate reports its own resolver for an empty list, which would replace the network in every plan.
+	dns.Validators = append(dns.Validators, listvalidator.SizeAtLeast(1))
+	return &managed[networkModel]{
+		typeName: "quorate_network", noun: "network", names: resourceNames,
+		description: "An overlay network or a bridge network.",
+		attributes: attributes{
+			"bridge":         optional.string("Linux bridge on the nodes. Omit it to create an overlay network."),
+			"cidr":           automatic.string("IPv4 subnet."),
+			"gateway":        automatic.string("Default gateway. It can be set only for a bridge network."),
+			"dns":            dns,
+			"search_domains": stringsOrEmpty("DNS search domains."),
+			"mtu":            automatic.int("MTU of the guests in bytes."),
+			"vlan":           optional.int("VLAN of all NICs in a bridge network."),
+			"range": optional.object("Addresses that are assigned to VMs.", attributes{
+				"first": required.string("First address."),
+				"last":  required.string("Last address."),
+			}),
+			"allow":     stringsOrEmpty("Outside destinations that the VMs may reach, such as `10.0.0.5:443`."),
+			"deny":      stringsOrEmpty("Outside destinations that the VMs may not reach."),
+			"ipv6_cidr": readOnly.string("IPv6 subnet of an overlay network."),
+			"domain":    readOnly.string("DNS domain of an overlay network."),
+		},
+		immutable: []string{"bridge", "cidr", "gateway", "dns", "search_domains", "mtu", "vlan", "range"},
+		create:    createNetwork, read: readNetwork, update: updateNetwork, delete: deleteNetwork,
+	}
+}
+
+func createNetwork(ctx context.Context, op *operation, planned networkModel) error {
+	body := api.NetworksCreateJSONRequestBody{
+		Name:    op.name,
+		Bridge:  planned.Bridge,
+		Cidr:    planned.CIDR,
+		Gateway: planned.Gateway,
+		Dns:     omitNil(planned.DNS),
+		Mtu:     planned.MTU,
+		Vlan:    planned.VLAN,
+	}
+	if len(planned.SearchDomains) > 0 {
+		body.SearchDomains = &planned.SearchDomains
+	}
+	if planned.Bridge != nil {
+		body.Type = new("bridge")
+	}
+	if planned.Range != nil {
+		body.Range = &api.AddressRange{First: *planned.Range.First, Last: *planned.Range.Last}
+	}
+	if _, err := op.NetworksCreateWithResponse(ctx, nil, body); err != nil {
+		return err
+	}
+	op.isCreated = true
+	return updateNetwork(ctx, op, networkModel{}, planned)
+}
+
+func readNetwork(ctx context.Context, op *operation, prior networkModel) (networkModel, error) {
+	response, err := op.NetworksGetWithResponse(ctx, op.name, nil)
+	if err != nil {
+		return prior, err
+	}
+	network := response.JSON200
+	current := networkModel{
+		Metadata:      prior.refreshed(network.Name, network.Labels, network.Description),
+		Bridge:        fromNullable(network.Bridge),
+		CIDR:          fromNullable(network.Cidr),
+		Gateway:       fromNullable(network.Gateway),
+		SearchDomains: orEmpty(deref(network.SearchDomains)),
+		MTU:           network.Mtu,
+		VLAN:          network.Vlan,
+		Allow:         network.Rules.Allow,
+		Deny:          network.Rules.Deny,
+		IPv6CIDR:      network.Ipv6Cidr,
+		Domain:        network.Domain,
+	}
+	if len(network.Dns) > 0 {
+		current.DNS = network.Dns
+	}
+	if addresses := fromNullable(network.Range); addresses != nil {
+		current.Range = &rangeModel{&addresses.First, &addresses.Last}
+	}
+	return current, nil
+}
+
+func updateNetwork(ctx context.Context, op *operation, prior, planned networkModel) (err error) {
+	if !slices.Equal(prior.Allow, planned.Allow) || !slices.Equal(prior.Deny, planned.Deny) {
+		rules := api.NetworksSetRulesJSONRequestBody{Allow: planned.Allow, Deny: planned.Deny}
+		if _, err := op.NetworksSetRulesWithResponse(ctx, op.name, nil, rules); err != nil {
+			return err
+		}
+	}
+	if patch := api.ResourcesNetworksUpdateJSONRequestBody(planned.patchFrom(prior.Metadata)); !isZero(patch) {
+		_, err = op.ResourcesNetworksUpdateWithResponse(ctx, op.name, nil, patch)
+	}
+	return err
+}
+
+func deleteNetwork(ctx context.Context, op *operation) error {
+	_, err := op.NetworksDeleteWithResponse(ctx, op.name, nil)
+	return err
+}

@@ -1,0 +1,60 @@
+package provider
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+
+	"terraform-provider-quorate/internal/api"
+)
+
+func TestCheckDisks(t *testing.T) {
+	type disks = map[string]diskModel
+	disk := diskModel{Image: new("os"), SizeMiB: new(int64(8)), Pool: new("local")}
+	moved := diskModel{Pool: new("ceph")}
+	for want, planned := range map[string]disks{
+		"<nil>":                        {"0": moved, "1": {}, "2": moved, "3": {}},
+		"must contain the system disk": {"2": disk},
+		"key of disk 3 to 1":           {"0": disk, "3": {}},
+		"would destroy its data":       {"0": disk, "2": {Image: new("other")}},
+		"cannot shrink":                {"0": {SizeMiB: new(int64(7))}},
+		"migrate together":             {"0": moved, "2": disk},
+	} {
+		if got := fmt.Sprint(checkDisks(disks{"0": disk, "2": disk}, planned)); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestImageReferencesKeepTheirSpelling(t *testing.T) {
+	for _, test := range []struct{ prior, reported, want string }{
+		{"ubuntu-24.04", "ubuntu-24.04@shop", "ubuntu-24.04"},
+		{"os@shop", "os@shop", "os@shop"},
+		{"os@default", "os", "os@default"},
+		{"os", "other@shop", "other"},
+		{"debian/13", "debian-13-x86_64-1a2b3c4d", "debian/13"},
+		{"debian/12", "debian-13-x86_64-1a2b3c4d", "debian-13-x86_64-1a2b3c4d"},
+	} {
+		if got := *imageNames.toReference(&test.prior, &test.reported); got != test.want {
+			t.Errorf("%+v: got %s", test, got)
+		}
+	}
+}
+
+func TestRestoredDiskDoesNotCauseAReplacement(t *testing.T) {
+	configured := diskModel{Image: new("os")}
+	restored := toDiskModels(map[string]diskModel{"0": configured}, []api.VmDisk{{}})
+	if hasNewImage(restored["0"], configured) {
+		t.Error("the disk has lost its image")
+	}
+}
+
+func TestNICsAreMatchedByMACAndThenByNetwork(t *testing.T) {
+	nic := func(network, mac string) nicModel { return nicModel{Network: &network, MAC: &mac} }
+	prior := []nicModel{nic("a", "1"), nic("b", "2"), nic("b", "3")}
+	got := retainNICs(prior, []nicModel{{Network: new("b")}, nic("b", "2"), nic("c", "1")})
+	if !reflect.DeepEqual(got, []nicModel{prior[2], prior[1], {}}) {
+		t.Errorf("got the MAC addresses %q, %q and %q", deref(got[0].MAC), deref(got[1].MAC), deref(got[2].MAC))
+	}
+}

@@ -1,0 +1,74 @@
+package provider
+
+import (
+	"cmp"
+	"reflect"
+	"time"
+
+	"github.com/oapi-codegen/nullable"
+)
+
+// Models use nil for null. The functions in this file convert between models and the types of the API.
+
+const mib = 1 << 20
+
+func deref[T any](pointer *T) (value T) {
+	if pointer != nil {
+		return *pointer
+	}
+	return value
+}
+
+func fromNullable[T any](field nullable.Nullable[T]) *T {
+	if value, err := field.Get(); err == nil {
+		return &value
+	}
+	return nil
+}
+
+func toNullable[T any](pointer *T) nullable.Nullable[T] {
+	if pointer == nil {
+		return nullable.NewNullNullable[T]()
+	}
+	return nullable.NewNullableWithValue(*pointer)
+}
+
+func omitNil[T any](list []T) *[]T {
+	if list == nil {
+		return nil
+	}
+	return &list
+}
+
+func orEmpty[T any](list []T) []T { return append([]T{}, list...) }
+
+// ifChanged returns the planned value if it is known and differs from the prior value. Otherwise it returns nil.
+func ifChanged[T any](prior, planned *T) *T {
+	if reflect.DeepEqual(prior, planned) {
+		return nil
+	}
+	return planned
+}
+
+// nullableIfChanged is like ifChanged, but returns an explicit null for a value that was removed.
+func nullableIfChanged[T any](prior, planned *T) nullable.Nullable[T] {
+	if reflect.DeepEqual(prior, planned) {
+		return nil
+	}
+	return toNullable(planned)
+}
+
+func isZero(request any) bool { return reflect.ValueOf(request).IsZero() }
+
+func toBytes(mebibytes *int64) *int64 {
+	if mebibytes == nil {
+		return nil
+	}
+	return new(*mebibytes * mib)
+}
+
+// durationOr parses a duration that isDuration has validated, or returns the fallback for nil.
+func durationOr(text *string, fallback time.Duration) time.Duration {
+	duration, _ := time.ParseDuration(deref(text))
+	return cmp.Or(duration, fallback)
+}

@@ -1,0 +1,151 @@
+package provider
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hashicorp/terraform-plugin-framework/resource"
+
+	"terraform-provider-quorate/internal/api"
+)
+
+func newVM() resource.Resource {
+	return &managed[vmModel]{
+		typeName: "quorate_vm", noun: "VM", names: resourceNames,
+		description: "A VM with its disks and NICs. A new image for disk 0 replaces the VM.",
+		attributes:  vmAttributes(),
+		create:      createVM, read: readVM, update: updateVM, delete: deleteVM,
+		retain: retainVM, check: checkVM,
+	}
+}
+
+func createVM(ctx context.Context, op *operation, planned vmModel) error {
+	var disks []api.DiskRequest
+	for _, slot := range sortedSlots(planned.Disks) {
+		disks = append(disks, planned.Disks[slot].toRequest())
+	}
+	cloudInit := deref(planned.CloudInit)
+	response, err := op.VmsCreateWithResponse(ctx, nil, api.VmsCreateJSONRequestBody{
+		Name:               op.name,
+		Labels:             &planned.Labels,
+		Description:        planned.Description,
+		Cpus:               planned.CPUs,
+		MemoryBytes:        toBytes(planned.MemoryMiB),
+		Arch:               planned.Arch,
+		BootOrder:          planned.BootOrder,
+		CpuModel:           planned.CPUModel,
+		Emulate:            planned.Emulate,
+		Firmware:           planned.Firmware,
+		HardwareVersion:    planned.HardwareVersion,
+		Profile:            planned.Profile,
+		SecureBoot:         planned.SecureBoot,
+		Tpm:                planned.TPM,
+		Disks:              &disks,
+		Nics:               toNICRequests(planned.NICs),
+		Iso:                planned.ISO,
+		SecondIso:          planned.SecondISO,
+		Start:              new(*planned.PowerState == running),
+		Ha:                 planned.HA,
+		DeletionProtection: planned.DeletionProtection,
+		OnPanic:            planned.OnPanic,
+		StartOrder:         planned.StartOrder,
+		Node:               planned.Node,
+		Placement:          placementChange(nil, planned.Placement),
+		// The VM gets only the port forwards and SSH keys that the configuration lists.
+		ForwardSsh: new(false),
+		CloudInit: &api.CloudInitRequest{
+			UseSavedKeys:  new(false),
+			User:          cloudInit.User,
+			Password:      cloudInit.Password,
+			SshKeys:       omitNil(cloudInit.SSHKeys),
+			UserData:      cloudInit.UserData,
+			NetworkConfig: cloudInit.NetworkConfig,
+		},
+	})
+	if err != nil {
+		return err
+	}
+	op.isCreated = true
+	return op.waitForTask(ctx, response.JSON202)
+}
+
+// placementChange returns the request for the planned rules, or nil if the rules have not changed.
+func placementChange(prior, planned *placementModel) *api.PlacementRequest {
+	toRequest := func(rules placementModel) *api.PlacementRequest {
+		return &api.PlacementRequest{
+			RequiredNodeSelectors:  new(orEmpty(rules.RequiredNodeSelectors)),
+			PreferredNodeSelectors: new(orEmpty(rules.PreferredNodeSelectors)),
+			RequiredAntiAffinity:   new(orEmpty(rules.RequiredAntiAffinity)),
+			PreferredAntiAffinity:  new(orEmpty(rules.PreferredAntiAffinity)),
+		}
+	}
+	return ifChanged(toRequest(deref(prior)), toRequest(deref(planned)))
+}
+
+func (op *operation) getVM(ctx context.Context) (*api.Vm, error) {
+	response, err := op.VmsGetWithResponse(ctx, op.name, nil)
+	if err != nil {
+		return nil, err
+	}
+	return response.JSON200, nil
+}
+
+func isStopped(vm *api.Vm) bool {
+	return slices.Contains([]string{stopped, "powered-off", "crashed"}, vm.State)
+}
+
+func readVM(ctx context.Context, op *operation, prior vmModel) (vmModel, error) {
+	vm, err := op.getVM(ctx)
+	if err != nil {
+		return prior, err
+	}
+	current := prior
+	current.Metadata = prior.refreshed(vm.Name, vm.Labels, vm.Description)
+	current.Hardware = Hardware{
+		CPUs:            &vm.Cpus,
+		MemoryMiB:       new(vm.MemoryBytes / mib),
+		Arch:            vm.Arch,
+		BootOrder:       vm.BootOrder,
+		CPUModel:        vm.CpuModel,
+		Emulate:         vm.Emulate,
+		Firmware:        vm.Firmware,
+		HardwareVersion: vm.HardwareVersion,
+		Profile:         vm.Profile,
+		SecureBoot:      vm.SecureBoot,
+		TPM:             vm.Tpm,
+	}
+	current.Disks = toDiskModels(prior.Disks, vm.Disks)
+	current.NICs = toNICModels(prior.NICs, vm.Nics)
+	current.ISO = imageNames.toReference(prior.ISO, fromNullable(vm.Iso))
+	current.SecondISO = imageNames.toReference(prior.SecondISO, vm.SecondIso)
+	current.HA = &vm.Ha
+	current.DeletionProtection = new(deref(vm.DeletionProtection))
+	current.OnPanic = vm.OnPanic
+	current.StartOrder = &vm.StartOrder
+	current.CurrentNode = &vm.Node
+	current.RestartNeeded = &vm.IsRestartNeeded
+	if prior.Node != nil {
+		current.Node = &vm.Node
+	}
+	if isStopped(vm) {
+		current.PowerState = new(stopped)
+	} else if vm.State != "unknown" {
+		current.PowerState = new(running)
+	}
+	rules := deref(vm.Placement)
+	placement := &placementModel{
+		rules.RequiredNodeSelectors, rules.PreferredNodeSelectors, rules.RequiredAntiAffinity, rules.PreferredAntiAffinity,
+	}
+	if placementChange(prior.Placement, placement) != nil {
+		current.Placement = placement
+	}
+	return current, nil
+}
+
+func deleteVM(ctx context.Context, op *operation) error {
+	response, err := op.VmsDeleteWithResponse(ctx, op.name, &api.VmsDeleteParams{Confirm: &op.name})
+	if err != nil {
+		return err
+	}
+	return op.waitForTask(ctx, response.JSON202)
+}

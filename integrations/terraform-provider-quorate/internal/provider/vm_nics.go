@@ -1,0 +1,131 @@
+package provider
+
+import (
+	"slices"
+
+	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
+
+	"terraform-provider-quorate/internal/api"
+)
+
+type nicModel struct {
+	Network        *string        `tfsdk:"network"`
+	Address        *string        `tfsdk:"address"`
+	MAC            *string        `tfsdk:"mac"`
+	Model          *string        `tfsdk:"model"`
+	VLAN           *int64         `tfsdk:"vlan"`
+	RateLimitMbps  *int64         `tfsdk:"rate_limit_mbps"`
+	SecurityGroups *bool          `tfsdk:"security_groups"`
+	AntiSpoofing   *bool          `tfsdk:"anti_spoofing"`
+	Forwards       []forwardModel `tfsdk:"forwards"`
+	IPv6Address    *string        `tfsdk:"ipv6_address"`
+	DNSName        *string        `tfsdk:"dns_name"`
+	GuestAddresses []string       `tfsdk:"guest_addresses"`
+}
+
+type forwardModel struct {
+	Protocol  *string `tfsdk:"protocol"`
+	HostPort  *int64  `tfsdk:"host_port"`
+	GuestPort *int64  `tfsdk:"guest_port"`
+}
+
+func nicsAttribute() schema.Attribute {
+	return required.objects("NICs. A NIC that stays in its network keeps its addresses.", attributes{
+		"network":         required.string("Network, such as `default`."),
+		"address":         automatic.string("IPv4 address. It is null if an external DHCP server assigns the address."),
+		"mac":             automatic.string("MAC address in lowercase."),
+		"model":           automatic.string("Device model, such as `virtio` or `e1000e`."),
+		"vlan":            automatic.int("VLAN tag on a bridge, or 0 for none."),
+		"rate_limit_mbps": optional.int("Limit for each direction on a bridge, in Mbit/s."),
+		"security_groups": automatic.bool("Whether security groups apply. This is always true in an overlay network."),
+		"anti_spoofing":   automatic.bool("Whether forged packets are dropped. This is always true in an overlay network."),
+		"forwards": objectsOrEmpty("Ports that are forwarded from the node.", attributes{
+			"protocol":   withDefault("tcp", optional.enum("Protocol.", "tcp", "udp")),
+			"host_port":  required.int("Port on the node."),
+			"guest_port": required.int("Port in the guest."),
+		}),
+		"ipv6_address":    readOnly.string("IPv6 address in an overlay network."),
+		"dns_name":        readOnly.string("DNS name in an overlay network."),
+		"guest_addresses": readOnly.strings("Addresses that the guest agent reported at the last refresh."),
+	})
+}
+
+// retainNICs returns the prior NIC for each planned NIC, or an empty NIC if the addresses will be new. Like Quorate, it
+// matches a NIC by its MAC address, or else by its network. The position in the list does not identify a NIC.
+func retainNICs(prior, planned []nicModel) []nicModel {
+	// While a network is unknown, it is also unknown which of the other NICs will match.
+	if slices.ContainsFunc(planned, func(nic nicModel) bool { return nic.Network == nil }) {
+		return nil
+	}
+	claimed := map[string]bool{}
+	for _, nic := range planned {
+		claimed[deref(nic.MAC)] = true
+	}
+	retained := make([]nicModel, len(planned))
+	for index, nic := range planned {
+		for _, candidate := range prior {
+			mac := deref(candidate.MAC)
+			isMatch := deref(nic.MAC) == mac || (nic.MAC == nil && !claimed[mac])
+			if isMatch && resourceNames.isSame(candidate.Network, nic.Network) {
+				claimed[mac] = true
+				retained[index] = candidate
+				break
+			}
+		}
+	}
+	return retained
+}
+
+func toNICRequests(nics []nicModel) *[]api.NicRequest {
+	requests := make([]api.NicRequest, len(nics))
+	for index, nic := range nics {
+		forwards := []api.ForwardRequest{}
+		for _, forward := range nic.Forwards {
+			forwards = append(forwards, api.ForwardRequest{
+				Protocol: forward.Protocol, HostPort: *forward.HostPort, GuestPort: *forward.GuestPort,
+			})
+		}
+		if deref(nic.VLAN) == 0 {
+			nic.VLAN = nil
+		}
+		requests[index] = api.NicRequest{
+			Network:        *nic.Network,
+			Address:        nic.Address,
+			Mac:            nic.MAC,
+			Model:          nic.Model,
+			Vlan:           toNullable(nic.VLAN),
+			RateLimitMbps:  toNullable(nic.RateLimitMbps),
+			SecurityGroups: nic.SecurityGroups,
+			AntiSpoofing:   nic.AntiSpoofing,
+			Forwards:       &forwards,
+		}
+	}
+	return &requests
+}
+
+func toNICModels(prior []nicModel, nics []api.VmNic) []nicModel {
+	models := make([]nicModel, len(nics))
+	copy(models, prior)
+	for index, nic := range nics {
+		forwards := []forwardModel{}
+		for _, forward := range nic.Forwards {
+			forwards = append(forwards, forwardModel{&forward.Protocol, &forward.HostPort, &forward.GuestPort})
+		}
+		isOverlay := nic.DnsName != nil
+		models[index] = nicModel{
+			Network:        resourceNames.toReference(models[index].Network, &nic.Network),
+			Address:        fromNullable(nic.Address),
+			MAC:            &nic.Mac,
+			Model:          nic.Model,
+			VLAN:           new(deref(nic.Vlan)),
+			RateLimitMbps:  nic.RateLimitMbps,
+			SecurityGroups: new(isOverlay || deref(nic.SecurityGroups)),
+			AntiSpoofing:   new(isOverlay || deref(nic.AntiSpoofing)),
+			Forwards:       forwards,
+			IPv6Address:    nic.Ipv6Address,
+			DNSName:        nic.DnsName,
+			GuestAddresses: orEmpty(deref(nic.GuestAddresses)),
+		}
+	}
+	return models
+}

@@ -1,0 +1,93 @@
+package provider
+
+import (
+	"context"
+	"errors"
+	"reflect"
+
+	"github.com/hashicorp/terraform-plugin-framework/path"
+)
+
+func retainVM(prior, planned vmModel) vmModel {
+	prior.NICs = retainNICs(prior.NICs, planned.NICs)
+	prior.CurrentNode = nil
+	prior.RestartNeeded = nil
+	return prior
+}
+
+// checkVM skips values that are still unknown. OpenTofu plans each resource again before it applies the change.
+func checkVM(ctx context.Context, op *operation, change *change[vmModel]) error {
+	prior, planned := change.prior, change.planned
+	if prior == nil {
+		return checkDisks(nil, planned.Disks)
+	}
+	if planned != nil {
+		imagePath := path.Root("disks").AtMapKey(systemSlot).AtName("image")
+		if change.isUnknown(ctx, imagePath) || hasNewImage(prior.Disks[systemSlot], planned.Disks[systemSlot]) {
+			change.replacedBy.Append(imagePath)
+		}
+	}
+	if planned != nil && len(change.replacedBy) == 0 {
+		return checkVMUpdate(ctx, op, *prior, *planned)
+	}
+	if deref(prior.DeletionProtection) {
+		return errors.New(`the plan would delete a protected VM: apply "deletion_protection = false" first`)
+	}
+	if planned != nil {
+		op.warn("The VM's data will be deleted", "Replacing VM %s deletes all of its disks and snapshots.", op.name)
+	}
+	return nil
+}
+
+func checkVMUpdate(ctx context.Context, op *operation, prior, planned vmModel) error {
+	staysRunning := deref(prior.PowerState) == running && deref(planned.PowerState) == running
+	if staysRunning && needsRestart(prior, planned) {
+		switch {
+		case deref(planned.AllowRestart):
+			op.warn("The VM will be restarted", "VM %s must restart for its changes to take effect.", op.name)
+		case ifChanged(prior.HA, planned.HA) != nil:
+			return errors.New(`changing "ha" requires "allow_restart = true" or power_state = "stopped"`)
+		default:
+			op.warnAboutRestart()
+		}
+	}
+	if deref(prior.CloudInit).Password != nil && deref(planned.CloudInit).Password == nil {
+		op.warn("Passwords cannot be removed", "VM %s keeps its password unless you set a new password.", op.name)
+	}
+	if planned.Disks == nil || reflect.DeepEqual(prior.Disks, planned.Disks) {
+		return nil
+	}
+	// The state does not contain the unused disks, which keep their slots.
+	vm, err := op.getVM(ctx)
+	if err != nil {
+		return err
+	}
+	existing := allDisks(prior.Disks, vm)
+	for _, slot := range sortedSlots(existing) {
+		_, isAttached := prior.Disks[slot]
+		_, isPlanned := planned.Disks[slot]
+		if isAttached && !isPlanned {
+			op.warn("A disk will be detached", "Disk %s of VM %s keeps its data as an unused disk. "+
+				`To delete the data, run "quorate vm disk delete %[2]s %[1]s".`, slot, op.name)
+		} else if isPlanned && !isAttached {
+			op.warn("An unused disk will be attached", "Disk %s of VM %s already exists and keeps its data.", slot, op.name)
+		}
+	}
+	return checkDisks(existing, planned.Disks)
+}
+
+// needsRestart predicts whether a running VM must restart. The VM's node decides that after the update.
+func needsRestart(prior, planned vmModel) bool {
+	for slot, disk := range prior.Disks {
+		if ifChanged(disk.Bus, planned.Disks[slot].Bus) != nil {
+			return true
+		}
+	}
+	return deref(prior.RestartNeeded) || ifChanged(prior.HA, planned.HA) != nil ||
+		!reflect.DeepEqual(prior.Hardware, planned.Hardware) || !isZero(cloudInitChange(prior, planned))
+}
+
+func (op *operation) warnAboutRestart() {
+	op.warn("The VM needs a restart", "Some changes of VM %s take effect at its next start. "+
+		`Run "quorate vm reboot %[1]s" after the apply, or set "allow_restart = true".`, op.name)
+}

@@ -1,0 +1,104 @@
+package provider
+
+import ()
+
+const (
+	running = "running"
+	stopped = "stopped"
+)
+
+type vmModel struct {
+	Metadata
+	Hardware
+	Disks              map[string]diskModel `tfsdk:"disks"`
+	NICs               []nicModel           `tfsdk:"nics"`
+	ISO                *string              `tfsdk:"iso"`
+	SecondISO          *string              `tfsdk:"second_iso"`
+	CloudInit          *cloudInitModel      `tfsdk:"cloud_init"`
+	PowerState         *string              `tfsdk:"power_state"`
+	HA                 *bool                `tfsdk:"ha"`
+	DeletionProtection *bool                `tfsdk:"deletion_protection"`
+	OnPanic            *string              `tfsdk:"on_panic"`
+	StartOrder         *int64               `tfsdk:"start_order"`
+	Node               *string              `tfsdk:"node"`
+	Placement          *placementModel      `tfsdk:"placement"`
+	AllowRestart       *bool                `tfsdk:"allow_restart"`
+	ForceStop          *bool                `tfsdk:"force_stop"`
+	ShutdownTimeout    *string              `tfsdk:"shutdown_timeout"`
+	CurrentNode        *string              `tfsdk:"current_node"`
+	RestartNeeded      *bool                `tfsdk:"restart_needed"`
+}
+
+// Hardware holds the settings whose change takes effect at the next start of the VM.
+type Hardware struct {
+	CPUs            *int64    `tfsdk:"cpus"`
+	MemoryMiB       *int64    `tfsdk:"memory_mib"`
+	Arch            *string   `tfsdk:"arch"`
+	BootOrder       *[]string `tfsdk:"boot_order"`
+	CPUModel        *string   `tfsdk:"cpu_model"`
+	Emulate         *bool     `tfsdk:"emulate"`
+	Firmware        *string   `tfsdk:"firmware"`
+	HardwareVersion *int64    `tfsdk:"hardware_version"`
+	Profile         *string   `tfsdk:"profile"`
+	SecureBoot      *bool     `tfsdk:"secure_boot"`
+	TPM             *bool     `tfsdk:"tpm"`
+}
+
+type cloudInitModel struct {
+	User          *string  `tfsdk:"user"`
+	Password      *string  `tfsdk:"password"`
+	SSHKeys       []string `tfsdk:"ssh_keys"`
+	UserData      *string  `tfsdk:"user_data"`
+	NetworkConfig *string  `tfsdk:"network_config"`
+}
+
+type placementModel struct {
+	RequiredNodeSelectors  []string `tfsdk:"required_node_selectors"`
+	PreferredNodeSelectors []string `tfsdk:"preferred_node_selectors"`
+	RequiredAntiAffinity   []string `tfsdk:"required_anti_affinity"`
+	PreferredAntiAffinity  []string `tfsdk:"preferred_anti_affinity"`
+}
+
+func vmAttributes() attributes {
+	return attributes{
+		"cpus":             automatic.int("Number of vCPUs."),
+		"memory_mib":       automatic.int("Memory size in MiB."),
+		"arch":             automatic.enum("CPU architecture.", "x86_64", "aarch64"),
+		"boot_order":       automatic.strings("Boot devices in order: `disk`, `cdrom` and `network`."),
+		"cpu_model":        automatic.string("CPU features that the guest sees, such as `x86-64-v3` or `host`."),
+		"emulate":          automatic.bool("Whether the CPU is emulated in software."),
+		"firmware":         automatic.enum("Boot firmware.", "bios", "uefi"),
+		"hardware_version": automatic.int("Version of the virtual hardware."),
+		"profile":          automatic.enum("Set of virtual devices.", "linux", "windows", "emulated"),
+		"secure_boot":      automatic.bool("Whether Secure Boot is enabled."),
+		"tpm":              automatic.bool("Whether the VM has a TPM 2.0 device."),
+		"disks":            disksAttribute(),
+		"nics":             nicsAttribute(),
+		"iso":              optional.string("ISO image in the CD drive."),
+		"second_iso":       optional.string("ISO image in the second CD drive."),
+		"cloud_init": optional.object("Settings for cloud-init. They cannot be imported or checked for drift.", attributes{
+			"user":           optional.string("Name of the guest user."),
+			"password":       optional.secret("Password of the guest user."),
+			"ssh_keys":       stringsOrEmpty("SSH public keys. The keys that are saved in your account are not added."),
+			"user_data":      optional.secret("User data in any text format of cloud-init."),
+			"network_config": optional.secret("Network configuration that replaces the generated configuration."),
+		}),
+		"power_state":         withDefault(running, optional.enum("Power state. A paused VM counts as running.", running, stopped)),
+		"ha":                  boolWithDefault(false, "Whether the VM restarts on another node if its node fails."),
+		"deletion_protection": automatic.bool("Whether Quorate rejects the deletion of the VM."),
+		"on_panic":            automatic.enum("Action after a kernel panic in the guest.", "restart", "pause"),
+		"start_order":         automatic.int("VMs with lower numbers start first and stop last."),
+		"node":                optional.string("Node of the VM. An apply migrates the VM to this node. Omit it to allow any node."),
+		"placement": optional.object("Placement rules. A change does not migrate the VM.", attributes{
+			"required_node_selectors":  stringsOrEmpty("Label selectors that the node must match."),
+			"preferred_node_selectors": stringsOrEmpty("Label selectors that the node should match."),
+			"required_anti_affinity":   stringsOrEmpty("Label selectors for VMs that must not share the node."),
+			"preferred_anti_affinity":  stringsOrEmpty("Label selectors for VMs that should not share the node."),
+		}),
+		"allow_restart":    optional.bool("Whether an update restarts the VM if that is needed. Default: `false`."),
+		"shutdown_timeout": optional.string("How long to wait for the guest to shut down. Default: `2m`.", isDuration),
+		"force_stop":       optional.bool("Whether the VM is powered off after `shutdown_timeout`. Default: `false`."),
+		"current_node":     readOnly.string("Node that the VM is on."),
+		"restart_needed":   readOnly.bool("Whether the VM has changes that take effect at its next start."),
+	}
+}

@@ -1,0 +1,168 @@
+package provider
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"terraform-provider-quorate/internal/api"
+)
+
+// vmUpdate changes a VM in several steps. Each step sends only the values that have changed.
+type vmUpdate struct {
+	*operation
+	prior, planned vmModel
+}
+
+func updateVM(ctx context.Context, op *operation, prior, planned vmModel) error {
+	u := vmUpdate{op, prior, planned}
+	steps := []func(context.Context) error{u.updateMetadata, u.stopIfRequired}
+	// HA requires a shared pool, so HA is disabled before a migration and enabled after a migration.
+	if deref(prior.HA) {
+		steps = append(steps, u.edit, u.migrate)
+	} else {
+		steps = append(steps, u.migrate, u.edit)
+	}
+	for _, step := range append(steps, u.updateDisks, u.updateCloudInit, u.startOrRestart) {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (u vmUpdate) updateMetadata(ctx context.Context) (err error) {
+	if patch := u.planned.patchFrom(u.prior.Metadata); !isZero(patch) {
+		_, err = u.ResourcesVmsUpdateWithResponse(ctx, u.name, nil, patch)
+	}
+	return err
+}
+
+func (u vmUpdate) stopIfRequired(ctx context.Context) error {
+	if deref(u.prior.PowerState) == stopped {
+		return nil
+	}
+	if *u.planned.PowerState == stopped {
+		return u.stop(ctx)
+	}
+	if !deref(u.planned.AllowRestart) {
+		return nil
+	}
+	vm, err := u.getVM(ctx)
+	if err != nil {
+		return err
+	}
+	// Quorate changes HA and adds the first cloud-init seed only while the VM is stopped.
+	if vm.Ha != *u.planned.HA || (vm.CloudInit == nil && !isZero(cloudInitChange(u.prior, u.planned))) {
+		return u.stop(ctx)
+	}
+	return nil
+}
+
+func (u vmUpdate) stop(ctx context.Context) error {
+	wait := fmt.Sprintf("%.0fs", durationOr(u.planned.ShutdownTimeout, 2*time.Minute).Seconds())
+	body := api.VmsStopJSONRequestBody{Wait: &wait, Force: u.planned.ForceStop}
+	response, err := u.VmsStopWithResponse(ctx, u.name, nil, body)
+	if err != nil {
+		return err
+	}
+	return u.waitForChange(ctx, response.JSON202)
+}
+
+func (u vmUpdate) migrate(ctx context.Context) error {
+	pool := ifChanged(u.prior.Disks[systemSlot].Pool, u.planned.Disks[systemSlot].Pool)
+	if pool == nil && ifChanged(u.prior.CurrentNode, u.planned.Node) == nil {
+		return nil
+	}
+	body := api.VmsMigrateJSONRequestBody{Node: u.planned.Node, Pool: pool, LiveOnly: new(!deref(u.planned.AllowRestart))}
+	response, err := u.VmsMigrateWithResponse(ctx, u.name, nil, body)
+	if err != nil {
+		return err
+	}
+	return u.waitForTask(ctx, response.JSON202)
+}
+
+func (u vmUpdate) edit(ctx context.Context) error {
+	prior, planned := u.prior, u.planned
+	body := api.VmsEditJSONRequestBody{
+		Cpus:               ifChanged(prior.CPUs, planned.CPUs),
+		MemoryBytes:        toBytes(ifChanged(prior.MemoryMiB, planned.MemoryMiB)),
+		Arch:               ifChanged(prior.Arch, planned.Arch),
+		BootOrder:          ifChanged(prior.BootOrder, planned.BootOrder),
+		CpuModel:           ifChanged(prior.CPUModel, planned.CPUModel),
+		Emulate:            ifChanged(prior.Emulate, planned.Emulate),
+		Firmware:           ifChanged(prior.Firmware, planned.Firmware),
+		HardwareVersion:    ifChanged(prior.HardwareVersion, planned.HardwareVersion),
+		Profile:            ifChanged(prior.Profile, planned.Profile),
+		SecureBoot:         ifChanged(prior.SecureBoot, planned.SecureBoot),
+		Tpm:                ifChanged(prior.TPM, planned.TPM),
+		Nics:               ifChanged(toNICRequests(prior.NICs), toNICRequests(planned.NICs)),
+		Iso:                nullableIfChanged(prior.ISO, planned.ISO),
+		SecondIso:          nullableIfChanged(prior.SecondISO, planned.SecondISO),
+		Ha:                 ifChanged(prior.HA, planned.HA),
+		DeletionProtection: ifChanged(prior.DeletionProtection, planned.DeletionProtection),
+		OnPanic:            ifChanged(prior.OnPanic, planned.OnPanic),
+		StartOrder:         ifChanged(prior.StartOrder, planned.StartOrder),
+		Placement:          placementChange(prior.Placement, planned.Placement),
+	}
+	if isZero(body) {
+		return nil
+	}
+	response, err := u.VmsEditWithResponse(ctx, u.name, nil, body)
+	if err != nil {
+		return err
+	}
+	return u.waitForChange(ctx, response.JSON202)
+}
+
+func cloudInitChange(priorVM, plannedVM vmModel) api.VmsSetCloudInitJSONRequestBody {
+	prior, planned := deref(priorVM.CloudInit), deref(plannedVM.CloudInit)
+	return api.VmsSetCloudInitJSONRequestBody{
+		User:          ifChanged(prior.User, planned.User),
+		Password:      ifChanged(prior.Password, planned.Password),
+		SshKeys:       ifChanged(new(orEmpty(prior.SSHKeys)), new(orEmpty(planned.SSHKeys))),
+		UserData:      nullableIfChanged(prior.UserData, planned.UserData),
+		NetworkConfig: nullableIfChanged(prior.NetworkConfig, planned.NetworkConfig),
+	}
+}
+
+func (u vmUpdate) updateCloudInit(ctx context.Context) error {
+	body := cloudInitChange(u.prior, u.planned)
+	if isZero(body) {
+		return nil
+	}
+	response, err := u.VmsSetCloudInitWithResponse(ctx, u.name, nil, body)
+	if err != nil {
+		return err
+	}
+	return u.waitForTask(ctx, response.JSON202)
+}
+
+func (u vmUpdate) startOrRestart(ctx context.Context) error {
+	if *u.planned.PowerState == stopped {
+		return nil
+	}
+	switch vm, err := u.getVM(ctx); {
+	case err != nil:
+		return err
+	case isStopped(vm) || deref(u.prior.PowerState) != running:
+		return u.start(ctx)
+	case !vm.IsRestartNeeded:
+		return nil
+	case !deref(u.planned.AllowRestart):
+		u.warnAboutRestart()
+		return nil
+	}
+	if err := u.stop(ctx); err != nil {
+		return err
+	}
+	return u.start(ctx)
+}
+
+func (u vmUpdate) start(ctx context.Context) error {
+	response, err := u.VmsStartWithResponse(ctx, u.name, nil, api.VmsStartJSONRequestBody{})
+	if err != nil {
+		return err
+	}
+	return u.waitForChange(ctx, response.JSON202)
+}

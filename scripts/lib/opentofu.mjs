@@ -1,0 +1,67 @@
+// Provides Go and OpenTofu for the tests of the provider. Neither needs root, and only the drills use them.
+import { existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
+import { delimiter, join, relative } from 'node:path';
+import { unpackDebianPackages } from './apt.mjs';
+import { capture, which } from './exec.mjs';
+import { etcdBin, toolsDir } from './paths.mjs';
+import { SetupProblem } from './problem.mjs';
+
+/** Keep this in sync with the provider's go.mod. */
+const GO_MINOR = 26;
+const OPENTOFU_PACKAGE = 'opentofu=1.11';
+
+/**
+ * Links `go` and `tofu` into `.quorate/tools/bin`, which tests search first. An installed program is preferred.
+ * Otherwise, Go comes from Debian, and OpenTofu comes from conda-forge because Debian has no package for it.
+ *
+ * @param {{ log: (line: string) => void }} options
+ * @throws {SetupProblem} if a program is missing and cannot be downloaded
+ */
+export async function ensureOpenTofu({ log }) {
+  await link('go', () => provideGo(log));
+  await link('tofu', () => which('tofu') ?? downloadOpenTofu(log));
+}
+
+async function link(name, provide) {
+  const file = join(etcdBin, name);
+  if (existsSync(file)) return;
+  const program = await provide();
+  mkdirSync(etcdBin, { recursive: true });
+  rmSync(file, { force: true });
+  symlinkSync(program.startsWith(toolsDir) ? relative(etcdBin, program) : program, file);
+}
+
+async function provideGo(log) {
+  const installed = which('go', [process.env.PATH ?? '', '/usr/local/go/bin'].join(delimiter));
+  const version = installed === undefined ? '' : (await capture(installed, ['version'])).stdout;
+  if (Number(/go1\.(\d+)/.exec(version)?.[1]) >= GO_MINOR) return installed;
+  log(`downloading Go 1.${GO_MINOR} from Debian`);
+  const target = join(toolsDir, 'go');
+  const dir = join(target, 'download');
+  mkdirSync(dir, { recursive: true });
+  try {
+    const packages = [`golang-1.${GO_MINOR}-go`, `golang-1.${GO_MINOR}-src`];
+    await unpackDebianPackages({ suite: 'forky', packages, dir, target });
+  } catch (error) {
+    const detail = `Install Go 1.${GO_MINOR} or newer.`;
+    throw new SetupProblem(`Go was not found, and ${error.message}`, { detail, cause: error });
+  } finally {
+    rmSync(dir, { recursive: true, force: true });
+  }
+  return join(target, `usr/lib/go-1.${GO_MINOR}/bin/go`);
+}
+
+async function downloadOpenTofu(log) {
+  const conda = ['micromamba', 'mamba', 'conda'].find((name) => which(name) !== undefined);
+  if (conda === undefined)
+    throw new SetupProblem('OpenTofu was not found', {
+      detail: 'Add "tofu" to the PATH, or install micromamba or conda so that setup can download OpenTofu.',
+    });
+  log('downloading OpenTofu from conda-forge');
+  const prefix = join(toolsDir, 'opentofu');
+  rmSync(prefix, { recursive: true, force: true });
+  const args = ['create', '--yes', '--prefix', prefix, '--override-channels', '-c', 'conda-forge', OPENTOFU_PACKAGE];
+  const { status, stderr } = await capture(conda, args);
+  if (status !== 0) throw new SetupProblem(`${conda} failed to download OpenTofu`, { detail: stderr.trim() });
+  return join(prefix, 'bin/tofu');
+}
