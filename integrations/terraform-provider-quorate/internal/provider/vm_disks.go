@@ -127,7 +127,7 @@ func (u vmUpdate) updateDisks(ctx context.Context) error {
 		if current, exists := existing[slot]; exists {
 			err = u.updateDisk(ctx, slot, current)
 		} else {
-			err = u.addDisk(ctx, u.planned.Disks[slot])
+			err = u.addDisk(ctx, slot)
 		}
 		if err != nil {
 			return err
@@ -141,8 +141,16 @@ func (u vmUpdate) updateDisks(ctx context.Context) error {
 	return nil
 }
 
-func (u vmUpdate) addDisk(ctx context.Context, disk diskModel) error {
-	response, err := u.VmsAddDiskWithResponse(ctx, u.name, nil, disk.toRequest())
+func (u vmUpdate) addDisk(ctx context.Context, slot string) error {
+	disk := u.planned.Disks[slot].toRequest()
+	response, err := u.VmsAddDiskWithResponse(ctx, u.name, nil, api.VmsAddDiskJSONRequestBody{
+		Slot:      new(slotNumber(slot)),
+		Image:     disk.Image,
+		SizeBytes: disk.SizeBytes,
+		Pool:      disk.Pool,
+		Bus:       disk.Bus,
+		Limits:    disk.Limits,
+	})
 	if err != nil {
 		return err
 	}
