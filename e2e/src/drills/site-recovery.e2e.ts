@@ -14,7 +14,7 @@ import { hasQemu } from '../harness/vm-processes';
 const POLL = { timeout: 60_000, interval: 200 };
 const REGION = '1M 4M';
 /** The byte with which the test fills a region of each VM's disks. */
-const PATTERNS = { web: 1, db: 2, idle: 3, late: 4, 'on-nas': 5, 'on-ssd': 6 };
+const PATTERNS = { web: 1, 'db.shop': 2, idle: 3, 'late.blog': 4, 'on-nas': 5, 'on-ssd': 6 };
 const NEWER_PATTERN = 9;
 const NOTES = randomBytes(200_000);
 const config = { workers: { backup: { enabled: false, copies: false } } };
@@ -87,26 +87,27 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
   });
 
   it('backs up the VMs and the cluster, and then loses every host', async () => {
+    for (const project of ['shop', 'blog']) await runCli(`project create ${project} --pools all`);
     await createVm('web', '--label app=shop --forward 28226:22 --start-order 2');
     await runCli('vm disk create web 8M --pool shared');
-    await createVm('db', '--ha --pool shared --start-order 1');
+    await createVm('db.shop', '--ha --pool shared --start-order 1');
     await createVm('on-nas', '--pool nas --network none');
     await createVm('on-ssd', '--ha --pool ssd --network none');
     await runCli('vm disk create on-ssd 8M --pool nas');
     await createVm('deleted');
-    for (const name of ['web', 'db', 'on-nas', 'on-ssd'] as const) await fillDisks(name, PATTERNS[name]);
-    for (const name of ['web', 'db']) await runCli(`vm start ${name}`);
-    for (const name of ['web', 'db', 'on-nas', 'on-ssd', 'deleted']) await backUp(name);
+    for (const name of ['web', 'db.shop', 'on-nas', 'on-ssd'] as const) await fillDisks(name, PATTERNS[name]);
+    for (const name of ['web', 'db.shop']) await runCli(`vm start ${name}`);
+    for (const name of ['web', 'db.shop', 'on-nas', 'on-ssd', 'deleted']) await backUp(name);
     await runCli('vm delete deleted --yes');
     await fillDisks('on-nas', NEWER_PATTERN);
     await runCli('backup create');
     await expect
       .poll(() => objects.keys().some((key) => /\.db(\.(?!json|verification)\w+)*$/.test(key)), POLL)
       .toBe(true);
-    // The cluster backup contains neither this VM nor these VM backups.
-    await createVm('late', '--label app=new');
-    await fillDisks('late', PATTERNS.late);
-    for (const name of ['idle', 'late']) await backUp(name);
+    // The cluster backup contains neither this VM, nor these VM backups, nor the repository of the project blog.
+    await createVm('late.blog', '--label app=new');
+    await fillDisks('late.blog', PATTERNS['late.blog']);
+    for (const name of ['idle', 'late.blog']) await backUp(name);
     for (const name of Object.keys(PATTERNS)) identities.set(name, await getIdentity(name));
 
     await Promise.all([replica().killAll(), oldNode.kill()]);
@@ -143,7 +144,7 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
     await replica().waitReady();
     const { stdout, stderr } = await tryCli(`job wait ${jobId}`);
     expect(stdout + stderr).toMatch(/failed to restore VM on-ssd \(no node can use storage pool ssd[^)]*\)(?!,)/);
-    for (const name of ['web', 'db', 'idle', 'late', 'on-nas'] as const) {
+    for (const name of ['web', 'db.shop', 'idle', 'late.blog', 'on-nas'] as const) {
       expect(await getIdentity(name), name).toEqual(identities.get(name));
       await expectDisks(name, name === 'on-nas' ? NEWER_PATTERN : PATTERNS[name]);
     }

@@ -1,0 +1,132 @@
+// @module-tag extended
+// Tests that references, selectors and backup repositories stay within a project, even for an administrator. The
+// replica is also a node, and all VMs are stopped.
+
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdirSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { dirname, join } from 'node:path';
+import { ListImagesOutputSchema } from '@quorate/core/api/images';
+import { ListResourcesOutputSchema } from '@quorate/core/api/resources';
+import { BackupRepositoryPasswordSchema, ListBackupRepositoriesOutputSchema } from '@quorate/core/api/vm-backups';
+import { VmSchema } from '@quorate/core/api/vms';
+import { installedQemu } from '@quorate/qemu/testing/installed';
+import { tinyGuestImage } from '@quorate/qemu/tiny-guest';
+import { installedRestic } from '@quorate/restic/testing/installed';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { z } from 'zod';
+import { createApiHelpers } from './testing/api-helpers';
+import { createLocalReplica, type LocalReplica } from './testing/local-replica';
+
+const ADDRESS = '127.0.201.201';
+const VM = { image: 'tiny', memoryBytes: 2 ** 24, start: false, labels: { app: 'web' } };
+let replica: LocalReplica;
+const { query, mutate, expectChangeApplied, expectJobSucceeds, waitForReadyNodes } = createApiHelpers(() => replica);
+
+const getVm = (name: string) => query(VmSchema, 'vms.get', { name });
+const getNetwork = (name: string) => replica.call('query', 'networks.get', { name });
+const createVm = async (name: string, input: object = {}) => {
+  await expectJobSucceeds('vms.create', { ...VM, name, ...input });
+  return getVm(name);
+};
+
+describe.runIf(installedQemu && installedRestic)('resources in projects', { timeout: 90_000 }, () => {
+  beforeAll(async () => {
+    replica = await createLocalReplica(ADDRESS, 'n1');
+    await replica.serve({ node: { enabled: true, accel: 'tcg' }, workers: { http_allow_local: true } });
+    await waitForReadyNodes(1);
+    for (const name of ['shop', 'blog']) await mutate('projects.create', { name, spec: { pools: ['*'] } });
+    for (const name of ['web', 'web.shop', 'web.blog']) await createVm(name);
+    await expectJobSucceeds('images.add', { name: 'v1.shop', vm: 'web' });
+    await expectJobSucceeds('images.add', { name: 'base@blog', vm: 'web.blog' });
+  }, 120_000);
+  afterAll(() => replica?.remove());
+
+  it.each([
+    ['vms.create', { ...VM, name: 'new.shop', image: 'base@blog' }],
+    ['vms.create', { ...VM, name: 'new', image: 'base@blog' }],
+    ['vms.create', { ...VM, name: 'new.shop', image: 'v1.shop@default' }],
+    ['vms.create', { ...VM, name: 'new.shop', disks: [{}, { image: 'base@blog' }] }],
+    ['vms.create', { ...VM, name: 'new.shop', nics: [{ network: 'default.default' }] }],
+    ['vms.edit', { name: 'web.shop', addNic: { network: 'default.blog' } }],
+    ['vms.edit', { name: 'web.shop', secondIso: 'base@blog' }],
+    ['vms.edit', { name: 'web.shop', spread: ['web.blog'] }],
+    ['vms.start', { name: 'web.shop', bootIso: 'base@blog' }],
+    ['vms.clone', { name: 'web.blog', as: 'new.shop' }],
+    ['images.add', { name: 'new@shop', vm: 'web.blog' }],
+    ['loadBalancers.create', { name: 'new.shop', spec: { network: 'default.blog', selector: 'app', port: 80 } }],
+  ])('reject a reference to another project: %s %j', (procedure, input) =>
+    expect(mutate(procedure, input)).rejects.toThrow(/is not in project|must be in the same project/),
+  );
+
+  it('resolve local names in the project of the VM', async () => {
+    const vm = await createVm('db.blog', { image: 'base', spread: ['web'], labels: {} });
+    expect(vm).toMatchObject({ disks: [{ image: 'base@blog' }], placement: { spread: ['web.blog'] } });
+    for (const name of ['backend', 'backend.blog'])
+      expect(await mutate('networks.create', { name })).toMatchObject({ cidr: '10.93.0.0/24' });
+    await expectChangeApplied('vms.edit', { name: 'db.blog', addNic: { network: 'backend' } });
+    expect((await getVm('db.blog')).nics).toMatchObject([{ network: 'default.blog' }, { network: 'backend.blog' }]);
+  });
+
+  it('cannot have the name of a bridge network', async () => {
+    const bridge = { type: 'bridge', bridge: 'br0' };
+    await mutate('networks.create', { name: 'lan', ...bridge });
+    await expect(mutate('networks.create', { name: 'lan.shop' })).rejects.toThrow('network lan already exists');
+    await expect(mutate('networks.create', { name: 'dmz.shop', ...bridge })).rejects.toThrow('belongs to the cluster');
+  });
+
+  it('lose their default network and its rules with the project', async () => {
+    await mutate('projects.create', { name: 'demo' });
+    await mutate('networks.setRules', { name: 'default.demo', allow: ['api'], deny: [] });
+    const { items } = await query(ListResourcesOutputSchema, 'resources.networks.list', {});
+    expect(items.filter(({ metadata }) => metadata.project === 'demo')).toHaveLength(1);
+    await expect(mutate('networks.delete', { name: 'default.demo' })).rejects.toThrow('built in');
+    await mutate('projects.delete', { name: 'demo' });
+    await expect(getNetwork('default.demo')).rejects.toThrow('does not exist');
+    await mutate('projects.create', { name: 'demo' });
+    expect(await getNetwork('default.demo')).toMatchObject({ rules: { allow: [] } });
+  });
+
+  it('share the download of a catalog image', async () => {
+    const sums = `${createHash('sha256').update(tinyGuestImage()).digest('hex')}  base.img\n`;
+    const mirror = createServer(({ url }, response) => response.end(url === '/SUMS' ? sums : tinyGuestImage()));
+    onTestFinished(() => void mirror.close());
+    await once(mirror.listen(8_000, ADDRESS), 'listening');
+    const sources = { x86_64: { files: ['base.img'], checksums: 'SUMS' } };
+    const images = [{ version: '1', title: 'Base', sources }];
+    await mutate('imageCatalogs.set', { name: 'corp', url: `http://${ADDRESS}:8000/`, images });
+    for (const name of ['app.shop', 'app.blog']) await createVm(name, { image: 'corp/1', labels: {} });
+    const builds = (await query(ListImagesOutputSchema, 'images.list')).images.filter(({ url }) => url !== null);
+    expect(builds).toMatchObject([{ isPublic: true, vms: ['app.blog', 'app.shop'] }]);
+  });
+
+  it('have one password for each project, even if their first repositories are created concurrently', async () => {
+    const pools = ['p1', 'p2', 'p3'];
+    for (const name of pools) {
+      const path = join(dirname(replica.dataDir), name);
+      mkdirSync(path);
+      await mutate('pools.create', { name, path, nodes: ['n1'] });
+    }
+    const createPolicy = async (pool: string, project: string) => {
+      const spec = { selector: 'app=web', schedule: { cron: '0 0 1 1 *' }, destination: { node: 'n1', pool } };
+      const policy = await mutate('vmBackupPolicies.create', { name: `${pool}.${project}`, spec });
+      expect(policy).toMatchObject({ status: { vms: [`web.${project}`] } });
+    };
+    await Promise.all([...pools.map((pool) => createPolicy(pool, 'shop')), createPolicy('p1', 'blog')]);
+    const { repositories } = await query(ListBackupRepositoriesOutputSchema, 'vmBackupRepositories.list');
+    const projectsByPassword = new Map<string, string>();
+    for (const { id, project } of repositories) {
+      const exported = await mutate('vmBackupRepositories.exportPassword', { id });
+      projectsByPassword.set(BackupRepositoryPasswordSchema.parse(exported).password, project);
+    }
+    expect(repositories).toHaveLength(4);
+    expect([...projectsByPassword.values()].sort()).toEqual(['blog', 'shop']);
+  });
+
+  it('can be copied to another project through a backup', async () => {
+    const result = await expectJobSucceeds('vmBackups.create', { vm: 'web.blog', node: 'n1', verify: false });
+    await expectJobSucceeds('vmBackups.restore', { id: z.object({ id: z.string() }).parse(result).id, as: 'copy.shop' });
+    expect((await getVm('copy.shop')).nics).toMatchObject([{ network: 'default.shop' }]);
+  });
+});
