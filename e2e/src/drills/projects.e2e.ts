@@ -4,6 +4,7 @@
  */
 import { existsSync } from 'node:fs';
 import path from 'node:path';
+import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import { ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
 import { afterAll, describe, expect, it } from 'vitest';
 import { runInGuest } from '../harness/guest-shell';
@@ -13,7 +14,6 @@ import { childEnv, executable, repoRoot } from '../harness/paths';
 import { expectSuccess, runCommand } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { hasQemu } from '../harness/vm-processes';
-import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 
 const IMAGE = path.join(repoRoot(), '.quorate/tools/tiny-linux.qcow2');
 const POLL = { timeout: 40_000, interval: 300 };
@@ -40,7 +40,11 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
   const runIn = async (project: string, line: string) => expectSuccess(line, await tryIn(project, line)).stdout;
   const createProject = async (name: string): Promise<void> => {
     await replica().mutate('projects.create', { name });
-    const token = await replica().mutate('access.tokens.create', { name, role: 'member', projectRoles: { [name]: 'developer' } });
+    const token = await replica().mutate('access.tokens.create', {
+      name,
+      role: 'member',
+      projectRoles: { [name]: 'developer' },
+    });
     tokens.set(name, CreateApiTokenOutputSchema.parse(token).plaintext);
   };
   const guest = async (name: string, command: string) => {
@@ -113,10 +117,24 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
     await runIn('blog', 'load-balancer create front --selector app=web --port 80');
     await expect.poll(() => getPage('web.blog', 'front'), POLL).toBe('web.blog');
     expect(await getPage('web.shop', 'front')).toContain('failed');
-    await replica().mutate('securityGroups.create', { name: 'closed.blog', spec: { selector: 'app=web', inbound: [] } });
+    await replica().mutate('securityGroups.create', {
+      name: 'closed.blog',
+      spec: { selector: 'app=web', inbound: [] },
+    });
     await expect.poll(() => getPage('web.blog', 'front'), POLL).toContain('failed');
     expect(await getPage('db.shop', 'web')).toBe('web.shop');
     expect(await runIn('shop', 'network explain db web:80')).toContain('Both VMs are in network default.shop');
+  });
+
+  it('reach an NFS server only after an administrator has allowed it', async () => {
+    const { address, enter = [] } = getCluster().networks?.host('b') ?? {};
+    const script = "require('http').createServer((_, response) => response.end('disks')).listen(2049)";
+    const command = [...enter, process.execPath, '-e', script];
+    const logFile = path.join(getCluster().dir, 'nfs.log');
+    nodeHosts.group.start({ command, env: childEnv(), logFile, deathSignal: 'SIGKILL' });
+    await asAdmin(`network set-rules default.shop --allow ${address}:2049`);
+    await expect.poll(() => getPage('web.shop', `${address}:2049`), POLL).toBe('disks');
+    expect(await getPage('web.blog', `${address}:2049`)).toContain('failed');
   });
 
   it('snapshot, clone, migrate, save and back up a VM with the longest names', async () => {

@@ -126,7 +126,10 @@ describe.runIf(installedQemu && installedRestic)('resources in projects', { time
 
   it('can be copied to another project through a backup', async () => {
     const result = await expectJobSucceeds('vmBackups.create', { vm: 'web.blog', node: 'n1', verify: false });
-    await expectJobSucceeds('vmBackups.restore', { id: z.object({ id: z.string() }).parse(result).id, as: 'copy.shop' });
+    await expectJobSucceeds('vmBackups.restore', {
+      id: z.object({ id: z.string() }).parse(result).id,
+      as: 'copy.shop',
+    });
     expect((await getVm('copy.shop')).nics).toMatchObject([{ network: 'default.shop' }]);
   });
 });

@@ -3,6 +3,8 @@
  * the administrator's rules to each node, whose network service compiles them into a filter.
  */
 import { z } from 'zod';
+import { DEFAULT_PROJECT } from '../resources/metadata';
+import { getProjectOf } from '../resources/names';
 import { CLOUD_METADATA_ADDRESSES } from './cloud-metadata';
 import { cidrContains, toHostCidr } from './ip-ranges';
 import { ipv4ToNumber, numberToIpv4, parseCidr } from './network';
@@ -150,6 +152,16 @@ const formatRule = ({ isAllowed, first, last, firstPort, lastPort }: FilterRule)
   return `${isAllowed ? 'allow' : 'deny'} ${numberToIpv4(first)}${prefix}${ports}`;
 };
 
+const NFS_SERVERS = { service: 'nfs', ports: [2_049], ranges: [{ first: 0, last: 2 ** 32 - 1 }] };
+
+/**
+ * Returns the destinations that are protected from a network's guests. NAT gives a guest its node's address, which the
+ * NFS server of a shared pool trusts, so a guest could read the disks of all projects. The default project is exempt,
+ * because its existing guests may use NFS.
+ */
+export const listProtected = (blocked: GuestFilter['blocked'], network: string): GuestFilter['blocked'] =>
+  getProjectOf(network) === DEFAULT_PROJECT ? blocked : [...blocked, NFS_SERVERS];
+
 /**
  * Predicts whether a guest can open a connection to an IPv4 address outside its network. `port` is 0 for ICMP.
  *
@@ -167,9 +179,13 @@ export const checkDestination = (
   const matching = (networks.find((entry) => entry.network === network)?.rules ?? []).filter(
     (rule) => hasAddress(rule) && rule.firstPort <= port && port <= rule.lastPort,
   );
-  const isProtected = blocked.some(({ ports, ranges }) => ports.includes(port) && ranges.some(hasAddress));
+  const isProtected = listProtected(blocked, network).some(
+    ({ ports, ranges }) => ports.includes(port) && ranges.some(hasAddress),
+  );
   if (isProtected && !matching.some((rule) => rule.isAllowed && rule.firstPort > 0))
-    return deny(`This port of the control plane or the object store is protected. See "quorate network set-rules".`);
+    return deny(
+      `This port of the control plane, the object store or NFS is protected. See "quorate network set-rules".`,
+    );
   if (matching[0] === undefined)
     return { isAllowed: true, message: `No rule of network ${network} denies this destination.`, rule: null };
   const rule = formatRule(matching[0]);

@@ -30,7 +30,8 @@ const placeVm = (vm: PlacementVm, cluster: PlacementCluster, options: Omit<Place
 
 describe('the scheduler', () => {
   it('applies anti-affinity only within a project, and requires a node that supports projects', () => {
-    const buildDb = (name: string) => buildVm(name, 1, { labels: { app: 'db' }, rules: { requiredAntiAffinity: ['app'] } });
+    const buildDb = (name: string) =>
+      buildVm(name, 1, { labels: { app: 'db' }, rules: { requiredAntiAffinity: ['app'] } });
     const cluster = buildCluster([n1, buildNode('n2', { capabilities: ['projects'] })], { n2: [buildDb('a.shop')] });
     expect(placeVm(buildDb('b.blog'), cluster)).toBe('n2');
     expect(() => placeVm(buildDb('b.shop'), cluster)).toThrow(/n1 must be upgraded.*n2 has VM a\.shop/);

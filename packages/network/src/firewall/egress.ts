@@ -5,6 +5,7 @@ import {
   BLOCKED_RANGES,
   type FilterRule,
   type GuestFilter,
+  listProtected,
 } from '@quorate/core/compute/network-rules';
 import { type Chain, formatRange, formatSet, matchAny } from './syntax';
 
@@ -20,7 +21,7 @@ export const renderEgress = ({ blocked, networks }: GuestFilter, network: string
   const rules = networks.find((entry) => entry.network === network)?.rules ?? [];
   // Allowing a whole subnet must not open the management ports in it by accident.
   const explicit = rules.filter(({ isAllowed, firstPort }) => isAllowed && firstPort > 0);
-  const toProtected = blocked
+  const toProtected = listProtected(blocked, network)
     .filter(({ ports }) => ports.length > 0)
     .flatMap(({ ports, ranges }) =>
       matchAny(`${DESTINATION_PORT} ${formatSet(ports)} ip daddr`, ranges.map(formatAddresses), 'goto protected_ports'),

@@ -18,7 +18,7 @@ import { NO_RULES } from '@quorate/core/compute/network-rules';
 import type { NodeBridges } from '@quorate/core/compute/nic-options';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import { AppError } from '@quorate/core/errors/app-error';
-import { getLocalName, getProjectOf } from '@quorate/core/resources/names';
+import { getLocalName, getProjectOf, isSameProject } from '@quorate/core/resources/names';
 import { resolveNetworkName } from '@quorate/core/resources/references';
 import { findMembersWithoutFeature, requireFeature } from '@quorate/core/versions/features';
 import type { Op } from '@quorate/etcd/api';
@@ -234,7 +234,7 @@ const createNetworkMutations = (context: NetworksContext, deps: MutationDeps) =>
         requireNoBalancers(name, await createLoadBalancersStore(context.resources).read(signal));
         const users = [
           ...new Set(listAttachedVms(name, inventory).map((vm) => vm.name)),
-          ...inventory.unreadable.map((vm) => `possibly ${vm}`),
+          ...inventory.unreadable.map((vm) => `possibly ${isSameProject(vm, name) ? vm : 'a VM of another project'}`),
         ];
         if (users.length > 0)
           throw new AppError('IN_USE', {
