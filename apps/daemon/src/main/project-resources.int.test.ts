@@ -57,7 +57,7 @@ describe.runIf(installedQemu && installedRestic)('resources in projects', { time
     ['images.add', { name: 'new@shop', vm: 'web.blog' }],
     ['loadBalancers.create', { name: 'new.shop', spec: { network: 'default.blog', selector: 'app', port: 80 } }],
   ])('reject a reference to another project: %s %j', (procedure, input) =>
-    expect(mutate(procedure, input)).rejects.toThrow(/is not in project|must be in the same project/),
+    expect(mutate(procedure, input)).rejects.toThrow(/is not in project|cannot span two projects/),
   );
 
   it('resolve local names in the project of the VM', async () => {

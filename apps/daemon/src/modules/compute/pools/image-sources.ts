@@ -3,8 +3,6 @@ import { type AddImageInput, imageFileName } from '@quorate/core/api/images';
 import { findDisk } from '@quorate/core/compute/vm-disks';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
-import { getProjectOf } from '@quorate/core/resources/names';
-import { resolveReference } from '@quorate/core/resources/references';
 import { requireFeature } from '@quorate/core/versions/features';
 import { findPool, type PoolsDeps } from './deps';
 import { isNodeImportAvailable } from './node-import';
@@ -96,7 +94,7 @@ const resolveFile = async ({ files }: PoolsDeps, input: AddImageInput & { file: 
 };
 
 const resolveVm = async (deps: PoolsDeps, input: AddImageInput & { vm: string }, signal: AbortSignal) => {
-  const vm = resolveReference(input.vm, getProjectOf(input.name, 'image'));
+  const { vm } = input;
   const record = (await deps.vms.inventory(signal)).vms.find(({ value }) => value.spec.name === vm)?.value;
   if (record === undefined)
     throw new AppError('NOT_FOUND', { message: `VM ${vm} does not exist`, hint: 'Run "quorate vm list".' });

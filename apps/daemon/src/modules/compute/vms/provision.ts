@@ -37,7 +37,7 @@ import { applyImageDefaults, withDownloadedImage } from './new-vm-image';
 import { getRequirements, planPlacementRules, readPlacementState } from './placement-state';
 import { choosePool, planNewVmDisks, withFirstDiskFields } from './plan-disks';
 import { requireStopped } from './queries';
-import { planRestoredVm, requireSameProject } from './restore-plan';
+import { planRestoredVm } from './restore-plan';
 import { withSshForward } from './ssh-forward';
 import type { StoredVm } from './store';
 import {
@@ -179,7 +179,6 @@ const planClone = async (
   context: RequestContext,
 ): Promise<TaskPlan> => {
   const { signal } = context;
-  requireSameProject(name, as);
   const cluster = await readPlacementState(deps, signal);
   let original = await findVm(deps, name, signal);
   for (; !isConfirmed(deps, original.value); original = await findVm(deps, name, signal))

@@ -9,7 +9,7 @@ import type { RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
 import { getSlot, MAX_NICS, type PoolLocation, type VmNic } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { getLocalName, getProjectOf, isSameProject } from '@quorate/core/resources/names';
+import { getLocalName } from '@quorate/core/resources/names';
 import { withTimeout } from '@quorate/kit/abort';
 import { getGuestFields, getNicOptions } from '../backups/devices';
 import { getDefaultPool } from '../projects/admission';
@@ -30,15 +30,6 @@ type Restore = {
 };
 
 const NEW_IDENTITY_HINT = 'Restore the backup under another name, or with --new-identity.';
-
-/** Throws `INVALID_INPUT` for a clone in another project. Unlike a restored VM, a clone uses the original's images. */
-export const requireSameProject = (original: string, clone: string): void => {
-  if (isSameProject(original, clone)) return;
-  throw new AppError('INVALID_INPUT', {
-    message: `a clone must be in the same project as VM ${original}`,
-    hint: `Name the clone ${getLocalName(clone)}.${getProjectOf(original)}. To copy a VM to another project, back it up and restore the backup in that project.`,
-  });
-};
 
 /** Rejects the restore if a record or a connected node still has a VM with the original's ID. */
 const requireOriginalGone = async ({ links, store }: VmsDeps, { id, name }: Template, signal: AbortSignal) => {
