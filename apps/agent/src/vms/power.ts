@@ -80,7 +80,8 @@ export const launch = async (
   const bootIso = isIncoming ? vm.record.move?.bootIso : options.bootIso;
   const networkBackend = context.networks.backend;
   const run = {
-    name: `quorate-vm-${spec.name}-${randomBytes(3).toString('hex')}`,
+    // This name identifies the process in HA claims and in the watchdog, and must not contain a dot.
+    name: `quorate-vm-${spec.name.replace('.', '_')}-${randomBytes(3).toString('hex')}`,
     boot: context.boot,
     spec,
     bootIso,

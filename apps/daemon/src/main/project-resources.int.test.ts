@@ -4,9 +4,10 @@
 
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdirSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
-import { dirname, join } from 'node:path';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { ListImagesOutputSchema } from '@quorate/core/api/images';
 import { ListResourcesOutputSchema } from '@quorate/core/api/resources';
 import { BackupRepositoryPasswordSchema, ListBackupRepositoriesOutputSchema } from '@quorate/core/api/vm-backups';
@@ -104,8 +105,8 @@ describe.runIf(installedQemu && installedRestic)('resources in projects', { time
   it('have one password for each project, even if their first repositories are created concurrently', async () => {
     const pools = ['p1', 'p2', 'p3'];
     for (const name of pools) {
-      const path = join(dirname(replica.dataDir), name);
-      mkdirSync(path);
+      const path = mkdtempSync(join(tmpdir(), 'quorate-pool-'));
+      onTestFinished(() => rmSync(path, { recursive: true }));
       await mutate('pools.create', { name, path, nodes: ['n1'] });
     }
     const createPolicy = async (pool: string, project: string) => {
