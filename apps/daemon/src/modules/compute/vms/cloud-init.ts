@@ -25,7 +25,7 @@ import { requireStopped } from './queries';
 import type { VmRecord } from './store';
 import { defineTaskHandler, type RequestContext, type TaskContext, type TaskHandler } from './tasks';
 
-/** This test image reads the user, the password and the SSH keys from its seed, but has no cloud-init. */
+/** This test image reads the user, the password, the SSH keys and a shell script from its seed, but has no cloud-init. */
 const TINY_LINUX_IMAGE = 'tiny-linux';
 
 /** The fields of a `vm.create` payload that describe the seed. A 0.3.2 replica knows only `user`. */
@@ -86,10 +86,12 @@ const noCloudImageWarning = (name: string): Warning => ({
 });
 
 const requireSupportedByImage = (image: string | null | undefined, settings: SeedSettings): void => {
-  if (image !== TINY_LINUX_IMAGE || (settings.userDataBase64 ?? settings.networkConfig) === null) return;
+  if (image !== TINY_LINUX_IMAGE) return;
+  const { userDataBase64, networkConfig } = settings;
+  if (networkConfig === null && (userDataBase64 === null || atob(userDataBase64).startsWith('#!/bin/sh'))) return;
   throw new AppError('INVALID_INPUT', {
-    message: 'the image tiny-linux has no cloud-init, so it cannot use user data or a network configuration',
-    hint: 'Use a cloud image, or specify only a user, a password and SSH keys.',
+    message: 'the image tiny-linux has no cloud-init, so it cannot use this user data or network configuration',
+    hint: 'Use a cloud image, or specify only a user, a password, SSH keys and a "#!/bin/sh" script.',
   });
 };
 
