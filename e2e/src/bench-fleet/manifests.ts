@@ -1,7 +1,6 @@
 /** Compares an unchanged `quorate apply` with `quorate vm list`. See docs/benchmarks/manifests.md. */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { isDeepStrictEqual } from 'node:util';
 import { interleave } from '../bench/interleaved';
 import { median } from '../bench/stats';
 import { etcdctlFlags } from '../harness/etcdctl';
@@ -15,7 +14,8 @@ export const MANIFEST_ROUNDS = 9;
 export type ManifestResult = {
   /** The median wall-clock time of each command. `startup` sends no request. */
   readonly medianMs: Readonly<Record<'list' | 'apply' | 'applyAndWait' | 'startup', number>>;
-  readonly hasWrittenResources: boolean;
+  /** The etcd keys of the records that were created, written or deleted. */
+  readonly writtenKeys: readonly string[];
 };
 
 /** Exports the fleet's VMs, and times the built CLI. Throws if a command does not cover every VM. */
@@ -31,8 +31,8 @@ export const measureManifests = async ({ cluster }: Fleet): Promise<ManifestResu
     const { kvs } = JSON.parse((await run(['etcdctl', ...etcdctlFlags(replica), ...query])).stdout);
     const revisions = (kvs as { key: string; mod_revision: number }[])
       .map((entry) => `${atob(entry.key)} ${entry.mod_revision}`)
-      // Nodes report statuses independently of any request.
-      .filter((entry) => !entry.includes('/compute/status/'));
+      // Nodes report statuses and renew leases independently of any request.
+      .filter((entry) => !/\/compute\/(status|claims|node-leases|nodes-alive)\//.test(entry));
     if (revisions.length < vmCount) throw new Error(`etcd returned only ${revisions.length} records`);
     return revisions;
   };
@@ -60,6 +60,8 @@ export const measureManifests = async ({ cluster }: Fleet): Promise<ManifestResu
       throw new Error(`unexpected output of quorate ${args.join(' ')}: ${stdout.slice(0, 1_000)}`);
     timesMs.push(durationMs);
   }
+  const after = await readRevisions();
+  const changed = [...before, ...after].filter((entry) => before.includes(entry) !== after.includes(entry));
   return {
     medianMs: {
       list: median(list.timesMs),
@@ -67,6 +69,6 @@ export const measureManifests = async ({ cluster }: Fleet): Promise<ManifestResu
       applyAndWait: median(applyAndWait.timesMs),
       startup: median(startup.timesMs),
     },
-    hasWrittenResources: !isDeepStrictEqual(before, await readRevisions()),
+    writtenKeys: [...new Set(changed.map((entry) => entry.replace(/ \d+$/, '')))],
   };
 };

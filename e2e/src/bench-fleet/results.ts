@@ -104,7 +104,11 @@ export const reportSlowReplica = (size: FleetSize, stoppedVms: number): Report =
 };
 
 /** Renders the times of the manifest benchmark as multiples of the time for listing the VMs. */
-export const reportManifests = ({ medianMs, hasWrittenResources }: ManifestResult): Report => {
+export const reportManifests = ({ medianMs, writtenKeys }: ManifestResult): Report => {
+  const hasWrittenResources = writtenKeys.length > 0;
+  const written = hasWrittenResources
+    ? `${writtenKeys.length}, including ${writtenKeys.slice(0, 3).join(', ')}`
+    : 'none';
   const isFastEnough = (ms: number) => ms <= 3 * medianMs.list;
   const timeCells = (args: string, ms: number) => [
     `\`quorate ${args}\``,
@@ -123,7 +127,7 @@ export const reportManifests = ({ medianMs, hasWrittenResources }: ManifestResul
       applyRow('apply -f vms.yaml', medianMs.apply),
       applyRow('apply -f vms.yaml --wait', medianMs.applyAndWait),
       [...timeCells('--version', medianMs.startup), '', ''],
-      ['Resources written', hasWrittenResources ? 'some' : 'none', '', 'none', formatVerdict(!hasWrittenResources)],
+      ['Resources written', written, '', 'none', formatVerdict(!hasWrittenResources)],
     ],
   );
   return { table, areTargetsMet: [medianMs.apply, medianMs.applyAndWait].every(isFastEnough) && !hasWrittenResources };
