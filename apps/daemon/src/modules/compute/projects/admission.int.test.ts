@@ -72,7 +72,8 @@ describe('the quota of a project', () => {
     });
   };
 
-  it('admits exactly as many of 20 concurrent VMs on three replicas as fit', () => expectAccepted({ vms: 3 }, 3));
+  // The replicas plan in step, so a multiple of three would pass even without the allocation guard.
+  it('admits exactly as many of 20 concurrent VMs on three replicas as fit', () => expectAccepted({ vms: 4 }, 4));
 
   describe('under 20 concurrent requests', EXTENDED, () => {
     it.each([
