@@ -221,7 +221,7 @@ const requirePool = (pools: readonly KnownPool[], name: string): KnownPool => {
   if (found !== undefined) return found;
   throw new AppError('NOT_FOUND', {
     message: `storage pool ${name} does not exist`,
-    hint: `Available pools: ${pools.map(({ place }) => place.name).join(', ')}.`,
+    hint: 'Run "quorate pool list" to list the storage pools.',
   });
 };
 
