@@ -1,0 +1,421 @@
+// Calls every route of a real replica as a member of the project `shop`, with the names and IDs of two other projects.
+// The calls are generated from the routes and their input schemas. The tests run in order and share the replica.
+
+import { once } from 'node:events';
+import { killQemusUnder } from '@quorate/agent/testing/test-node';
+import { roleAllows } from '@quorate/core/access/role-allows';
+import { ListApiTokensOutputSchema } from '@quorate/core/api/access';
+import { ListAuditOutputSchema } from '@quorate/core/api/audit';
+import { installedQemu } from '@quorate/qemu/testing/installed';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { WebSocket } from 'ws';
+import { z } from 'zod';
+import { AUDIT_EXPORT_PATH } from '../api/rest/audit-export';
+import type { RestOperation } from '../api/rest/operations';
+import {
+  buildInput,
+  type FieldPath,
+  getInputSchema,
+  isNeutralField,
+  listTextFields,
+  REFERENCE_FIELDS,
+} from '../api/testing/input-fields';
+import { computeRoutes } from '../modules/compute/routes';
+import { keysForResource } from '../platform/store/keys';
+import { createApiHelpers } from './testing/api-helpers';
+import { createLocalReplica, type LocalReplica, runEtcdctl } from './testing/local-replica';
+import {
+  type Call,
+  createImageContent,
+  createMemberToken,
+  createRouteClient,
+  type SeededProject,
+  SMALL_VM,
+  seedProject,
+} from './testing/project-fixture';
+
+const ADDRESS = '127.0.178.1';
+/** The local name of every resource in the other projects. */
+const SECRET = 'classified';
+const DENIED = ['FORBIDDEN', 'NOT_FOUND'];
+/** Values for required fields that name no resource. */
+const TEXTS: Readonly<Record<string, string>> = {
+  node: 'n1',
+  selector: 'app=web',
+  cron: '0 3 29 2 *',
+  sha256: 'a'.repeat(64),
+  publicKey: `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)}`,
+};
+/** Optional fields without which a route would wait, or would reject the request for another reason. */
+const EXTRA_INPUT: Readonly<Record<string, object>> = {
+  'vms.create': { memoryBytes: SMALL_VM.memoryBytes, start: false },
+  'vms.setCloudInit': { user: 'ada' },
+  'vms.wait': { waitMs: 0 },
+  'securityGroups.explain': { port: 80 },
+  'jobs.wait': { wait: 0 },
+};
+
+type Seeded = Awaited<ReturnType<typeof seedProject>>;
+let replica: LocalReplica;
+let shop: Seeded;
+let zebra: Seeded;
+let byDefault: Seeded;
+let viewer: string;
+const { expectJobSucceeds, mutate, query, waitForReadyNodes } = createApiHelpers(() => replica);
+const { operations, open, call, putFile } = createRouteClient(ADDRESS);
+const projectRoutes = operations
+  .filter(({ projectRole }) => projectRole !== null)
+  .map((operation) => ({ ...operation, schema: getInputSchema({ inputs: [operation.input] }) }));
+type Route = (typeof projectRoutes)[number];
+const isCompute = ({ procedure }: RestOperation) => (procedure.split('.')[0] ?? '') in computeRoutes;
+/** A stream outside the compute module may have no first event. The test of open streams covers those. */
+const answeringRoutes = projectRoutes.filter((route) => route.type !== 'subscription' || isCompute(route));
+
+/** Returns the value with which a field refers to a project's resource. */
+const referTo = (
+  { procedure }: Route,
+  path: FieldPath,
+  { project, name, id, isLocal }: SeededProject & { isLocal?: boolean },
+): string => {
+  const field = `${procedure}.${path.join('.')}`;
+  if (/\.(id|ids|jobId)$/.test(field)) return id;
+  if (/^projects\.|\.project$/.test(field)) return project;
+  const image = isLocal ? name : `${name}@${project}`;
+  if (/^files\.|\.file$/.test(field)) return `${image}.image`;
+  return isLocal || /(images\.\w+\.name|\.image|iso)$/i.test(field) ? image : `${name}.${project}`;
+};
+
+/** Builds input that refers to `shop` with local names, except for the field `focus`, which gets `value`. */
+const toInput = (route: Route, focus: FieldPath = [], value = '') => ({
+  ...EXTRA_INPUT[route.procedure],
+  ...buildInput(route.schema, focus, (path) => {
+    if (path.join() === focus.join()) return value;
+    const isNew = /\.(create\.name|add\.name|as)$/.test(`${route.procedure}.${path.join('.')}`);
+    const name = isNew ? `new-${route.procedure.toLowerCase().replace('.', '-')}` : shop.name;
+    return TEXTS[path.at(-1) ?? ''] ?? referTo(route, path, { ...shop, name, isLocal: true });
+  }),
+});
+
+/** Returns the names and IDs of the other projects that a response contains, and that the request did not contain. */
+const findLeaks = (text: string, request: object = {}): string[] =>
+  [
+    SECRET,
+    zebra.project,
+    ...[zebra, byDefault].flatMap(({ id, vm }) => [id, vm.id, ...vm.nics.map(({ mac }) => mac)]),
+  ].filter((marker) => text.includes(marker) && !JSON.stringify(request).includes(marker));
+
+/** Makes a call, and fails the test if the response leaks or has none of the expected codes. */
+const check = async (request: Call, codes?: readonly string[]) => {
+  const answer = await call(request);
+  const label = `${JSON.stringify({ ...request, token: undefined })} -> ${answer.text.slice(0, 400)}`;
+  const leaks = findLeaks(answer.text, request);
+  if (leaks.length > 0) expect.soft(leaks, label).toEqual([]);
+  if (codes?.includes(answer.code) === false) expect.soft(codes, label).toContain(answer.code);
+  return answer;
+};
+
+/** Sends another project's name or ID in one field, and compares the answer with that for a missing resource. */
+const checkForeignField = async (route: Route, path: FieldPath, caller: Pick<Call, 'token' | 'transport'>) => {
+  const isReference = REFERENCE_FIELDS.includes(path.at(-1) ?? '');
+  // A local reference must not fall back to a private resource of the default project.
+  const fallbacks = isReference && path[0] !== 'spread' ? [{ ...byDefault, isLocal: true }] : [];
+  // The extended test over REST adds the default project, which doubles the number of calls.
+  for (const target of [zebra, ...(caller.transport === 'REST' ? [byDefault] : []), ...fallbacks]) {
+    const missing = {
+      ...target,
+      name: 'missing',
+      id: `${target.id.slice(0, -4)}zzzz`,
+      project: target === zebra ? 'nowhere' : target.project,
+    };
+    const input = toInput(route, path, referTo(route, path, target));
+    const error = route.input?.safeParse(input).error;
+    // Outside the compute module, a field that cannot hold the name is a filter, such as a time.
+    if (error !== undefined && !isCompute(route)) return;
+    expect.soft(error?.message, `${route.procedure} needs valid input`).toBeUndefined();
+    const mustDeny = isCompute(route) && (route.type === 'mutation' || !isReference);
+    const request = { ...caller, procedure: route.procedure };
+    const answer = await check({ ...request, input }, mustDeny ? DENIED : undefined);
+    const other = await check({ ...request, input: toInput(route, path, referTo(route, path, missing)) });
+    const normalize = (text: string) =>
+      text
+        .replaceAll(SECRET, missing.name)
+        .replaceAll(target.project, missing.project)
+        .replaceAll(target.id, missing.id);
+    expect.soft(normalize(answer.text), `${route.procedure} ${path}`).toBe(normalize(other.text));
+  }
+};
+
+/** Returns the desired state of every resource, and the lists of backups, files and jobs that members created. */
+const readState = async () => {
+  const schema = z.object({
+    items: z.array(z.object({ metadata: z.object({ name: z.string(), labels: z.unknown() }), spec: z.unknown() })),
+  });
+  const lists = projectRoutes.filter(({ procedure }) => /^resources\.\w+\.list$/.test(procedure));
+  return Promise.all([
+    ...lists.map(({ procedure }) => query(schema, procedure)),
+    query(z.unknown(), 'vmBackups.list'),
+    query(z.unknown(), 'files.list'),
+    query(z.object({ jobs: z.array(z.object({ id: z.string() })) }), 'jobs.list'),
+  ]);
+};
+
+const checkAllRoutes = async (transport: NonNullable<Call['transport']>) => {
+  const before = await readState();
+  for (const token of [shop.token, viewer]) {
+    for (const { procedure, access, projectRole, type } of operations) {
+      if (projectRole === null && !roleAllows('member', access))
+        await check({ token, procedure, transport }, ['FORBIDDEN']);
+      else if (projectRole === null && type !== 'mutation') await check({ token, procedure, transport });
+    }
+    for (const route of projectRoutes) {
+      const request = { token, transport, procedure: route.procedure, input: toInput(route) };
+      await check({ ...request, project: zebra.project }, ['FORBIDDEN']);
+      if (token === viewer && route.projectRole === 'developer') await check(request, ['FORBIDDEN']);
+      else if (answeringRoutes.includes(route))
+        for (const path of listTextFields(route.schema))
+          if (!isNeutralField(route.procedure, path)) await checkForeignField(route, path, { token, transport });
+    }
+  }
+  expect(await readState()).toEqual(before);
+};
+
+const asDeveloper = (procedure: string, input: Call['input'] = {}, token = shop.token): Call => ({
+  token,
+  procedure,
+  input,
+  transport: 'REST',
+});
+const read = async (procedure: string, input: Call['input'] = {}) =>
+  JSON.parse((await check(asDeveloper(procedure, input), ['OK'])).text);
+
+const revokeRole = async (tokenName: string) => {
+  const { tokens } = await query(ListApiTokensOutputSchema, 'access.tokens.list');
+  const id = tokens.find(({ name }) => name === tokenName)?.id;
+  await mutate('access.projectMembers.revoke', { project: 'shop', kind: 'token', name: id });
+};
+
+describe.skipIf(installedQemu === null)('project isolation', () => {
+  beforeAll(async () => {
+    replica = await createLocalReplica(ADDRESS, 'n1');
+    await replica.serve({ node: { enabled: true, accel: 'tcg' } });
+    await waitForReadyNodes(1);
+    const range = { first: '192.0.2.10', last: '192.0.2.20' };
+    await mutate('networks.create', { name: 'lan', type: 'bridge', bridge: 'br0', cidr: '192.0.2.0/24', range });
+    await mutate('networks.create', { name: `${SECRET}-lan`, type: 'bridge', bridge: 'br1' });
+    [shop, zebra, byDefault] = await Promise.all([
+      seedProject(replica, 'shop', 'mine'),
+      seedProject(replica, 'zebra', SECRET),
+      seedProject(replica, 'default', SECRET),
+    ]);
+    viewer = await createMemberToken(replica, 'viewer', { shop: 'viewer' });
+  }, 100_000);
+  afterAll(async () => {
+    if (replica) killQemusUnder(replica.dataDir);
+    await replica?.remove();
+  });
+
+  it('denies cluster routes and the names, IDs and header of another project over tRPC', () => checkAllRoutes('tRPC'));
+  it('denies the same calls over REST, and also for the default project', { tags: ['extended'] }, () =>
+    checkAllRoutes('REST'),
+  );
+
+  it("answers every read with the caller's own resources only", async () => {
+    const withoutNames = [
+      'imageCatalogs.list',
+      'projects.list',
+      'projects.get',
+      'sshKeys.list',
+      'vms.summary',
+      'vms.metrics',
+      'vms.consoleLog',
+      'vms.wait',
+      'securityGroups.explain',
+    ];
+    for (const route of answeringRoutes.filter(({ type }) => type !== 'mutation')) {
+      const { procedure } = route;
+      const token = route.projectRole === 'viewer' ? viewer : shop.token;
+      const { text } = await check({ token, procedure, input: toInput(route), transport: 'REST' }, ['OK']);
+      if (isCompute(route) && !withoutNames.includes(procedure)) expect.soft(text, procedure).toMatch(/mine[.@]shop/);
+    }
+    expect(findLeaks((await call(asDeveloper('vms.list', {}, zebra.token))).text)).toContain(zebra.vm.id);
+  });
+
+  it('filters before it counts and paginates, and hides the unreadable records of other projects', async () => {
+    const page = { limit: 1, selector: 'app=web' };
+    expect(await read('vms.list', page)).toMatchObject({
+      vms: [{ name: 'mine.shop' }],
+      total: 1,
+      nextCursor: null,
+      used: { vms: 1 },
+    });
+    expect(await read('vms.summary')).toMatchObject({ total: 1, cpus: { total: 0 } });
+    expect(await read('vmBackupPolicies.coverage', page)).toMatchObject({ nextCursor: null, counts: { vms: 1 } });
+    const key = keysForResource('vm-backup-policies').getKey('corrupt.zebra');
+    await runEtcdctl(replica, 'put', key, '{}');
+    const procedure = 'resources.vmBackupPolicies.list';
+    expect(await read(procedure, { limit: 1 })).toMatchObject({ items: [{}], nextCursor: null, unreadable: [] });
+    expect(await query(z.unknown(), procedure)).toMatchObject({ unreadable: ['corrupt.zebra'] });
+    await runEtcdctl(replica, 'del', key);
+  });
+
+  it("shows shared resources and conflicts without other projects' VMs", async () => {
+    expect(await read('images.get', { name: 'tiny' })).toMatchObject({ vms: ['mine.shop'] });
+    expect(await read('networks.get', { name: 'lan' })).toMatchObject({ vms: [{ name: 'mine.shop' }] });
+    await read('networks.topology', { name: 'lan' });
+    const address = zebra.vm.nics[1]?.address;
+    const forwards = zebra.vm.nics[0]?.forwards;
+    await read('securityGroups.explain', { from: 'mine', to: address, port: 22 });
+    await check(asDeveloper('vms.edit', { name: 'mine', setNic: { slot: 1, address } }), ['IN_USE']);
+    await check(asDeveloper('vms.edit', { name: 'mine', setNic: { slot: 0, forwards } }), ['IN_USE']);
+    await check(asDeveloper('vms.create', { ...SMALL_VM, name: 'b', nics: [{ network: 'default', forwards }] }), [
+      'IN_USE',
+      'NODE_UNSCHEDULABLE',
+    ]);
+    const spec = { selector: 'app=web', port: 80, published: { port: forwards?.[0]?.hostPort } };
+    await check(asDeveloper('loadBalancers.create', { name: 'b', spec }), ['IN_USE']);
+  });
+
+  it('denies developers the settings that reach a host or another project, also in the default project', async () => {
+    const mac = '52:54:00:12:34:56';
+    for (const { token, name, id, vm } of [shop, byDefault]) {
+      expect(vm.nics[1]).toMatchObject({ network: 'lan', antiSpoofing: true });
+      for (const [procedure, input] of [
+        ['vms.create', { name: 'b', nics: [{ network: 'default', mac }] }],
+        ['vms.edit', { name, setNic: { slot: 1, antiSpoofing: false } }],
+        ['vms.edit', { name, addNic: { network: 'lan.default', address: '192.0.2.5' } }],
+        ['vmBackups.restore', { id, as: 'b', nics: [{ network: 'lan', antiSpoofing: false }] }],
+        ['vmBackups.restore', { id, as: 'b', allowUnauthenticated: true }],
+        ['images.add', { name: 'b', url: `http://${ADDRESS}:8080/`, sha256: TEXTS.sha256 }],
+        ['images.add', { name: 'b', file: 'cluster.iso' }],
+        ['images.add', { name: 'b', vm: name, isPublic: true }],
+        ['images.delete', { name: 'tiny@default' }],
+        ['files.delete', { name: 'cluster.iso' }],
+        ['networks.create', { name: 'b', type: 'bridge', bridge: 'br2' }],
+        ['networks.create', { name: 'b', dns: ['10.0.0.1'] }],
+        ['networks.delete', { name: 'lan.default' }],
+        ['resources.networks.update', { name: 'lan.default', description: 'changed' }],
+        ['sshKeys.create', { name: 'b', publicKey: TEXTS.publicKey }],
+      ] as const)
+        expect
+          .soft((await call({ token, procedure, input })).code, JSON.stringify([procedure, input]))
+          .toBe('FORBIDDEN');
+    }
+  });
+
+  it('applies the role in each project to a member of several projects', async () => {
+    const token = await createMemberToken(replica, 'both', { shop: 'developer', zebra: 'viewer' });
+    const count = async (project?: string) =>
+      JSON.parse((await call({ ...asDeveloper('vms.list', {}, token), project })).text).total;
+    expect([await count(), await count('zebra')]).toEqual([2, 1]);
+    await check(asDeveloper('vms.console', { name: zebra.vm.name, kind: 'serial' }, token), ['FORBIDDEN']);
+    await check(asDeveloper('vms.clone', { name: zebra.vm.name, as: 'b.shop' }, token), ['FORBIDDEN']);
+    expect((await call(asDeveloper('vmBackups.restore', { id: zebra.id, as: 'b.shop' }, token))).code).toBe(
+      'FORBIDDEN',
+    );
+  });
+
+  it("requires the content of an upload, so that a checksum does not give access to another project's image", async () => {
+    const { content, sha256, sizeBytes } = createImageContent('zebra');
+    const upload = await read('files.upload', { name: 'copy.image', sha256, sizeBytes });
+    expect(upload).toMatchObject({ offset: 0, file: { name: 'copy@shop.image', copies: 0 } });
+    const forged = await putFile(shop.token, 'copy.image', { sha256, content: Buffer.alloc(sizeBytes) });
+    expect(forged.text).toContain('FILE_CORRUPT');
+    const add = asDeveloper('images.add', { name: 'copy', file: 'copy.image', format: 'raw' });
+    await check(add, ['CONFLICT']);
+    expect(await putFile(shop.token, 'copy.image', { sha256, content })).toMatchObject({ status: 201 });
+    await check(add, ['OK']);
+    expect(await putFile(shop.token, `${SECRET}@zebra.image`, { sha256, content })).toMatchObject({ status: 403 });
+  });
+
+  it('denies the downloads, consoles and tunnels that are not procedures', async () => {
+    const getCode = async (path: string) => {
+      const response = await fetch(`http://${ADDRESS}:8080${path}`, {
+        headers: { authorization: `Bearer ${shop.token}` },
+      });
+      return z.object({ code: z.string() }).parse(await response.json()).code;
+    };
+    for (const socket of ['console/socket?kind=serial', 'tunnel/socket?port=22']) {
+      expect(await getCode(`/v1/vms/${zebra.vm.name}/${socket}`)).toBe('FORBIDDEN');
+      // The last check, after the ticket was accepted, rejects this request because it is not a WebSocket upgrade.
+      expect(await getCode(`/v1/vms/mine/${socket}`)).toBe('INVALID_INPUT');
+    }
+    for (const file of ['copy.image', `${SECRET}@zebra.image`])
+      expect(await getCode(`/v1/files/${file}/content`)).toBe('FORBIDDEN');
+    expect(await getCode(AUDIT_EXPORT_PATH)).toBe('FORBIDDEN');
+  });
+
+  it("closes a console when its user loses the role in the VM's project", { tags: ['extended'] }, async () => {
+    const token = await createMemberToken(replica, 'console', { shop: 'developer', zebra: 'developer' });
+    await expectJobSucceeds('vms.create', { ...SMALL_VM, name: 'running.shop', start: true, nics: [] });
+    const headers = { authorization: `Bearer ${token}`, 'quorate-project': 'shop' };
+    const socket = new WebSocket(`ws://${ADDRESS}:8080/v1/vms/running/console/socket?kind=serial`, { headers });
+    await once(socket, 'message');
+    const closed = once(socket, 'close');
+    await revokeRole('console');
+    expect(String((await closed)[1])).toContain('FORBIDDEN');
+  });
+
+  it("rejects a manifest with another project's resources", async () => {
+    const { documents } = JSON.parse(
+      (await call({ ...asDeveloper('manifests.export', {}, zebra.token), project: 'zebra' })).text,
+    );
+    expect(documents.length).toBeGreaterThan(4);
+    for (const mode of ['apply', 'delete']) {
+      const { state, problems } = await read('manifests.applyRound', { documents, mode, allowDataLoss: true });
+      expect({ state, problems }).toMatchObject({
+        state: 'rejected',
+        problems: documents.map(() => ({ code: 'FORBIDDEN' })),
+      });
+    }
+  });
+
+  it('includes the project in the idempotency check and in the audit entry', async () => {
+    const token = await createMemberToken(replica, 'twice', { shop: 'developer', zebra: 'developer' });
+    const request = { ...asDeveloper('networks.create', { name: 'once' }, token), idempotencyKey: 'key' };
+    expect(await check({ ...request, project: 'shop' }, ['OK'])).toEqual(await call({ ...request, project: 'shop' }));
+    await check({ ...request, project: 'zebra' }, ['IDEMPOTENCY_MISMATCH']);
+    const { entries } = await query(ListAuditOutputSchema, 'audit.list', { target: 'once.shop' });
+    expect(entries.map(({ input }) => JSON.parse(input))).toEqual([{ name: 'once.shop', requestProject: 'shop' }]);
+  });
+
+  it("keeps other projects' changes out of open streams, and closes the streams when the roles change", async () => {
+    const token = await createMemberToken(replica, 'watcher', { shop: 'viewer' });
+    const routes = projectRoutes.filter(({ type, pathParams }) => type === 'subscription' && pathParams.length === 0);
+    const streams = await Promise.all(
+      routes.map(async (route) => {
+        const stream = { route, text: '', response: await open({ token, procedure: route.procedure }) };
+        stream.response.on('data', (chunk) => {
+          stream.text += chunk;
+        });
+        return stream;
+      }),
+    );
+    const watches = streams.filter(({ route }) => isCompute(route));
+    await expect.poll(() => watches.every(({ text }) => text.includes('isSynced'))).toBe(true);
+    await mutate('securityGroups.delete', { name: SECRET });
+    await expectJobSucceeds('vms.delete', { name: SECRET, confirm: SECRET });
+    for (const target of [zebra, shop])
+      for (const route of projectRoutes.filter(({ procedure }) => /^resources\.\w+\.update$/.test(procedure)))
+        await mutate(route.procedure, {
+          name: referTo(route, ['name'], target),
+          description: `edited in ${target.project}`,
+        });
+    await expect.poll(() => watches.every(({ text }) => text.includes('edited in shop'))).toBe(true);
+    await revokeRole('watcher');
+    await expect.poll(() => streams.every(({ response }) => response.complete)).toBe(true);
+    for (const { route, text } of streams) expect.soft(findLeaks(text), route.procedure).toEqual([]);
+  });
+
+  // This is the positive control. Many of these calls fail because the VM is stopped or busy, but none may be denied.
+  it('admits a developer to every change in their own project, with the input that was denied for the others', async () => {
+    const routes = projectRoutes.filter(
+      (route) => route.type === 'mutation' && isCompute(route) && !/^sshKeys/.test(route.procedure),
+    );
+    const isDeletion = ({ procedure }: Route) => Number(procedure.endsWith('.delete'));
+    for (const route of routes.toSorted((a, b) => isDeletion(a) - isDeletion(b))) {
+      const { code, text } = await check(asDeveloper(route.procedure, toInput(route)));
+      const isMissingPart = code === 'NOT_FOUND' && text.includes('VM mine.shop has no');
+      if (!isMissingPart) expect.soft([...DENIED, 'INTERNAL'], `${route.procedure}: ${text}`).not.toContain(code);
+    }
+  });
+});

@@ -1,0 +1,141 @@
+// Seeds projects on a real replica, and calls its routes with an API token, for `project-access.int.test.ts`.
+
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import { type IncomingMessage, request } from 'node:http';
+import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
+import { VmSchema } from '@quorate/core/api/vms';
+import { PROJECT_HEADER, toFullName } from '@quorate/core/resources/names';
+import { expect } from 'vitest';
+import { type RestOperation, restOperations } from '../../api/rest/operations';
+import { vmBackupCodec } from '../../modules/compute/backups/store';
+import { keysForKind } from '../../platform/store/keys';
+import { createApiHelpers } from './api-helpers';
+import { type LocalReplica, runEtcdctl } from './local-replica';
+
+/** One call. `project` is the value of the header. The default transport is tRPC. */
+export type Call = {
+  readonly token: string;
+  readonly procedure: string;
+  readonly input?: Readonly<Record<string, unknown>>;
+  readonly project?: string | undefined;
+  readonly transport?: 'tRPC' | 'REST';
+  readonly idempotencyKey?: string;
+};
+/** `code` is the error code, or `OK`. `text` is the body without the request ID. */
+export type Answer = { readonly code: string; readonly text: string };
+/** A project with one resource of each kind. All have the local name `name`. The backup and a job have the ID `id`. */
+export type SeededProject = { readonly project: string; readonly name: string; readonly id: string };
+
+export const SMALL_VM = { memoryBytes: 16 * 2 ** 20, start: false, image: 'tiny' };
+
+/** Returns the content and the checksum of a raw disk image that is unique for `seed`. */
+export const createImageContent = (seed: string) => {
+  const content = Buffer.alloc(2 ** 16, seed);
+  return { content, sizeBytes: content.length, sha256: createHash('sha256').update(content).digest('hex') };
+};
+
+const toTrpcRequest = ({ procedure, type, input: schema }: RestOperation, input: Call['input'] = {}) => {
+  const path = `/trpc/${procedure}`;
+  if (type === 'mutation') return { method: 'POST', path, body: input };
+  return {
+    method: 'GET',
+    path: schema ? `${path}?input=${encodeURIComponent(JSON.stringify(input))}` : path,
+    body: null,
+  };
+};
+
+const toRestRequest = ({ rest, pathParams }: RestOperation, input: Call['input'] = {}) => {
+  const path = rest.path.replaceAll(/\{(\w+)\}/g, (_, name) => encodeURIComponent(String(input[name] ?? 1)));
+  const fields = Object.entries(input).filter(([name]) => !pathParams.includes(name));
+  if (rest.method !== 'GET' && rest.method !== 'DELETE')
+    return { method: rest.method, path, body: Object.fromEntries(fields) };
+  const query = fields.map(([name, value]) => `${name}=${encodeURIComponent(String(value))}`);
+  return { method: rest.method, path: `${path}?${query.join('&')}`, body: null };
+};
+
+/** Creates a client for the public listener at `address`. */
+export const createRouteClient = (address: string) => {
+  const operations = restOperations().filter(({ aliasOf }) => aliasOf === null);
+  const open = async ({ token, procedure, input, project, transport, idempotencyKey }: Call) => {
+    const operation = operations.find((entry) => entry.procedure === procedure);
+    if (operation === undefined) throw new Error(`unknown procedure ${procedure}`);
+    const { body, ...target } = (transport === 'REST' ? toRestRequest : toTrpcRequest)(operation, input);
+    const headers = {
+      authorization: `Bearer ${token}`,
+      ...(body && { 'content-type': 'application/json' }),
+      ...(project && { [PROJECT_HEADER]: project }),
+      ...(idempotencyKey && { 'idempotency-key': idempotencyKey }),
+    };
+    const sent = request({ host: address, port: 8080, ...target, headers }).end(body ? JSON.stringify(body) : '');
+    return ((await once(sent, 'response'))[0] as IncomingMessage).setEncoding('utf8');
+  };
+  /** Reads a response. A stream is read up to its first event with data. */
+  const call = async (options: Call): Promise<Answer> => {
+    const response = await open(options);
+    let text = '';
+    for await (const chunk of response) {
+      text += chunk;
+      if (/^data: (?!.*reconnectAfterInactivityMs).+\n/m.test(text)) break;
+    }
+    const isError = (response.statusCode ?? 0) >= 400 || /^event: (serialized-error|problem)/m.test(text);
+    const code = isError ? /"code":"(\w+)"/.exec(text.slice(text.indexOf('"problem":') + 1))?.[1] : 'OK';
+    return { code: code ?? text, text: text.replaceAll(/"(requestId|instance)":"[^"]*"|^(: .*|id: .*)?\n/gm, '') };
+  };
+  /** Sends the content of a file in one request, and returns the status code. */
+  const putFile = async (token: string, name: string, { content, sha256 }: { content: Buffer; sha256: string }) => {
+    const response = await fetch(`http://${address}:8080/v1/files/${name}/content?sha256=${sha256}`, {
+      method: 'PUT',
+      headers: { authorization: `Bearer ${token}`, 'content-type': 'application/octet-stream' },
+      body: new Uint8Array(content),
+    });
+    return { status: response.status, text: await response.text() };
+  };
+  return { operations, open, call, putFile };
+};
+
+/** Creates an API token with the role `member` and the given project roles, and returns its secret. */
+export const createMemberToken = async (replica: LocalReplica, name: string, projectRoles: object): Promise<string> =>
+  CreateApiTokenOutputSchema.parse(
+    await replica.call('mutation', 'access.tokens.create', { name, role: 'member', projectRoles }),
+  ).plaintext;
+
+/** Creates one resource of each kind in a project. Returns a developer's token and the text that identifies the VM. */
+export const seedProject = async (replica: LocalReplica, project: string, name: string) => {
+  const { mutate, query, runJob, expectJobSucceeds } = createApiHelpers(() => replica);
+  const { call, putFile } = createRouteClient(replica.address);
+  const spec = { bridges: ['lan'], publishedPorts: '23000-23009', backupRetentionDays: 0 };
+  if (project !== 'default') await mutate('projects.create', { name: project, spec });
+  const token = await createMemberToken(replica, `${name} ${project}`, { [project]: 'developer' });
+  const create = async (procedure: string, input: object) => {
+    const { code, text } = await call({ token, procedure, input: { name, ...input } });
+    expect(code, text).toBe('OK');
+  };
+  const upload = await putFile(token, `${name}.image`, createImageContent(project));
+  expect(upload.status, upload.text).toBe(201);
+  const image = { name: toFullName(name, project, 'image'), file: `${name}.image`, format: 'raw' };
+  const fullName = toFullName(name, project);
+  const nics = [{ network: 'default', forwards: [{ hostPort: 23_000 + project.length, guestPort: 22 }] }];
+  const [{ id, error }] = await Promise.all([
+    runJob('vms.create', { ...SMALL_VM, name: fullName, labels: { app: 'web' }, nics }),
+    expectJobSucceeds('images.add', image),
+  ]);
+  expect(error).toBeNull();
+  await create('networks.create', {});
+  await create('vms.edit', { addNic: { network: 'lan' } });
+  await create('securityGroups.create', { spec: { selector: 'app=web' } });
+  await create('loadBalancers.create', { spec: { selector: 'app=web', port: 80, network: name } });
+  await create('vmBackupPolicies.create', {
+    spec: { selector: '', schedule: { cron: '0 3 29 2 *' }, destination: { node: 'n1' } },
+  });
+  const vm = await query(VmSchema, 'vms.get', { name: fullName });
+  // Only the record of the backup is written, because restic needs seconds to create a repository.
+  const backup = vmBackupCodec.encode({
+    ...{ v: 1, id, fence: '1', takenAtMs: 1, takenBy: name, wasRunning: false, phase: 'kept', work: null, proof: null },
+    vm: { id: vm.id, name: fullName, cpus: 1, memoryBytes: vm.memoryBytes, networks: [], hasSeed: false },
+    disks: [{ sizeBytes: 1, virtualBytes: 2 ** 20, sha256: '', key: null }],
+    place: { kind: 'node', node: 'n1', pool: { name: 'local', type: 'dir', path: null } },
+  });
+  await runEtcdctl(replica, 'put', keysForKind('compute/vm-backups').getKey(id), Buffer.from(backup).toString());
+  return { project, name, id, token, vm };
+};
