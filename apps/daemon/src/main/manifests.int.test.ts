@@ -248,6 +248,46 @@ describe.skipIf(installedQemu === null)('manifests', () => {
     expect(await admin.apply(withoutVm, allowed)).toEqual(['delete VM data', 'create SecurityGroup data']);
   });
 
+  it('sets and resets mutable fields, and moves a VM off a network before pruning it', EXTENDED, async () => {
+    const options = { set: 'edit', prune: true, allowDataLoss: true };
+    const policy = { selector: 'a=b', schedule: { cron: '0 3 1 1 *' }, destination: { node: 'r0' } };
+    const plain = [
+      vm('edit', { disks: [{}, {}], nics: [{ network: 'default' }] }),
+      toDocument('LoadBalancer', 'front', { port: 80, selector: 'a=b' }),
+      toDocument('Image', 'edit', { url: getServerUrl(), sha256 }),
+      toDocument('BackupPolicy', 'edit', policy),
+      toDocument('Network', 'default', { rules: {} }),
+    ];
+    const edited = [
+      vm('edit', {
+        disks: [{ limits: { bytesPerSecond: '10MiB' } }, { detached: true }],
+        nics: [
+          { network: 'default', forwards: [{ hostPort: 28_081, guestPort: 80 }] },
+          { network: 'uplink', vlan: 5, antiSpoofing: true },
+        ],
+        placement: { preferredNodeSelectors: ['a=b'] },
+      }),
+      toDocument('LoadBalancer', 'front', { port: 80, targetPort: 8_080, selector: 'a=b' }),
+      toDocument('Image', 'edit', { url: getServerUrl(), sha256, isPublic: true }),
+      toDocument('BackupPolicy', 'edit', { ...policy, retention: { newest: 1 } }),
+      toDocument('Network', 'default', { rules: { allow: ['api'] } }),
+      toDocument('Network', 'uplink', { type: 'bridge', bridge: 'br-missing' }),
+    ];
+    await admin.apply(plain, options);
+    const exported = await admin.export({});
+
+    expect(await admin.listProblems(edited)).toEqual(['3 spec.retention.newest DATA_LOSS_NOT_ALLOWED']);
+    expect(await admin.apply(edited, options)).toHaveLength(edited.length);
+    expect(await admin.apply(edited, options)).toEqual([]);
+    expect(await admin.apply(await admin.export({}))).toEqual([]);
+    expect(await admin.apply(plain, options)).toContain('delete Network uplink');
+    expect(await admin.export({})).toEqual(exported);
+    await admin.apply([vm('edit', { cpus: 2, nics: [], powerState: 'running' })]);
+    expect(await getVm('edit')).toMatchObject({ state: 'running', cpus: 2, isRestartNeeded: false });
+    await admin.apply([vm('edit')]);
+    expect((await getVm('edit')).pid).toBeNull();
+  });
+
   it('reports a failed job without repeating it, and creates nothing that depends on it', EXTENDED, async () => {
     const image = toDocument('Image', 'corrupt', { url: getServerUrl(), sha256: '0'.repeat(64) });
 
