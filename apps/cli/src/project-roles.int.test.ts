@@ -1,7 +1,7 @@
 /** The CLI as a developer uses it, on one real replica that runs QEMU. The tests run in order and share their VMs. */
 // @module-tag extended
 import { once } from 'node:events';
-import { appendFile, writeFile } from 'node:fs/promises';
+import { appendFile, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import {
@@ -99,6 +99,11 @@ describe.skipIf(installedQemu === null)('a developer', () => {
     async () => {
       const { id } = JSON.parse(await developer('vm backup create web --node n1 --no-verify --json'));
       await developer(`vm backup restore ${id} --name restored`);
+      const path = join(quorated.directory, 'second');
+      await mkdir(path);
+      await admin(`pool create second --node n1 --path ${path}`);
+      await admin('project set shop --pools all');
+      await developer(`vm backup copy ${id} --node n1 --pool second`);
       await admin(`vm backup delete ${id} --yes`);
       expect(await developer('job list --all')).toContain('vm.backup-delete');
     },

@@ -96,7 +96,7 @@ const formatResult = (
  */
 const planApiToken = ({ apiToken, apiTokenRole }: InitOptions): TokenFile | null => {
   if (apiToken === undefined) return null;
-  const role = RoleSchema.safeParse(apiTokenRole);
+  const role = RoleSchema.exclude(['member']).safeParse(apiTokenRole);
   if (!role.success)
     throw new AppError('INVALID_INPUT', {
       message: `invalid --api-token-role ${apiTokenRole}: must be viewer, operator or admin`,

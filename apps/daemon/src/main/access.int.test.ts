@@ -55,6 +55,7 @@ afterAll(async () => {
 type Caller = { readonly name: string; readonly role: Role | null; readonly scopes: readonly Scope[] | null };
 const CALLERS: readonly Caller[] = [
   { name: 'nobody', role: null, scopes: null },
+  { name: 'member', role: 'member', scopes: null },
   { name: 'viewer', role: 'viewer', scopes: null },
   { name: 'operator', role: 'operator', scopes: null },
   { name: 'admin', role: 'admin', scopes: null },
@@ -66,9 +67,13 @@ const CALLERS: readonly Caller[] = [
  * Returns whether the caller should be authorized. Returns null to skip the route, either because its service makes the
  * decision or because the request would really change something.
  */
-const shouldBeAllowed = ({ access, scope, operation }: PublicRow, { role, scopes }: Caller): boolean | null => {
+const shouldBeAllowed = (
+  { access, projectRole, scope, operation }: PublicRow,
+  { role, scopes }: Caller,
+): boolean | null => {
   if (role === null) return access === 'open';
   if (access === 'open' || access === 'self') return null;
+  if (role === 'member' && projectRole === 'viewer') return null;
   const isAllowed =
     roleAllows(role, access satisfies AccessRule) && (scopes === null || scope === null || scopes.includes(scope));
   return isAllowed && operation?.type === 'mutation' && operation.input === null ? null : isAllowed;
