@@ -27,10 +27,11 @@ export const measureManifests = async ({ cluster }: Fleet): Promise<ManifestResu
   const quorate = (args: readonly string[]) => run([process.execPath, executable('quorate'), ...args]);
   const vmCount = MANIFEST_FLEET.nodes * MANIFEST_FLEET.vmsPerNode;
   const readRevisions = async (): Promise<string[]> => {
-    const query = ['get', '--prefix', '--keys-only', '--write-out=json', '/quorate/v1/compute/'];
+    const query = ['get', '--prefix', '--keys-only', '--write-out=json', '/'];
     const { kvs } = JSON.parse((await run(['etcdctl', ...etcdctlFlags(replica), ...query])).stdout);
     const revisions = (kvs as { key: string; mod_revision: number }[])
       .map((entry) => `${atob(entry.key)} ${entry.mod_revision}`)
+      .filter((entry) => entry.includes('/compute/'))
       // Nodes report statuses and renew leases independently of any request.
       .filter((entry) => !/\/compute\/(status|claims|node-leases|nodes-alive)\//.test(entry));
     if (revisions.length < vmCount) throw new Error(`etcd returned only ${revisions.length} records`);
