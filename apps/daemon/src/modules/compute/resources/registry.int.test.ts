@@ -117,6 +117,7 @@ describe('a label update', () => {
     const cluster = { observer: { feed: { get: () => ({ members: [] }) } }, nodes: async () => [] };
     const deps = {
       etcd: server.client,
+      resources: createResources({ etcd: server.client }),
       events: { record: () => undefined },
       files,
       store,
