@@ -118,6 +118,13 @@ export const ALL_PAGES: readonly PageSpec[] = [
     writeAction: { button: /^Create policy/, role: 'operator' },
   },
   {
+    name: 'projects',
+    path: '/projects',
+    heading: /^Projects$/,
+    title: /^Projects · /,
+    writeAction: { button: /^Create project/, role: 'admin' },
+  },
+  {
     name: 'hosts',
     path: '/nodes',
     heading: /^Nodes$/,

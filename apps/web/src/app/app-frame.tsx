@@ -1,5 +1,7 @@
 'use client';
 
+import type { RoleHolder } from '@quorate/core/access/project-access';
+import { canManageProject } from '@quorate/core/access/project-access';
 import type { AccessRule, Role } from '@quorate/core/access/role';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import type { ReactNode } from 'react';
@@ -11,11 +13,12 @@ import { UnconfirmedChangesBanner } from '../components/unconfirmed-changes-bann
 import { capitalize } from '../lib/format';
 import { getReadBlockedReason, getWriteBlockedReason, isStaleStatus } from '../lib/live/freshness';
 import { useLive } from '../lib/live/live-context';
+import { useProject, useRoles } from '../lib/project-context';
 import { useCurrentUser } from '../lib/session/session-context';
 import { useDocumentTitle } from '../lib/use-document-title';
 import { ClusterFailure } from './shell/cluster-failure';
 import { PageSkeleton } from './shell/page-skeleton';
-import { QuorumBanner, RestoreBanner, SlowBanner, StaleBanner } from './shell/status-banner';
+import { QuorumBanner, ReadOnlyBanner, RestoreBanner, SlowBanner, StaleBanner } from './shell/status-banner';
 import { useFault } from './shell/use-fault';
 
 type AppFrameProps = {
@@ -37,6 +40,8 @@ type AppFrameProps = {
 export const AppFrame = ({ title, description, actions, ownHeading = false, children }: AppFrameProps) => {
   const { status, failure, connection, retry } = useLive();
   const currentUser = useCurrentUser();
+  const roles = useRoles();
+  const pageProject = useProject();
   const nowMs = useNow();
   const fault = useFault();
   useDocumentTitle(status ? `${title} · ${capitalize(status.quorum.summary)} · Quorate` : `${title} · Quorate`);
@@ -47,7 +52,11 @@ export const AppFrame = ({ title, description, actions, ownHeading = false, chil
     status,
     isStale,
     disabledReason: writeBlockedReason,
-    disabledReasonFor: (rule) => writeBlockedReason ?? getRoleDeniedReason(currentUser, rule, status.admissionRole),
+    disabledReasonFor: (rule, project) =>
+      writeBlockedReason ??
+      (rule === 'developer'
+        ? getProjectDeniedReason(roles, project ?? pageProject)
+        : getRoleDeniedReason(currentUser, rule, status.admissionRole)),
     readBlockedReason: getReadBlockedReason(status),
     currentUser,
   };
@@ -55,7 +64,7 @@ export const AppFrame = ({ title, description, actions, ownHeading = false, chil
     <PageContextProvider value={page}>
       {fault === 'restore' && <RestoreBanner />}
       {fault === 'stale' && <StaleBanner status={status} failure={failure} />}
-      {fault === 'quorum' && <QuorumBanner status={status} />}
+      {fault === 'quorum' && (currentUser.role === 'member' ? <ReadOnlyBanner /> : <QuorumBanner status={status} />)}
       {fault === null && <SlowBanner status={status} />}
       {fault === null && <SuspendedBanner healthChecks={status.healthChecks} />}
       <UnconfirmedChangesBanner />
@@ -72,6 +81,16 @@ export const AppFrame = ({ title, description, actions, ownHeading = false, chil
       <div className={`flex min-w-0 flex-col gap-4 ${isStale ? 'grayscale' : ''}`}>{children(page)}</div>
     </PageContextProvider>
   );
+};
+
+/** While all projects are shown (`project` is null), the developer role in any project is enough. */
+const getProjectDeniedReason = (roles: RoleHolder, project: string | null): string | null => {
+  const ownProjects = Object.keys(roles.projectRoles ?? {});
+  const candidates = project === null ? ownProjects : [project];
+  if (roleAllows(roles.role, 'operator') || candidates.some((name) => canManageProject(roles, name))) return null;
+  if (roles.role === 'viewer' && ownProjects.length === 0)
+    return 'Your role is viewer. This action requires the operator role.';
+  return `This action requires the developer role in ${project === null ? 'a project' : `project ${project}`}.`;
 };
 
 const getRoleDeniedReason = (currentUser: CurrentUser, rule: AccessRule, admissionRole: Role): string | null => {

@@ -1,16 +1,21 @@
 'use client';
 
+import type { Role } from '@quorate/core/access/role';
+import { Lock } from 'lucide-react';
 import { usePathname } from 'next/navigation';
-import type { ReactNode } from 'react';
+import { type ReactNode, useMemo } from 'react';
 import { LoadingBoundary } from '../components/lazy-dialog';
 import { SessionGate } from '../features/session/session-gate';
 import { usePreload } from '../lib/lazy-component';
 import { LiveProvider } from '../lib/live/live-context';
 import { pagePath } from '../lib/navigate';
+import { ProjectProvider, useRoles } from '../lib/project-context';
 import { registerServiceWorker } from '../lib/register-service-worker';
-import { startSessionEarly, useSession } from '../lib/session/session-context';
+import { startSessionEarly, useCurrentUser, useSession } from '../lib/session/session-context';
+import { Empty } from '../ui/empty';
+import { AppFrame } from './app-frame';
 import { deferredOverviewPanels } from './overview-route';
-import { findRoute, routes } from './routes';
+import { findRoute, listRoutes } from './routes';
 import { AppShell } from './shell/app-shell';
 
 /**
@@ -37,13 +42,13 @@ export const AppRoot = ({ children }: { readonly children: ReactNode }) => {
   const path = pagePath(usePathname());
   const route = resolveRoute(path);
   if (route === null) return children;
-  const Page = route.page.Component;
+
   return (
     <SessionGate>
       <LiveCluster>
         <AppShell path={path}>
           <LoadingBoundary key={path}>
-            <Page />
+            <CurrentPage path={route.path} />
           </LoadingBoundary>
           <PreloadPages />
         </AppShell>
@@ -53,16 +58,42 @@ export const AppRoot = ({ children }: { readonly children: ReactNode }) => {
 };
 
 const LiveCluster = ({ children }: { readonly children: ReactNode }) => (
-  <LiveProvider onFailure={useSession().handleFailure}>{children}</LiveProvider>
+  <LiveProvider onFailure={useSession().handleFailure}>
+    <ProjectProvider>{children}</ProjectProvider>
+  </LiveProvider>
 );
 
-const allPages = {
-  preload: async (): Promise<void> => {
-    // Load the pages sequentially. Loading all of them at once would make the UI unresponsive.
-    for (const { preload } of [deferredOverviewPanels, ...routes.map(({ page: component }) => component)])
-      await preload();
-    registerServiceWorker();
-  },
+/** Shows the user's version of a page, or explains to a member why the page is not available. */
+const CurrentPage = ({ path }: { readonly path: string }) => {
+  const { role, projectRoles = {} } = useRoles();
+  const route = findRoute(path, role);
+  if (route === null)
+    return (
+      <AppFrame title="Page not available">
+        {() => (
+          <Empty icon={Lock} title="This page is part of the cluster administration">
+            <p>Your account has access only to your projects.</p>
+          </Empty>
+        )}
+      </AppFrame>
+    );
+  if (role === 'member' && route.group !== 'Personal' && Object.keys(projectRoles).length === 0)
+    return (
+      <AppFrame title={route.label}>
+        {() => (
+          <Empty icon={route.icon} title="You are not a member of any project">
+            <p>Ask an administrator to add you to a project. This page updates automatically.</p>
+          </Empty>
+        )}
+      </AppFrame>
+    );
+  return <route.page.Component />;
+};
+
+const preloadPages = async (role: Role): Promise<void> => {
+  // Load the pages sequentially. Loading all of them at once would make the UI unresponsive.
+  for (const { preload } of [deferredOverviewPanels, ...listRoutes(role).map(({ page }) => page)]) await preload();
+  registerServiceWorker();
 };
 
 /**
@@ -70,6 +101,7 @@ const allPages = {
  * caches it for reloads.
  */
 const PreloadPages = () => {
-  usePreload(allPages);
+  const { role } = useCurrentUser();
+  usePreload(useMemo(() => ({ preload: () => preloadPages(role) }), [role]));
   return null;
 };

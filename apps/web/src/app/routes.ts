@@ -1,5 +1,6 @@
 'use client';
 
+import type { Role } from '@quorate/core/access/role';
 /**
  * The table of all pages. The overview's code is part of the main bundle. The other pages are preloaded after the first
  * render, so that they stay available if the replica fails.
@@ -14,6 +15,7 @@ import {
   Braces,
   Disc,
   File,
+  FolderKanban,
   Gauge,
   HardDrive,
   History,
@@ -33,7 +35,14 @@ import { createEagerComponent, createLazyComponent, type LazyComponent } from '.
 import { OverviewRoute } from './overview-route';
 
 /** The sections of the navigation, from top to bottom. */
-export const ROUTE_GROUPS = ['Compute', 'Cluster', 'Jobs and data', 'Monitoring', 'Administration'] as const;
+export const ROUTE_GROUPS = [
+  'Compute',
+  'Cluster',
+  'Jobs and data',
+  'Monitoring',
+  'Administration',
+  'Personal',
+] as const;
 export type Route = {
   readonly path: string;
   readonly label: string;
@@ -74,6 +83,15 @@ export const routes: readonly Route[] = [
     key: 'i',
     help: 'guides/storage-and-images',
     page: createLazyComponent(() => import('./images/images-route').then((file) => file.ImagesRoute)),
+  },
+  {
+    path: '/projects',
+    label: 'Projects',
+    icon: FolderKanban,
+    group: 'Compute',
+    key: 'q',
+    help: 'guides/projects',
+    page: createLazyComponent(() => import('./projects/projects-route').then((file) => file.ProjectsRoute)),
   },
   {
     path: '/nodes',
@@ -248,5 +266,39 @@ export const routes: readonly Route[] = [
   },
 ];
 
-/** Returns the route for a path, or null if there is none. */
-export const findRoute = (path: string): Route | null => routes.find((route) => route.path === path) ?? null;
+const loadMemberRoutes = () => import('./member-routes');
+
+/** The pages of a user with the member role, by path, and how they differ from the pages of other users. */
+const MEMBER_PAGES: Readonly<Record<string, Partial<Route>>> = {
+  '/': {
+    help: 'guides/projects',
+    page: createLazyComponent(async () => (await loadMemberRoutes()).MemberOverviewRoute),
+  },
+  '/vms': {},
+  '/images': {},
+  '/networks': {},
+  '/vm-backups': {},
+  '/jobs': {
+    label: 'Tasks',
+    group: 'Monitoring',
+    help: 'guides/virtual-machines',
+    page: createLazyComponent(async () => (await loadMemberRoutes()).MemberTasksRoute),
+  },
+  '/events': { page: createLazyComponent(async () => (await loadMemberRoutes()).MemberEventsRoute) },
+  '/access': {
+    label: 'API tokens',
+    group: 'Personal',
+    page: createLazyComponent(async () => (await loadMemberRoutes()).MemberTokensRoute),
+  },
+  '/account': { group: 'Personal' },
+};
+const memberRoutes = routes
+  .filter(({ path }) => path in MEMBER_PAGES)
+  .map((route) => ({ ...route, ...MEMBER_PAGES[route.path] }));
+
+/** Lists the pages for a cluster role. */
+export const listRoutes = (role: Role): readonly Route[] => (role === 'member' ? memberRoutes : routes);
+
+/** Returns the route for a path, or null if there is none for this role. */
+export const findRoute = (path: string, role: Role = 'admin'): Route | null =>
+  listRoutes(role).find((route) => route.path === path) ?? null;

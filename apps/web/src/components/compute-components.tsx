@@ -12,6 +12,7 @@ import { useApi } from '../lib/api-context';
 import type { ApiFailure } from '../lib/api-failure';
 import { useComputeMutation, useJob, useRefreshCompute } from '../lib/compute-queries';
 import { capitalizeSentence } from '../lib/format';
+import { useIsMember } from '../lib/project-context';
 import { Button } from '../ui/button';
 import { Notice } from '../ui/notice';
 import { ProgressBar } from '../ui/progress-bar';
@@ -57,6 +58,16 @@ export const VmLink = ({ name }: { readonly name: string }) => (
     {name}
   </PageLink>
 );
+
+/** Links to a page of the cluster administration. A member, who cannot open that page, sees only the text. */
+export const ClusterLink = ({ href, children }: { readonly href: string; readonly children: ReactNode }) =>
+  useIsMember() ? (
+    <span>{children}</span>
+  ) : (
+    <PageLink href={href} className={LINK_CLASSES}>
+      {children}
+    </PageLink>
+  );
 
 const MAX_VM_LINKS = 5;
 
@@ -121,7 +132,7 @@ type JobNoticeProps = {
 /** Shows the progress of a job with a cancel button, and then its result. */
 export const JobNotice = ({ jobId, title, renderSuccess, hideFailure = false }: JobNoticeProps) => {
   const api = useApi();
-  const disabledReason = usePageContext().disabledReasonFor('operator');
+  const disabledReason = usePageContext().disabledReasonFor('developer');
   const job = useJob(jobId).data;
   const cancel = useComputeMutation({
     run: (_input: undefined, idempotency) => api.jobs.cancel.mutate({ id: jobId }, idempotency),

@@ -22,9 +22,10 @@ export type PageContext = {
   readonly disabledReason: string | null;
   /**
    * Returns why the current user cannot make a change, considering both the cluster state and the user's role, or null
-   * if the change is allowed. Pass the procedure's access rule, such as "operator", "admission" or "admin".
+   * if the change is allowed. Pass the procedure's access rule, such as "operator", "admission" or "admin". For a
+   * resource in a project, pass "developer" and its project. The default is the project of the page.
    */
-  readonly disabledReasonFor: (rule: AccessRule) => string | null;
+  readonly disabledReasonFor: (rule: AccessRule | 'developer', project?: string) => string | null;
   /**
    * Explains when lists that need quorum can be read again, or null if they can be read now. `ReadFailure` displays it.
    */

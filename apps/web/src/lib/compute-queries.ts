@@ -1,10 +1,12 @@
 'use client';
 
+import { canManageProject } from '@quorate/core/access/project-access';
 /** Queries shared by the pages for VMs, nodes, storage, images and networks. They poll while their data is displayed. */
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { type Trpc, useTRPC } from './api-context';
 import { useLive } from './live/live-context';
+import { useIsMember, useProject, useProjectOptions, useProjects, useRoles } from './project-context';
 import { derivedQueryKey } from './query-options';
 import { reportResponseWarnings } from './request-warnings';
 import { useApiMutation } from './use-api-mutation';
@@ -31,10 +33,10 @@ export const useVmSummary = () => {
   );
 };
 
-/** Polls the list of nodes. */
+/** Polls the list of nodes. The query is disabled for members, who may not read nodes. */
 export const useNodes = () => {
   const trpc = useTRPC();
-  return useQuery(trpc.nodes.list.queryOptions({}, { refetchInterval: POLL_MS }));
+  return useQuery(trpc.nodes.list.queryOptions({}, { enabled: !useIsMember(), refetchInterval: POLL_MS }));
 };
 
 /** Polls the list of storage pools. */
@@ -43,10 +45,17 @@ export const usePools = () => {
   return useQuery(trpc.pools.list.queryOptions(undefined, { refetchInterval: POLL_MS }));
 };
 
+/** Returns the storage pools that the current project may use. */
+export const useAllowedPools = () => {
+  const project = useProject();
+  const allowed = useProjects().data?.projects.find(({ name }) => name === project)?.spec.pools ?? ['*'];
+  return (usePools().data?.pools ?? []).filter(({ name }) => allowed.includes('*') || allowed.includes(name));
+};
+
 /** Polls the list of images. */
 export const useImages = () => {
   const trpc = useTRPC();
-  return useQuery(trpc.images.list.queryOptions(undefined, { refetchInterval: POLL_MS }));
+  return useQuery(trpc.images.list.queryOptions(undefined, { ...useProjectOptions(), refetchInterval: POLL_MS }));
 };
 
 /** Polls the image catalogs. */
@@ -58,19 +67,19 @@ export const useImageCatalogs = () => {
 /** Polls the list of networks. */
 export const useNetworks = () => {
   const trpc = useTRPC();
-  return useQuery(trpc.networks.list.queryOptions(undefined, { refetchInterval: POLL_MS }));
+  return useQuery(trpc.networks.list.queryOptions(undefined, { ...useProjectOptions(), refetchInterval: POLL_MS }));
 };
 
 /** Polls the list of security groups. */
 export const useSecurityGroups = () => {
   const trpc = useTRPC();
-  return useQuery(trpc.securityGroups.list.queryOptions({}, { refetchInterval: POLL_MS }));
+  return useQuery(trpc.securityGroups.list.queryOptions({}, { ...useProjectOptions(), refetchInterval: POLL_MS }));
 };
 
 /** Polls the list of load balancers. */
 export const useLoadBalancers = () => {
   const trpc = useTRPC();
-  return useQuery(trpc.loadBalancers.list.queryOptions({}, { refetchInterval: POLL_MS }));
+  return useQuery(trpc.loadBalancers.list.queryOptions({}, { ...useProjectOptions(), refetchInterval: POLL_MS }));
 };
 
 /** Returns the SSH keys that the current user has saved. */
@@ -79,7 +88,9 @@ export const useSavedSshKeys = () => useQuery(useTRPC().sshKeys.list.queryOption
 /** Polls the backups of the named VM, or of all VMs if no name is given. */
 export const useVmBackups = (vm?: string) => {
   const trpc = useTRPC();
-  return useQuery(trpc.vmBackups.list.queryOptions(vm ? { vm } : {}, { refetchInterval: POLL_MS }));
+  return useQuery(
+    trpc.vmBackups.list.queryOptions(vm ? { vm } : {}, { ...useProjectOptions(), refetchInterval: POLL_MS }),
+  );
 };
 
 /** Polls a job until it has finished. */
@@ -106,6 +117,7 @@ export const useRefreshCompute = (): (() => void) => {
   return () => {
     const filters = [
       trpc.vms.pathFilter(),
+      trpc.projects.pathFilter(),
       trpc.vmBackups.pathFilter(),
       trpc.vmBackupPolicies.pathFilter(),
       trpc.vmBackupRepositories.pathFilter(),
@@ -130,8 +142,12 @@ export const useRefreshCompute = (): (() => void) => {
 export const useComputeMutation: typeof useApiMutation = (options) => {
   const queryClient = useQueryClient();
   const refresh = useRefreshCompute();
+  const roles = useRoles();
+  // If a member has just lost the project `default`, the replica would resolve its names in the remaining project.
+  const project = roles.role === 'member' && canManageProject(roles, 'default') ? 'default' : undefined;
   return useApiMutation({
     ...options,
+    run: (input, { context }) => options.run(input, { context: { ...context, project } }),
     onSettled: (response) => {
       reportResponseWarnings(queryClient, response);
       refresh();

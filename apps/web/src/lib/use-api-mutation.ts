@@ -14,7 +14,11 @@ const CHECK_OUTCOME_MS = 600_000;
 
 /** The request options that make a change idempotent. Pass them as the second argument of every `mutate` call. */
 export type IdempotencyOptions = {
-  readonly context: { readonly idempotencyKey: string; readonly checkOutcome: OutcomeCheck };
+  readonly context: {
+    readonly idempotencyKey: string;
+    readonly checkOutcome: OutcomeCheck;
+    readonly project?: string | undefined;
+  };
 };
 
 type ApiMutationOptions<Input, Output> = Omit<UseMutationOptions<Output, Error, Input>, 'mutationFn' | 'retry'> & {

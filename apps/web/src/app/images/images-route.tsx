@@ -7,11 +7,11 @@ import { AppFrame } from '../app-frame';
 /** The Images page. */
 export const ImagesRoute = () => (
   <AppFrame title="Images" description="Cloud images and installer ISOs for creating VMs.">
-    {() => (
+    {({ currentUser }) => (
       <>
         <ImagesPanel />
         <CatalogImagesPanel />
-        <CatalogSourcesPanel />
+        {currentUser.role !== 'member' && <CatalogSourcesPanel />}
       </>
     )}
   </AppFrame>

@@ -1,11 +1,13 @@
 'use client';
 
+import { getProjectOf } from '@quorate/core/resources/names';
 import { useSearchParams } from 'next/navigation';
 import { PageTabs } from '../../components/page-tabs';
 import { ConnectionCheckPanel } from '../../features/networks/connection-check-panel';
 import { LoadBalancersPanel } from '../../features/networks/load-balancers-panel';
 import { NetworksPanel } from '../../features/networks/networks-panel';
 import { SecurityGroupsPanel } from '../../features/networks/security-groups-panel';
+import { useFollowProject } from '../../lib/project-context';
 import { AppFrame } from '../app-frame';
 
 const TABS = [
@@ -23,7 +25,11 @@ export const NetworksRoute = () => (
 );
 
 const NetworksPage = () => {
-  const requestedTab = useSearchParams().get('tab');
+  const params = useSearchParams();
+  const requestedTab = params.get('tab');
+  const name = params.get('name');
+  // A network name without a project can be a bridge network, which every project lists.
+  useFollowProject(name && (requestedTab !== null || name.includes('.')) ? getProjectOf(name) : null);
   const current = TABS.find(({ tab }) => tab === requestedTab)?.tab ?? null;
   return (
     <>

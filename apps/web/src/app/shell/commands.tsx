@@ -5,6 +5,8 @@ import { Search } from 'lucide-react';
 import { useEffect, useEffectEvent, useRef, useState } from 'react';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
 import { navigate } from '../../lib/navigate';
+import { useCurrentUser } from '../../lib/session/session-context';
+import { findRoute } from '../routes';
 import { toKeyCommand } from './shortcuts';
 
 const palette = createLazyDialog(() => import('./palette').then((file) => file.Palette));
@@ -20,6 +22,7 @@ const NEVER = Number.NEGATIVE_INFINITY;
  */
 export const Commands = ({ members }: { readonly members: readonly Member[] }) => {
   const [open, setOpen] = useState<'palette' | 'help' | null>(null);
+  const { role } = useCurrentUser();
   const prefixPressedAtMs = useRef(NEVER);
   usePreloadDialogs(palette, help);
   const onKey = useEffectEvent((event: KeyboardEvent) => {
@@ -35,8 +38,8 @@ export const Commands = ({ members }: { readonly members: readonly Member[] }) =
     )
       return;
     event.preventDefault();
-    if (command.kind === 'go') navigate(command.path);
-    else setOpen(command.kind);
+    if (command.kind !== 'go') setOpen(command.kind);
+    else if (findRoute(command.path, role) !== null) navigate(command.path);
   });
   useEffect(() => {
     const stop = new AbortController();

@@ -1,7 +1,8 @@
 'use client';
 
 import { PageLink } from '../../components/page-link';
-import { ROUTE_GROUPS, type Route, routes } from '../routes';
+import { useCurrentUser } from '../../lib/session/session-context';
+import { listRoutes, ROUTE_GROUPS, type Route } from '../routes';
 
 type NavListProps = {
   readonly path: string;
@@ -11,6 +12,7 @@ type NavListProps = {
 
 /** The navigation links, grouped by section, with the current page highlighted. */
 export const NavList = ({ path, onChoose }: NavListProps) => {
+  const routes = listRoutes(useCurrentUser().role);
   const renderGroup = (group: Route['group']) =>
     routes
       .filter((route) => route.group === group)
@@ -18,7 +20,7 @@ export const NavList = ({ path, onChoose }: NavListProps) => {
   return (
     <nav aria-label="Pages" className="flex flex-col gap-2.5">
       {renderGroup(null)}
-      {ROUTE_GROUPS.map((group) => (
+      {ROUTE_GROUPS.filter((group) => routes.some((route) => route.group === group)).map((group) => (
         <div key={group} role="group" aria-label={group} className="flex flex-col">
           <p aria-hidden className="px-2.5 pb-0.5 text-xs font-medium text-faint">
             {group}

@@ -2,18 +2,20 @@
 import type { Role } from '@quorate/core/access/role';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import { ArrowRight, BookOpen, type LucideIcon, Zap } from 'lucide-react';
-import { routes } from '../routes';
+import { listRoutes } from '../routes';
 import { ACTIONS, GUIDES, PAGE_KEYWORDS, TABS } from './palette-links';
 import type { PaletteItem } from './palette-search';
 
 /** `address` is a URL of the dashboard, or a path below `/docs/` if `isGuide` is true. */
 type CatalogEntry = PaletteItem & { readonly icon: LucideIcon; readonly address: string; readonly isGuide: boolean };
 
-/** Lists the entries that are useful to a user with this role. */
-export const listCatalog = (role: Role): readonly CatalogEntry[] => {
+/** Lists the entries that are useful to a user with this cluster role, who may be a developer in a project. */
+export const listCatalog = (role: Role, isDeveloper = false): readonly CatalogEntry[] => {
   const toEntries = (links: typeof ACTIONS, group: string, icon: LucideIcon): CatalogEntry[] =>
     links
-      .filter(([, , , minRole = 'viewer']) => roleAllows(role, minRole))
+      .filter(([, , , minRole = 'viewer']) =>
+        minRole === 'developer' ? isDeveloper || roleAllows(role, 'operator') : roleAllows(role, minRole),
+      )
       .map(([label, address, keywords]) => ({
         id: `${group} ${label}`,
         group,
@@ -24,7 +26,7 @@ export const listCatalog = (role: Role): readonly CatalogEntry[] => {
         isGuide: links === GUIDES,
       }));
   return [
-    ...routes.map(({ path, label, icon }) => ({
+    ...listRoutes(role).map(({ path, label, icon }) => ({
       id: path,
       group: 'Pages',
       label,

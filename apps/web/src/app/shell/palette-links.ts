@@ -5,7 +5,7 @@
 import type { Role } from '@quorate/core/access/role';
 
 /** A palette entry. `role` is the lowest role for which the entry is listed. */
-type PaletteLink = readonly [label: string, address: string, keywords: string, role?: Role];
+type PaletteLink = readonly [label: string, address: string, keywords: string, role?: Role | 'developer'];
 
 /** Additional search terms for the pages of the navigation, by path. */
 export const PAGE_KEYWORDS: Readonly<Record<string, string>> = {
@@ -13,6 +13,7 @@ export const PAGE_KEYWORDS: Readonly<Record<string, string>> = {
   '/vms':
     'virtual machines guests instances start stop shut down shutdown power off reboot restart reset migrate resize clone snapshot console',
   '/images': 'iso qcow2 templates cloud image',
+  '/projects': 'teams tenants namespaces quotas limits',
   '/nodes': 'hosts hypervisors cordon uncordon drain evacuate capacity cpu memory',
   '/storage': 'pools disks volumes scan nfs cephfs datastore',
   '/networks': 'overlay vxlan wireguard dns topology nat bridge subnet port forwarding firewall rules',
@@ -35,9 +36,9 @@ export const PAGE_KEYWORDS: Readonly<Record<string, string>> = {
 };
 
 export const TABS: readonly PaletteLink[] = [
-  ['Security groups', '/networks?tab=security-groups', 'firewall rules acl inbound outbound'],
-  ['Load balancers', '/networks?tab=load-balancers', 'lb haproxy backends published port'],
-  ['Connection check', '/networks?tab=check', 'network explain firewall allowed denied blocked'],
+  ['Security groups', '/networks?tab=security-groups', 'firewall rules acl inbound outbound', 'member'],
+  ['Load balancers', '/networks?tab=load-balancers', 'lb haproxy backends published port', 'member'],
+  ['Connection check', '/networks?tab=check', 'network explain firewall allowed denied blocked', 'member'],
   ['Queues', '/jobs?tab=queues', 'jobs pause resume drain limits'],
   ['Schedules', '/jobs?tab=schedules', 'jobs cron'],
   ['Workers', '/jobs?tab=workers', 'jobs kinds'],
@@ -54,13 +55,14 @@ export const TABS: readonly PaletteLink[] = [
 ];
 
 export const ACTIONS: readonly PaletteLink[] = [
-  ['Create VM', '/vms?new=1', 'new virtual machine guest', 'operator'],
-  ['Add image', '/images?new=1', 'create upload import iso qcow2 url', 'operator'],
+  ['Create VM', '/vms?new=1', 'new virtual machine guest', 'developer'],
+  ['Add image', '/images?new=1', 'create upload import iso qcow2 url', 'developer'],
+  ['Create project', '/projects?new=1', 'add team tenant namespace quota', 'admin'],
   ['Add node', '/nodes?new=1', 'host agent hypervisor', 'operator'],
   ['Create storage pool', '/storage?new=1', 'add directory shared', 'admin'],
   ['Create network', '/networks?new=1', 'add overlay nat bridge', 'admin'],
-  ['Create security group', '/networks?tab=security-groups&new=1', 'add firewall rules acl', 'operator'],
-  ['Create load balancer', '/networks?tab=load-balancers&new=1', 'add lb publish port', 'operator'],
+  ['Create security group', '/networks?tab=security-groups&new=1', 'add firewall rules acl', 'developer'],
+  ['Create load balancer', '/networks?tab=load-balancers&new=1', 'add lb publish port', 'developer'],
   ['Create cluster backup', '/backups?take=1', 'take etcd snapshot now', 'operator'],
   ['Import cluster backup', '/backups?import=1', 'etcd snapshot upload', 'admin'],
   ['Restore from a cluster backup', '/backups', 'etcd snapshot download', 'operator'],
@@ -81,31 +83,31 @@ export const ACTIONS: readonly PaletteLink[] = [
   ['Mute an alert or test a channel', '/alerts', 'silence', 'operator'],
   ['Create user', '/access?new=1', 'new add', 'admin'],
   ['Restore deleted user', '/access?removed=1', 'removed undelete', 'admin'],
-  ['Create API token', '/access?tab=tokens&new=1', 'new add'],
+  ['Create API token', '/access?tab=tokens&new=1', 'new add', 'member'],
   ['Create recovery kit', '/certificates?kit=new', 'new', 'admin'],
   ['Rotate the CA or the cluster key', '/certificates', 'replace', 'admin'],
   ['Download debug bundle', '/diagnostics', 'logs report support', 'admin'],
-  ['Change your password', '/account', ''],
-  ['Set up two-factor authentication (2FA)', '/account', 'mfa totp otp authenticator passkey webauthn'],
+  ['Change your password', '/account', '', 'member'],
+  ['Set up two-factor authentication (2FA)', '/account', 'mfa totp otp authenticator passkey webauthn', 'member'],
 ];
 
 /** Documentation for the terms that users search for. The address is relative to `/docs/`. */
 export const GUIDES: readonly PaletteLink[] = [
   ['Live migration', 'guides/virtual-machines', 'migrate move vm vmotion'],
-  ['Resize a VM or its disk', 'guides/virtual-machines', 'grow extend enlarge vcpu cpu memory ram'],
-  ['Add or detach a VM disk', 'guides/vm-disks', 'hotplug hot-plug iops cdrom rescue'],
-  ['Configure a VM with cloud-init', 'guides/virtual-machines', 'cloudinit ssh keys user password'],
+  ['Resize a VM or its disk', 'guides/virtual-machines', 'grow extend enlarge vcpu cpu memory ram', 'member'],
+  ['Add or detach a VM disk', 'guides/vm-disks', 'hotplug hot-plug iops cdrom rescue', 'member'],
+  ['Configure a VM with cloud-init', 'guides/virtual-machines', 'cloudinit ssh keys user password', 'member'],
   ['VM high availability (HA) and failover', 'guides/vm-high-availability', 'fencing watchdog split brain'],
   ['VM placement and anti-affinity', 'guides/vm-placement', 'scheduler selector overcommit rebalance'],
-  ['SSH and port forwarding by VM name', 'guides/ssh', 'scp tunnel ansible'],
-  ['VNC and serial consoles', 'guides/vm-console', 'novnc terminal screen'],
+  ['SSH and port forwarding by VM name', 'guides/ssh', 'scp tunnel ansible', 'member'],
+  ['VNC and serial consoles', 'guides/vm-console', 'novnc terminal screen', 'member'],
   ['Virtual IP (VIP) and failover', 'guides/virtual-ip', 'floating keepalived vrrp'],
   ['Single sign-on (SSO, OIDC)', 'guides/authentication', 'openid oauth keycloak identity provider login'],
   ['Two-factor authentication (2FA)', 'guides/authentication', 'mfa totp passkey'],
   ['Alert notifications', 'guides/alerts', 'slack email e-mail smtp webhook ntfy'],
   ['Disaster recovery guide', 'guides/disaster-recovery', 'total loss rebuild'],
   ['Roll back the cluster to a backup', 'guides/restore-a-cluster', 'rollback restore undo'],
-  ['Roll back a VM to a snapshot', 'guides/virtual-machines', 'rollback revert'],
+  ['Roll back a VM to a snapshot', 'guides/virtual-machines', 'rollback revert', 'member'],
   ['Roll back an upgrade', 'guides/upgrade', 'rollback downgrade'],
   ['Continuous backup', 'guides/continuous-backup', 'rpo'],
   [
@@ -116,5 +118,5 @@ export const GUIDES: readonly PaletteLink[] = [
   ['Monitor with Prometheus', 'guides/monitoring', 'grafana metrics'],
   ['Reverse proxies and load balancers', 'guides/reverse-proxy', 'nginx haproxy proxy'],
   ['Troubleshooting', 'troubleshooting/', 'symptoms error problem cause debug help'],
-  ['Documentation', '', 'docs manual guide help'],
+  ['Documentation', '', 'docs manual guide help', 'member'],
 ];

@@ -10,7 +10,8 @@ import { listMemberActions, MEMBER_ACTION_DISPLAY } from '../../features/replica
 import { settingsQuery } from '../../features/settings/settings-query';
 import { useApi, useServingUrl, useTRPC } from '../../lib/api-context';
 import { navigate, toHref } from '../../lib/navigate';
-import { useCurrentUser, useSession } from '../../lib/session/session-context';
+import { useRoles } from '../../lib/project-context';
+import { useSession } from '../../lib/session/session-context';
 import { themePreference } from '../../lib/theme';
 import { timeZonePreference } from '../../lib/time-zone';
 import { CommandPalette, type PaletteCommand } from './command-palette';
@@ -28,17 +29,20 @@ export const Palette = ({ members, onHelp, onClose }: PaletteProps) => {
   const servingUrl = useServingUrl();
   const openDocument = (document: string) => () =>
     void window.open(`${servingUrl}/docs/${document}`, '_blank', 'noopener');
-  const { role } = useCurrentUser();
+  const { role, projectRoles = {} } = useRoles();
   const [text, setText] = useState('');
   const documents = useQuery(documentsQuery);
-  const settings = useQuery(settingsQuery(useTRPC(), useApi(), members.find(({ isSelf }) => isSelf)?.id ?? ''));
-  const catalog = listCatalog(role);
+  const settings = useQuery({
+    ...settingsQuery(useTRPC(), useApi(), members.find(({ isSelf }) => isSelf)?.id ?? ''),
+    enabled: role !== 'member',
+  });
+  const catalog = listCatalog(role, Object.values(projectRoles).includes('developer'));
   const commands: readonly PaletteCommand[] = [
     ...catalog.map(({ address, isGuide, ...entry }) => ({
       ...entry,
       run: isGuide ? openDocument(address) : () => navigate(address),
     })),
-    ...members.map((member) => ({
+    ...(role === 'member' ? [] : members).map((member) => ({
       id: member.id,
       group: 'Replicas',
       label: memberLabel(member),

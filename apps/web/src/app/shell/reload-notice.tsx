@@ -15,10 +15,11 @@ import { useFault } from './use-fault';
  * so the page cannot fail over to a new replica until it is reloaded.
  */
 export const ReloadNotice = ({ status }: { readonly status: ClusterStatus }) => {
-  const [initialMembers] = useState(status.members);
+  const members = status.replicas ?? status.members;
+  const [initialMembers] = useState(members);
   const [dismissed, setDismissed] = useState('');
   const fault = useFault();
-  const names = findNewReplicas(initialMembers, status.members);
+  const names = findNewReplicas(initialMembers, members);
   const text = formatList(names);
   if (fault !== null || names.length === 0 || text === dismissed) return null;
   return (

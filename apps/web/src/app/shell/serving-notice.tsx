@@ -23,8 +23,9 @@ export const ServingNotice = () => {
   const [homeId, setHomeId] = useState<string | null>(null);
   // Record the ID only before the first failover. Afterward, the displayed status may come from another replica.
   if (homeId === null && status && serving.left === null && serving.url === home) setHomeId(status.servedBy.memberId);
+  // The status of a user with the member role lists no replicas.
   const homeChange =
-    status && homeId !== null && serving.url !== home
+    status && status.members.length > 0 && homeId !== null && serving.url !== home
       ? detectHomeReplicaChange(status.members, { id: homeId, home })
       : null;
   const bannerKey = `${serving.left?.atMs} ${isBack} ${homeChange?.kind}`;

@@ -7,11 +7,13 @@ import { DocumentLink } from '../../components/document-link';
 import { useServing } from '../../lib/api-context';
 import { createLazyComponent, useDeferredRender } from '../../lib/lazy-component';
 import { useLive } from '../../lib/live/live-context';
+import { useCurrentUser } from '../../lib/session/session-context';
 import { findRoute } from '../routes';
 import { AccountMenu } from './account-menu';
 import { Commands } from './commands';
 import { ConnectionBadge } from './connection-badge';
 import { NavDrawer } from './nav-drawer';
+import { ProjectSwitcher } from './project-switcher';
 
 const runningTasks = createLazyComponent(() =>
   import('../../features/vms/running-tasks').then((file) => file.RunningTasks),
@@ -25,20 +27,22 @@ type ShellHeaderProps = { readonly path: string; readonly status: ClusterStatus 
  */
 export const ShellHeader = ({ path, status }: ShellHeaderProps) => {
   const { connection, failure } = useLive();
+  const { role } = useCurrentUser();
   const serving = useServing();
   const areTasksShown = useDeferredRender(runningTasks);
   return (
     <header className="sticky top-0 z-20 border-b border-line bg-surface">
-      <div className="mx-auto flex h-14 max-w-[140rem] items-center gap-x-3 px-4 sm:gap-x-5 sm:px-6">
+      <div className="mx-auto flex min-h-14 max-w-[140rem] items-center gap-x-3 gap-y-2 px-4 py-2 max-md:has-[>div>select]:flex-wrap sm:gap-x-5 sm:px-6">
         <NavDrawer path={path} />
+        <ProjectSwitcher path={path} />
         <ConnectionBadge
           connection={connection}
           isResponding={failure === null}
           isUnreachable={serving.phase === 'unreachable'}
           hasQuorum={status?.quorum.hasQuorum ?? true}
         />
-        {status && (
-          <p className="flex min-w-0 items-baseline gap-1.5 text-xs">
+        {status && role !== 'member' && (
+          <p className="flex min-w-0 flex-1 items-baseline gap-1.5 overflow-hidden text-xs whitespace-nowrap">
             <span className="text-faint max-sm:sr-only">Served by</span>
             <span className="truncate font-medium">{status.servedBy.name}</span>
             <span className="text-faint max-sm:sr-only">({status.servedBy.role})</span>
@@ -47,7 +51,7 @@ export const ShellHeader = ({ path, status }: ShellHeaderProps) => {
         <div className="ml-auto flex items-center gap-2">
           <Suspense>{areTasksShown && <runningTasks.Component />}</Suspense>
           <DocumentLink
-            to={findRoute(path)?.help ?? ''}
+            to={findRoute(path, role)?.help ?? ''}
             className="flex h-8 items-center gap-2 rounded-md border border-line bg-surface px-2.5 text-soft hover:bg-raised hover:text-ink"
           >
             <BookOpen aria-hidden className="size-4 shrink-0" />

@@ -1,14 +1,15 @@
 'use client';
 
+import { useCurrentUser } from '../../lib/session/session-context';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
-import { shortcuts } from './shortcuts';
+import { listShortcuts } from './shortcuts';
 
 /** The dialog that lists the keyboard shortcuts. */
 export const ShortcutsHelp = ({ onClose }: { readonly onClose: () => void }) => (
   <Dialog open onClose={onClose} title="Keyboard shortcuts" footer={<Button onClick={onClose}>Close</Button>}>
     <dl className="grid grid-cols-[auto_1fr] items-center gap-x-6 gap-y-2">
-      {shortcuts.map(({ keys, description }) => (
+      {listShortcuts(useCurrentUser().role).map(({ keys, description }) => (
         <div key={description} className="col-span-2 grid grid-cols-subgrid">
           <dt className="flex gap-2">
             {keys.map((key) => (

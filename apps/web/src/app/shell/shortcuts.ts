@@ -1,12 +1,15 @@
 /** The keyboard shortcuts, shared by the key handler and the help dialog. */
-import { routes } from '../routes';
+
+import type { Role } from '@quorate/core/access/role';
+import { listRoutes, routes } from '../routes';
 
 export type Shortcut = { readonly keys: readonly string[]; readonly description: string };
 
-export const shortcuts: readonly Shortcut[] = [
+/** Lists the shortcuts that a user with this role can use. */
+export const listShortcuts = (role: Role): readonly Shortcut[] => [
   { keys: ['Ctrl K', '⌘ K'], description: 'Search (command palette)' },
   { keys: ['?'], description: 'Show keyboard shortcuts' },
-  ...routes.map((route) => ({ keys: [`g ${route.key}`], description: route.label })),
+  ...listRoutes(role).map((route) => ({ keys: [`g ${route.key}`], description: route.label })),
 ];
 
 export type KeyPress = Pick<KeyboardEvent, 'key' | 'ctrlKey' | 'metaKey' | 'altKey'> & {

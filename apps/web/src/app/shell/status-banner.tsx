@@ -26,6 +26,13 @@ export const RestoreBanner = () => (
   </Notice>
 );
 
+/** Reports the loss of quorum to a member, who cannot repair the cluster. */
+export const ReadOnlyBanner = () => (
+  <Notice tone="critical" role="alert" title="The cluster is temporarily read-only">
+    <p>The dashboard reconnects automatically. If the problem persists, contact an administrator.</p>
+  </Notice>
+);
+
 /** Explains why the cluster is read-only. Renders nothing while the cluster has quorum. */
 export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => {
   if (status.quorum.hasQuorum) return null;

@@ -27,6 +27,7 @@ import { loadBalancerPath, networkPath, securityGroupPath } from '../../componen
 import { type ApiClient, type Trpc, useApi, useTRPC } from '../../lib/api-context';
 import { formatList } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
+import { useProject, useRoles } from '../../lib/project-context';
 import { derivedQueryKey } from '../../lib/query-options';
 import type { PaletteCommand } from './command-palette';
 
@@ -44,6 +45,8 @@ type ResourceType = {
   readonly group: string;
   readonly icon: LucideIcon;
   readonly rule?: AccessRule;
+  /** The search covers only the selected project, and a project role is enough for it. */
+  readonly isInProject?: boolean;
   /** The URL of the resource's list page, to which `search=…` is appended. */
   readonly list: string;
   /** The procedure that `find` calls. Search results are cached under its key. */
@@ -51,7 +54,7 @@ type ResourceType = {
   readonly find: (
     api: ApiClient,
     input: { readonly search: string; readonly limit: number },
-    options: { readonly signal: AbortSignal },
+    options: { readonly signal: AbortSignal; readonly context: { readonly project?: string | undefined } },
   ) => Promise<SearchResult>;
 };
 
@@ -72,6 +75,7 @@ const findByName = (
 const RESOURCE_TYPES: readonly ResourceType[] = [
   {
     group: 'VMs',
+    isInProject: true,
     icon: Monitor,
     list: '/vms?',
     procedure: (trpc) => trpc.vms.list,
@@ -158,6 +162,7 @@ const RESOURCE_TYPES: readonly ResourceType[] = [
   },
   {
     group: 'Security groups',
+    isInProject: true,
     icon: Shield,
     list: '/networks?tab=security-groups&',
     procedure: (trpc) => trpc.securityGroups.list,
@@ -166,6 +171,7 @@ const RESOURCE_TYPES: readonly ResourceType[] = [
   },
   {
     group: 'Load balancers',
+    isInProject: true,
     icon: Split,
     list: '/networks?tab=load-balancers&',
     procedure: (trpc) => trpc.loadBalancers.list,
@@ -174,6 +180,7 @@ const RESOURCE_TYPES: readonly ResourceType[] = [
   },
   {
     group: 'Networks',
+    isInProject: true,
     icon: Network,
     list: '/networks?',
     procedure: (trpc) => trpc.networks.list,
@@ -215,12 +222,16 @@ export const useResourceSearch = (
     const timer = setTimeout(() => setSearch(typed), DEBOUNCE_MS);
     return () => clearTimeout(timer);
   }, [typed]);
-  const types = RESOURCE_TYPES.filter(({ rule = 'viewer' }) => roleAllows(role, rule));
+  const project = useProject() ?? undefined;
+  const hasProjects = Object.keys(useRoles().projectRoles ?? {}).length > 0;
+  const types = RESOURCE_TYPES.filter(
+    ({ rule = 'viewer', isInProject }) => roleAllows(role, rule) || (isInProject && hasProjects),
+  );
   const results = useQueries({
-    queries: types.map(({ procedure, find }) => ({
-      queryKey: derivedQueryKey(procedure(trpc).pathKey(), { view: 'palette', search }),
+    queries: types.map(({ procedure, find, isInProject }) => ({
+      queryKey: derivedQueryKey(procedure(trpc).pathKey(), { view: 'palette', search, project }),
       queryFn: ({ signal }: { readonly signal: AbortSignal }) =>
-        find(api, { search, limit: MAX_RESULTS_PER_TYPE }, { signal }),
+        find(api, { search, limit: MAX_RESULTS_PER_TYPE }, { signal, context: isInProject ? { project } : {} }),
       enabled: search.length >= MIN_SEARCH_LENGTH,
       retry: false,
       gcTime: 0,

@@ -7,6 +7,7 @@ import { BackupPoliciesPanel } from '../../features/vms/backup-policies-panel';
 import { BackupRepositoriesPanel } from '../../features/vms/backup-repositories-panel';
 import { SiteRecoveryPanel } from '../../features/vms/site-recovery-panel';
 import { VmBackupsPanel } from '../../features/vms/vm-backups-panel';
+import { useIsMember } from '../../lib/project-context';
 import { AppFrame } from '../app-frame';
 
 const TABS = [
@@ -29,10 +30,11 @@ export const VmBackupsRoute = () => (
 
 const VmBackupsPage = () => {
   const requestedTab = useSearchParams().get('tab');
-  const current = TABS.find(({ tab }) => tab === requestedTab)?.tab ?? null;
+  const tabs = useIsMember() ? TABS.filter(({ tab }) => tab !== 'repositories' && tab !== 'site') : TABS;
+  const current = tabs.find(({ tab }) => tab === requestedTab)?.tab ?? null;
   return (
     <>
-      <PageTabs label="VM backups" tabs={TABS.map(({ tab, ...link }) => ({ ...link, isCurrent: tab === current }))} />
+      <PageTabs label="VM backups" tabs={tabs.map(({ tab, ...link }) => ({ ...link, isCurrent: tab === current }))} />
       {current === null && <MissingBackupsNotice />}
       {current === null && <VmBackupsPanel vm={null} />}
       {current === 'policies' && <BackupPoliciesPanel />}

@@ -1,5 +1,8 @@
 'use client';
 
+import { canViewProject } from '@quorate/core/access/project-access';
+import { getProjectOf } from '@quorate/core/resources/names';
+import { Lock } from 'lucide-react';
 import { useSearchParams } from 'next/navigation';
 import { useState } from 'react';
 import { vmPagePath } from '../../components/compute-components';
@@ -9,6 +12,8 @@ import type { CreatedVm } from '../../features/vms/create-vm-dialog';
 import { VmView } from '../../features/vms/vm-view';
 import { VmsPanel } from '../../features/vms/vms-panel';
 import { navigate, replaceQuery } from '../../lib/navigate';
+import { ProjectScope, useFollowProject, useProject, useRoles } from '../../lib/project-context';
+import { Empty } from '../../ui/empty';
 import { AppFrame } from '../app-frame';
 
 const charts: Parameters<typeof VmView>[0]['charts'] = (vm) => (
@@ -22,6 +27,10 @@ export const VmsRoute = () => {
   const query = useSearchParams();
   const [createdVm, setCreatedVm] = useState<CreatedVm | null>(null);
   const name = query.get('name');
+  const selected = useProject();
+  const roles = useRoles();
+  const project = name ? getProjectOf(name) : null;
+  useFollowProject(project);
   const showCreatedVm = (vm: CreatedVm): void => {
     setCreatedVm(vm);
     // Remove the form's query parameter, so that the Back button leads to the list.
@@ -29,13 +38,21 @@ export const VmsRoute = () => {
     // Show the new VM booting. Installers use the graphical console.
     navigate(vmPagePath(vm.name, vm.hasIso ? 'screen' : 'console'));
   };
+  if (name && !canViewProject(roles, getProjectOf(name)))
+    return (
+      <AppFrame title={name}>{() => <Empty icon={Lock} title={`You have no access to project ${project}`} />}</AppFrame>
+    );
   return name ? (
-    <AppFrame title={name} ownHeading>
-      {() => <VmView key={name} name={name} createdVm={createdVm?.name === name ? createdVm : null} charts={charts} />}
-    </AppFrame>
+    <ProjectScope value={project}>
+      <AppFrame title={name} ownHeading>
+        {() => (
+          <VmView key={name} name={name} createdVm={createdVm?.name === name ? createdVm : null} charts={charts} />
+        )}
+      </AppFrame>
+    </ProjectScope>
   ) : (
     <AppFrame title="VMs" description="Virtual machines that run on the nodes of this cluster.">
-      {() => <VmsPanel onCreated={showCreatedVm} />}
+      {() => <VmsPanel key={selected} onCreated={showCreatedVm} />}
     </AppFrame>
   );
 };

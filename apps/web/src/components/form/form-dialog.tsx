@@ -5,6 +5,7 @@ import type { LucideIcon } from 'lucide-react';
 import { type ReactNode, useId } from 'react';
 import type { FieldValues, UseFormReturn } from 'react-hook-form';
 import type { ApiFailure } from '../../lib/api-failure';
+import { useProject } from '../../lib/project-context';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { ComputeFailure } from '../compute-components';
@@ -19,8 +20,8 @@ type FormDialogProps<Values extends FieldValues, Input> = {
   readonly verb: string;
   readonly icon: LucideIcon;
   readonly isDanger?: boolean;
-  /** The role that is required to submit the form. The default is operator. */
-  readonly rule?: AccessRule;
+  /** The role that is required to submit the form. The default is developer in the current project. */
+  readonly rule?: AccessRule | 'developer';
   /** Why the form cannot be submitted yet, or null if it can. */
   readonly incompleteReason?: string | null;
   readonly mutation: { readonly isPending: boolean; readonly failure: ApiFailure | null };
@@ -39,7 +40,7 @@ export const FormDialog = <Values extends FieldValues, Input>({
   verb,
   icon,
   isDanger,
-  rule = 'operator',
+  rule = 'developer',
   incompleteReason = null,
   mutation,
   errorTitle,
@@ -48,7 +49,7 @@ export const FormDialog = <Values extends FieldValues, Input>({
   children,
 }: FormDialogProps<Values, Input>) => {
   const formId = useId();
-  const disabledReason = usePageContext().disabledReasonFor(rule) ?? incompleteReason;
+  const disabledReason = usePageContext().disabledReasonFor(rule, useProject() ?? undefined) ?? incompleteReason;
   const footer = (
     <>
       <Button onClick={onClose}>Cancel</Button>

@@ -1,5 +1,5 @@
 /** The options and values of the "Create API token" form, and their conversion to API input. */
-import { escalatingScopes, type Role, type Scope } from '@quorate/core/access/role';
+import { escalatingScopes, type ProjectRoles, type Role, type Scope } from '@quorate/core/access/role';
 
 /** The display label of each API scope. */
 export const scopeLabels = {
@@ -33,19 +33,35 @@ export type Lifetime = (typeof lifetimes)[number]['value'];
 export type NewApiToken = {
   readonly name: string;
   readonly role: Role;
+  readonly projectRoles?: ProjectRoles;
   readonly scopes: readonly Scope[] | null;
   readonly lifetime: Lifetime;
   readonly password?: string;
 };
-type CreateInput = { name: string; role: Role; scopes?: Scope[]; ttl: string | null; password?: string };
+type CreateInput = {
+  name: string;
+  role: Role;
+  projectRoles?: ProjectRoles;
+  scopes?: Scope[];
+  ttl: string | null;
+  password?: string;
+};
 
 /**
  * Converts the form values to the input of `access.tokens.create`. The password is sent only for a token that never
  * expires.
  */
-export const toCreateTokenInput = ({ name, role, scopes, lifetime, password = '' }: NewApiToken): CreateInput => ({
+export const toCreateTokenInput = ({
+  name,
+  role,
+  projectRoles = {},
+  scopes,
+  lifetime,
+  password = '',
+}: NewApiToken): CreateInput => ({
   name: name.trim(),
   role,
+  ...(Object.keys(projectRoles).length > 0 && { projectRoles }),
   ...(scopes === null ? {} : { scopes: [...scopes] }),
   ttl: lifetime === 'never' ? null : lifetime,
   ...(lifetime !== 'never' || password === '' ? {} : { password }),

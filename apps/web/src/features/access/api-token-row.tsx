@@ -1,3 +1,4 @@
+import { formatProjectRoles } from '@quorate/core/access/project-access';
 import type { ApiToken } from '@quorate/core/api/access';
 import { Ban, CircleCheck, Clock } from 'lucide-react';
 import { RelativeTime } from '../../components/time-text';
@@ -37,6 +38,9 @@ export const ApiTokenRow = ({ token, disabledReason, onRevoke }: ApiTokenRowProp
       </div>
       <div className="flex min-w-0 flex-col">
         <span>{capitalize(token.role)}</span>
+        <span className="text-xs text-soft empty:hidden">
+          {token.inheritsProjectRoles ? 'Project roles of its creator' : formatProjectRoles(token.projectRoles)}
+        </span>
         <span className="text-xs text-soft">{describeScopes(token.scopes)}</span>
       </div>
       <div className="flex min-w-0 flex-col">

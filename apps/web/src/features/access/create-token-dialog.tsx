@@ -1,6 +1,6 @@
 'use client';
 
-import type { Role, Scope } from '@quorate/core/access/role';
+import type { ProjectRoles, Role, Scope } from '@quorate/core/access/role';
 import { CreateApiTokenInputSchema } from '@quorate/core/api/access';
 import { KeyRound } from 'lucide-react';
 import { useId } from 'react';
@@ -18,6 +18,7 @@ import { Dialog } from '../../ui/dialog';
 import { Notice } from '../../ui/notice';
 import { useInvalidateAccess } from './access-queries';
 import { getEscalationWarnings, type Lifetime, lifetimes, scopeLabels, toCreateTokenInput } from './api-token-form';
+import { ProjectRolesField } from './project-roles-field';
 import { RoleField } from './role-field';
 
 type CreateTokenDialogProps = {
@@ -44,13 +45,20 @@ export const CreateTokenDialog = ({ disabledReason, limit, onClose }: CreateToke
     schema: CreateApiTokenInputSchema,
     defaultValues: {
       name: '',
-      role: 'viewer' as Role,
+      role: (limit === 'member' ? 'member' : 'viewer') as Role,
+      projectRoles: {} as ProjectRoles,
       range: 'all',
       scopes: [] as Scope[],
       lifetime: '90d' as Lifetime,
       password: '',
     },
     toInput: (draft) => toCreateTokenInput({ ...draft, scopes: draft.range === 'all' ? null : draft.scopes }),
+    check: (draft) => ({
+      projectRoles:
+        limit === 'member' && Object.keys(draft.projectRoles).length === 0
+          ? 'Select a role in at least one project.'
+          : null,
+    }),
     messages: { scopes: 'Select at least one scope.' },
   });
   const { role, range, scopes, lifetime } = values;
@@ -106,6 +114,7 @@ export const CreateTokenDialog = ({ disabledReason, limit, onClose }: CreateToke
           name="role"
           render={({ field }) => <RoleField value={field.value} onValue={field.onChange} limit={limit} />}
         />
+        <ProjectRolesField />
         <div className="flex flex-col items-start gap-2">
           <span aria-hidden className="text-sm font-medium">
             Access

@@ -1,6 +1,6 @@
 'use client';
 
-import type { Role } from '@quorate/core/access/role';
+import type { ProjectRoles, Role } from '@quorate/core/access/role';
 import { CreateUserInputSchema } from '@quorate/core/api/access';
 import { UserPlus } from 'lucide-react';
 import { useId } from 'react';
@@ -15,6 +15,7 @@ import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { useInvalidateAccess } from './access-queries';
+import { ProjectRolesField } from './project-roles-field';
 import { RoleField } from './role-field';
 import { TemporaryPasswordDialog } from './temporary-password-dialog';
 
@@ -25,18 +26,19 @@ export const CreateUserDialog = ({ disabledReason, onClose }: CreateUserDialogPr
   const { access } = useApi();
   const formId = useId();
   const creation = useApiMutation({
-    run: (input: { userName: string; displayName?: string; role: Role }, idempotency) =>
+    run: (input: { userName: string; displayName?: string; role: Role; projectRoles?: ProjectRoles }, idempotency) =>
       access.users.create.mutate(input, idempotency),
     onSettled: useInvalidateAccess(),
     gcTime: 0,
   });
   const { form, control } = useApiForm({
     schema: CreateUserInputSchema,
-    defaultValues: { userName: '', displayName: '', role: 'viewer' as Role },
-    toInput: ({ userName, displayName, role }) => ({
+    defaultValues: { userName: '', displayName: '', role: 'viewer' as Role, projectRoles: {} as ProjectRoles },
+    toInput: ({ userName, displayName, role, projectRoles }) => ({
       userName: userName.trim(),
       displayName: toOptional(displayName),
       role,
+      ...(Object.keys(projectRoles).length > 0 && { projectRoles }),
     }),
     messages: { userName: 'Use lowercase letters, digits, ".", "_", "-" or "@", and start with a letter or digit.' },
     onChange: () => creation.isError && creation.reset(),
@@ -107,6 +109,7 @@ export const CreateUserDialog = ({ disabledReason, onClose }: CreateUserDialogPr
           name="role"
           render={({ field }) => <RoleField value={field.value} onValue={field.onChange} />}
         />
+        <ProjectRolesField />
       </Form>
       {creation.failure && !isNameTaken && (
         <FailureNotice failure={creation.failure} errorTitle="Failed to create the user" />

@@ -57,6 +57,6 @@ describe('getLastAdminReason', () => {
 });
 
 it('rolesUpTo omits roles above the limit', () => {
-  expect(rolesUpTo('operator').map(({ role }) => role)).toEqual(['viewer', 'operator']);
-  expect(rolesUpTo('admin')).toHaveLength(3);
+  expect(rolesUpTo('operator').map(({ role }) => role)).toEqual(['member', 'viewer', 'operator']);
+  expect(rolesUpTo('admin')).toHaveLength(4);
 });

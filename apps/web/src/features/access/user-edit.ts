@@ -2,19 +2,26 @@
  * Pure helpers for the user form. They compute the changes to send, compare an edit with concurrent changes, and detect
  * the last administrator.
  */
-import { type Role, roleDescriptions } from '@quorate/core/access/role';
+
+import { formatProjectRoles } from '@quorate/core/access/project-access';
+import { type ProjectRoles, type Role, roleDescriptions } from '@quorate/core/access/role';
 import type { User } from '@quorate/core/api/access';
 
-export type UserEdit = { readonly displayName: string; readonly role: Role };
-type UserFields = Pick<User, 'displayName' | 'role' | 'state'>;
+export type UserEdit = { readonly displayName: string; readonly role: Role; readonly projectRoles?: ProjectRoles };
+type UserFields = Pick<User, 'displayName' | 'role' | 'projectRoles' | 'state'>;
 
 /** Extracts the editable fields of a user. */
-export const toUserEdit = ({ displayName, role }: UserFields): UserEdit => ({ displayName, role });
+export const toUserEdit = ({ displayName, role, projectRoles = {} }: UserFields): UserEdit => ({
+  displayName,
+  role,
+  projectRoles,
+});
 
 /** Returns only the fields that differ from `base`, so that the request does not overwrite other fields. */
 export const getChangedFields = (base: UserFields, edit: UserEdit): Partial<UserEdit> => ({
   ...(edit.displayName.trim() === base.displayName ? {} : { displayName: edit.displayName.trim() }),
   ...(edit.role === base.role ? {} : { role: edit.role }),
+  ...(describeProjectRoles(edit) === describeProjectRoles(base) ? {} : { projectRoles: edit.projectRoles ?? {} }),
 });
 
 /** Returns true if the edit changes at least one field of `base`. */
@@ -40,12 +47,20 @@ export const compareUserVersions = (original: UserFields, current: UserFields, e
     },
     { label: 'Role', original: original.role, current: current.role, edited: edited.role },
     {
+      label: 'Project roles',
+      original: describeProjectRoles(original),
+      current: describeProjectRoles(current),
+      edited: describeProjectRoles(edited),
+    },
+    {
       label: 'Sign-in',
       original: formatSignInState(original),
       current: formatSignInState(current),
       edited: formatSignInState(original),
     },
   ].filter((row) => row.original !== row.current || row.edited !== row.current);
+
+const describeProjectRoles = ({ projectRoles }: UserEdit): string => formatProjectRoles(projectRoles) || 'None';
 
 const formatSignInState = ({ state }: UserFields): string => (state === 'disabled' ? 'Disabled' : 'Enabled');
 

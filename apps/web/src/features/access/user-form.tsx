@@ -14,6 +14,7 @@ import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { useInvalidateAccess } from './access-queries';
 import { EditConflictNotice } from './edit-conflict-notice';
+import { ProjectRolesField } from './project-roles-field';
 import { RoleField } from './role-field';
 import { getChangedFields, isEdited, toUserEdit, type UserEdit } from './user-edit';
 
@@ -92,6 +93,7 @@ export const UserForm = ({ user, disabledReason, lastAdminReason }: UserFormProp
         name="role"
         render={({ field }) => <RoleField value={field.value} onValue={field.onChange} />}
       />
+      <ProjectRolesField />
       {demotionError !== null && <p className="text-sm font-medium text-warning">{demotionError}</p>}
       {isStale && <EditConflictNotice original={base} edited={edit} onDiscard={discardEdit} onOverwrite={save} />}
       {update.failure && !isStale && <FailureNotice failure={update.failure} errorTitle="Failed to update the user" />}

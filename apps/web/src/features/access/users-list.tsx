@@ -1,5 +1,6 @@
 // The two layouts of the user list. `UsersPanel` selects one based on the screen width.
 
+import { formatProjectRoles } from '@quorate/core/access/project-access';
 import type { User } from '@quorate/core/api/access';
 import { capitalize } from '../../lib/format';
 import { Button } from '../../ui/button';
@@ -35,7 +36,10 @@ export const UserTable = ({ users, selfId, onOpen }: UsersListProps) => (
         <RowHead>
           <UserIdentity user={user} isSelf={user.id === selfId} />
         </RowHead>
-        <Cell>{capitalize(user.role)}</Cell>
+        <Cell>
+          {capitalize(user.role)}
+          <span className="block text-xs text-soft">{formatProjectRoles(user.projectRoles)}</span>
+        </Cell>
         <Cell>
           <UserStateMark user={user} />
         </Cell>
@@ -65,7 +69,10 @@ export const UserCards = ({ users, selfId, onOpen }: UsersListProps) => (
           <UserStateMark user={user} />
         </div>
         <dl className="grid grid-cols-2 gap-x-4 gap-y-2.5">
-          <Fact name="Role">{capitalize(user.role)}</Fact>
+          <Fact name="Role">
+            {capitalize(user.role)}
+            <span className="block text-xs text-soft">{formatProjectRoles(user.projectRoles)}</span>
+          </Fact>
           <Fact name="Last sign-in">
             <LastSignIn user={user} />
           </Fact>

@@ -12,6 +12,7 @@ import { ListSearch, NothingFound, useSearch } from '../../components/list-searc
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
+import { YamlButton } from '../../components/yaml-view';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { capitalize, formatList } from '../../lib/format';
 import { useApiMutation } from '../../lib/use-api-mutation';
@@ -194,6 +195,7 @@ const ChannelItem = ({
           >
             Edit…
           </Button>
+          <YamlButton kind="AlertChannel" name={name} />
           <Button
             size="small"
             variant="quiet-danger"

@@ -9,6 +9,7 @@ import { JsonBlock } from '../../components/jobs/json-block';
 import { TextWithTimes } from '../../components/text-with-times';
 import { TimeText } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
+import { useIsMember } from '../../lib/project-context';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { ProgressBar } from '../../ui/progress-bar';
@@ -123,15 +124,25 @@ type JobButtonsProps = {
   readonly onAction: (action: JobAction) => void;
 };
 
-const JobButtons = ({ job, disabledReason, onAction }: JobButtonsProps) => (
-  <div role="group" aria-label="Actions" className="flex flex-wrap gap-2">
-    {getJobActions(job).map((action) => (
-      <Button key={action} icon={actionIcons[action]} disabledReason={disabledReason} onClick={() => onAction(action)}>
-        {verbs[action]}…
-      </Button>
-    ))}
-  </div>
-);
+const JobButtons = ({ job, disabledReason, onAction }: JobButtonsProps) => {
+  const isMember = useIsMember();
+  return (
+    <div role="group" aria-label="Actions" className="flex flex-wrap gap-2">
+      {getJobActions(job)
+        .filter((action) => !isMember || action === 'cancel')
+        .map((action) => (
+          <Button
+            key={action}
+            icon={actionIcons[action]}
+            disabledReason={disabledReason}
+            onClick={() => onAction(action)}
+          >
+            {verbs[action]}…
+          </Button>
+        ))}
+    </div>
+  );
+};
 
 const Section = ({ title, children }: { readonly title: string; readonly children: ReactNode }) => (
   <section aria-label={title} className="flex flex-col gap-2">

@@ -19,6 +19,7 @@ import { SecurityGroupLink } from '../../components/network-display';
 import { useTRPC } from '../../lib/api-context';
 import { POLL_MS, useLoadBalancers, useNetworks } from '../../lib/compute-queries';
 import { capitalizeSentence } from '../../lib/format';
+import { useProjectOptions } from '../../lib/project-context';
 import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
@@ -138,7 +139,11 @@ const Suggestions = ({
 
 const Explanation = ({ input }: { readonly input: ExplainConnectionInput }) => {
   const { data, error } = useQuery(
-    useTRPC().securityGroups.explain.queryOptions(input, { refetchInterval: POLL_MS, gcTime: 0 }),
+    useTRPC().securityGroups.explain.queryOptions(input, {
+      ...useProjectOptions(),
+      refetchInterval: POLL_MS,
+      gcTime: 0,
+    }),
   );
   if (error !== null) return <ReadFailure error={error} subject="The result" />;
   if (data === undefined) return <Skeleton className="h-24" />;

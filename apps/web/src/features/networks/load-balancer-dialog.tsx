@@ -13,6 +13,7 @@ import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { toList, toNumber, toOptional } from '../../components/form/form-rules';
 import { toLabels, toLabelText, validateLabelText } from '../../components/form/label-draft';
 import { useApiForm } from '../../components/form/use-api-form';
+import { useToFullName } from '../../components/project-components';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useNetworks } from '../../lib/compute-queries';
 import { MetadataFields, SelectorPreview } from './network-components';
@@ -20,13 +21,16 @@ import { MetadataFields, SelectorPreview } from './network-components';
 const PORT_MESSAGE = 'Enter a port from 1 to 65535.';
 
 /** The form values have the same paths as the request, so that each validation error appears under its field. */
-const toDraft = ({ name = '', labels = {}, description = '', spec }: Partial<LoadBalancer>) => ({
+const toDraft = (
+  { name = '', labels = {}, description = '', spec }: Partial<LoadBalancer>,
+  defaultNetwork: string,
+) => ({
   name,
   labels: toLabelText(labels),
   description,
   isPublished: Boolean(spec?.published),
   spec: {
-    network: spec?.network ?? 'default',
+    network: spec?.network ?? defaultNetwork,
     address: spec?.address ?? '',
     selector: spec?.selector ?? '',
     port: String(spec?.port ?? 80),
@@ -68,9 +72,10 @@ type LoadBalancerDialogProps = { readonly balancer: LoadBalancer | null; readonl
 /** Creates a load balancer if `balancer` is null, and otherwise edits it. An edit fails if it has changed. */
 export const LoadBalancerDialog = ({ balancer, onClose }: LoadBalancerDialogProps) => {
   const api = useApi();
+  const qualify = useToFullName();
   const { form, control, values } = useApiForm({
     schema: CreateLoadBalancerInputSchema,
-    defaultValues: toDraft(balancer ?? {}),
+    defaultValues: toDraft(balancer ?? {}, qualify('default')),
     toInput,
     check: ({ labels }) => ({ labels: validateLabelText(labels) }),
     messages: { 'spec.port': PORT_MESSAGE, 'spec.targetPort': PORT_MESSAGE, 'spec.published.port': PORT_MESSAGE },
@@ -82,7 +87,7 @@ export const LoadBalancerDialog = ({ balancer, onClose }: LoadBalancerDialogProp
     run: (input: CreateLoadBalancerInput, idempotency) =>
       balancer
         ? api.loadBalancers.update.mutate({ ...input, resourceVersion: balancer.resourceVersion }, idempotency)
-        : api.loadBalancers.create.mutate(input, idempotency),
+        : api.loadBalancers.create.mutate({ ...input, name: qualify(input.name) }, idempotency),
     onSuccess: onClose,
   });
   return (

@@ -5,14 +5,17 @@
 import type { LoadBalancer } from '@quorate/core/api/load-balancers';
 import { PROXY_SOURCE } from '@quorate/core/api/security-groups';
 import { getNetworkDomain } from '@quorate/core/compute/overlay';
+import { getLocalName, getProjectOf } from '@quorate/core/resources/names';
 import { Monitor, Split } from 'lucide-react';
 import { ColumnHeads, LINK_CLASSES, VmLink } from '../../components/compute-components';
 import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { connectionCheckPath, networkPath } from '../../components/network-display';
 import { PageLink } from '../../components/page-link';
+import { CreateInProject } from '../../components/project-components';
 import { useLoadBalancers } from '../../lib/compute-queries';
 import { capitalizeSentence } from '../../lib/format';
+import { ProjectScope } from '../../lib/project-context';
 import { useOpenDialog, useQueryParams } from '../../lib/use-query-params';
 import { CopyButton } from '../../ui/copy-button';
 import { Drawer } from '../../ui/drawer';
@@ -90,7 +93,7 @@ export const LoadBalancersPanel = () => {
                 <DescriptionAndLabels resource={balancer} />
               </RowHead>
               <BalancerCells balancer={balancer} />
-              <EditMenu item={balancer} onOpen={setDialog} />
+              <EditMenu kind="LoadBalancer" item={balancer} onOpen={setDialog} />
             </tr>
           ))}
         </Table>
@@ -107,8 +110,16 @@ export const LoadBalancersPanel = () => {
           <BackendsPanel backends={selected.backends} />
         </Drawer>
       )}
-      {dialog?.action === 'create' && <LoadBalancerDialog balancer={null} onClose={onClose} />}
-      {dialog?.action === 'edit' && <LoadBalancerDialog balancer={dialog.item} onClose={onClose} />}
+      {dialog?.action === 'create' && (
+        <CreateInProject onClose={onClose}>
+          <LoadBalancerDialog balancer={null} onClose={onClose} />
+        </CreateInProject>
+      )}
+      {dialog?.action === 'edit' && (
+        <ProjectScope value={getProjectOf(dialog.item.name)}>
+          <LoadBalancerDialog balancer={dialog.item} onClose={onClose} />
+        </ProjectScope>
+      )}
       {dialog?.action === 'delete' && (
         <DeleteDialog kind="loadBalancers" name={dialog.item.name} onClose={onClose}>
           Clients can no longer connect to the load balancer's name, address or published port. The backend VMs keep
@@ -150,7 +161,7 @@ const BalancerFacts = ({ balancer: { name, spec, address, node, endpoints } }: {
   return (
     <dl className="grid grid-cols-2 gap-4 wrap-anywhere">
       <Fact name={`Addresses in network ${spec.network}`} wide>
-        <Endpoint text={`${name}.${getNetworkDomain(spec.network)}:${spec.port}`} />
+        <Endpoint text={`${getLocalName(name)}.${getNetworkDomain(spec.network)}:${spec.port}`} />
         <Endpoint text={`${address}:${spec.port}`} />
       </Fact>
       <Fact name="Published addresses" wide>

@@ -2,8 +2,10 @@
 
 // Components that the lists and dialogs of networks, security groups and load balancers share.
 
+import { getGrantedRole } from '@quorate/core/access/project-access';
 import { LabelSelectorSchema } from '@quorate/core/resources/label-selector';
 import type { Labels } from '@quorate/core/resources/metadata';
+import { getProjectOf } from '@quorate/core/resources/names';
 import { useQuery } from '@tanstack/react-query';
 import { Plus, Trash2 } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
@@ -14,22 +16,20 @@ import { FormTextArea } from '../../components/form/fields';
 import { toLabelText } from '../../components/form/label-draft';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
+import { useYamlView } from '../../components/yaml-view';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
 import { formatList } from '../../lib/format';
+import { useProject, useProjectOptions, useRoles } from '../../lib/project-context';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { ActionsCell } from '../../ui/table';
 import { containsText } from './plan-drawing';
 
-const KINDS = {
-  networks: { noun: 'network', role: 'admin' },
-  securityGroups: { noun: 'security group', role: 'operator' },
-  loadBalancers: { noun: 'load balancer', role: 'operator' },
-} as const;
+const NOUNS = { networks: 'network', securityGroups: 'security group', loadBalancers: 'load balancer' } as const;
 const PREVIEW_LIMIT = 5;
 
-type Kind = keyof typeof KINDS;
+type Kind = keyof typeof NOUNS;
 type Described = { readonly name: string; readonly labels: Labels; readonly description: string };
 
 /** The open dialog of a list. `item` is the row as it was when the dialog opened. */
@@ -65,7 +65,10 @@ export const SelectorLink = ({ selector }: { readonly selector: string }) => (
 export const SelectorPreview = ({ selector }: { readonly selector: string | null }) => {
   const enabled = LabelSelectorSchema.safeParse(selector).success;
   const { data } = useQuery(
-    useTRPC().vms.list.queryOptions({ selector: selector ?? '', limit: PREVIEW_LIMIT }, { enabled }),
+    useTRPC().vms.list.queryOptions(
+      { selector: selector ?? '', limit: PREVIEW_LIMIT },
+      { ...useProjectOptions(), enabled },
+    ),
   );
   const names = data?.vms.map(({ name }) => name) ?? [];
   if (data && data.total > names.length) names.push(`${data.total - names.length} more`);
@@ -87,33 +90,50 @@ export const MetadataFields = () => {
   );
 };
 
-/** The button above a list that opens its create dialog. */
-export const CreateButton = ({ kind, onClick }: { readonly kind: Kind; readonly onClick: () => void }) => (
-  <Button
-    size="small"
-    variant="primary"
-    icon={Plus}
-    disabledReason={usePageContext().disabledReasonFor(KINDS[kind].role)}
-    onClick={onClick}
-  >
-    Create {KINDS[kind].noun}
-  </Button>
-);
+/** Returns the role that is required to create or delete an overlay network. The cluster role operator is not enough. */
+export const useNetworkRule = (project: string | null): 'admin' | 'developer' => {
+  const { role, projectRoles = {} } = useRoles();
+  const granted = project === null ? Object.values(projectRoles) : [getGrantedRole(projectRoles, project)];
+  return role === 'member' || granted.includes('developer') ? 'developer' : 'admin';
+};
 
-type EditMenuProps<Item> = { readonly item: Item; readonly onOpen: (dialog: OpenDialog<Item>) => void };
+/** The button above a list that opens its create dialog. */
+export const CreateButton = ({ kind, onClick }: { readonly kind: Kind; readonly onClick: () => void }) => {
+  const networkRule = useNetworkRule(useProject());
+  return (
+    <Button
+      size="small"
+      variant="primary"
+      icon={Plus}
+      disabledReason={usePageContext().disabledReasonFor(kind === 'networks' ? networkRule : 'developer')}
+      onClick={onClick}
+    >
+      Create {NOUNS[kind]}
+    </Button>
+  );
+};
+
+type EditMenuProps<Item> = {
+  readonly kind: 'SecurityGroup' | 'LoadBalancer';
+  readonly item: Item;
+  readonly onOpen: (dialog: OpenDialog<Item>) => void;
+};
 
 /** The actions cell of a security group or a load balancer. */
-export const EditMenu = <Item extends Described>({ item, onOpen }: EditMenuProps<Item>) => {
-  const disabledReason = usePageContext().disabledReasonFor('operator');
+export const EditMenu = <Item extends Described>({ kind, item, onOpen }: EditMenuProps<Item>) => {
+  const disabledReason = usePageContext().disabledReasonFor('developer', getProjectOf(item.name));
+  const yaml = useYamlView(kind);
   return (
     <ActionsCell>
       <ActionMenu
         name={item.name}
         actions={[
           { label: 'Edit…', disabledReason, onSelect: () => onOpen({ action: 'edit', item }) },
+          yaml.getAction(item.name),
           { label: 'Delete…', disabledReason, isDanger: true, onSelect: () => onOpen({ action: 'delete', item }) },
         ]}
       />
+      {yaml.dialog}
     </ActionsCell>
   );
 };
@@ -129,7 +149,7 @@ type DeleteDialogProps = {
 /** Deletes a resource after the user has typed its name. */
 export const DeleteDialog = ({ kind, name, onClose, children }: DeleteDialogProps) => {
   const api = useApi();
-  const { noun, role } = KINDS[kind];
+  const noun = NOUNS[kind];
   const remove = useComputeMutation({
     run: (_input: undefined, idempotency): Promise<unknown> => api[kind].delete.mutate({ name }, idempotency),
     onSuccess: onClose,
@@ -140,7 +160,7 @@ export const DeleteDialog = ({ kind, name, onClose, children }: DeleteDialogProp
       name={name}
       verb={`Delete ${noun}`}
       icon={Trash2}
-      disabledReason={usePageContext().disabledReasonFor(role)}
+      disabledReason={usePageContext().disabledReasonFor('developer')}
       busy={remove.isPending}
       failure={remove.failure}
       errorTitle={`Failed to delete the ${noun}`}

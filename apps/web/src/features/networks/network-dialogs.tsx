@@ -9,8 +9,11 @@ import { FormSelect, FormText, FormTextArea } from '../../components/form/fields
 import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { toList, toNumber, toOptional } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
+import { useToFullName } from '../../components/project-components';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
+import { useProject, useRoles } from '../../lib/project-context';
+import { useNetworkRule } from './network-components';
 
 const TYPES = [
   { value: 'overlay', label: 'Overlay (private, no setup required)' },
@@ -109,6 +112,8 @@ export const CreateNetworkDialog = ({ onClose }: { readonly onClose: () => void 
     fields: { 'range.first': 'first', 'range.last': 'last' },
   });
   const { type } = values;
+  const qualify = useToFullName();
+  const isAdmin = useRoles().role === 'admin';
   const create = useComputeMutation({
     run: (input: ReturnType<typeof toNetworkInput>, idempotency) => api.networks.create.mutate(input, idempotency),
     onSuccess: onClose,
@@ -119,14 +124,14 @@ export const CreateNetworkDialog = ({ onClose }: { readonly onClose: () => void 
       title="Create network"
       verb="Create"
       icon={NetworkIcon}
-      rule="admin"
+      rule={useNetworkRule(useProject())}
       mutation={create}
       errorTitle="Failed to create the network"
-      onSubmit={(input) => create.mutate(input)}
+      onSubmit={(input) => create.mutate(type === 'bridge' ? input : { ...input, name: qualify(input.name) })}
       onClose={onClose}
     >
       <NameField control={control} name="name" />
-      <FormSelect control={control} name="type" label="Type" options={TYPES} />
+      {isAdmin && <FormSelect control={control} name="type" label="Type" options={TYPES} />}
       <p className="text-xs text-soft">{NETWORK_TYPE_DESCRIPTIONS[type]}</p>
       {type === 'bridge' && (
         <FormText
@@ -158,7 +163,7 @@ export const CreateNetworkDialog = ({ onClose }: { readonly onClose: () => void 
         </div>
       )}
       <div className="grid grid-cols-2 gap-3">
-        {(type === 'overlay' || isManagedBridge(values)) && (
+        {isAdmin && (type === 'overlay' || isManagedBridge(values)) && (
           <FormText
             control={control}
             name="dns"

@@ -1,13 +1,18 @@
 'use client';
 
+import { canViewProject } from '@quorate/core/access/project-access';
 import type { Network } from '@quorate/core/api/networks';
+import { getProjectOf } from '@quorate/core/resources/names';
 import { ColumnHeads, LINK_CLASSES } from '../../components/compute-components';
 import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { networkPath } from '../../components/network-display';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
+import { CreateInProject } from '../../components/project-components';
+import { useYamlView } from '../../components/yaml-view';
 import { useNetworks } from '../../lib/compute-queries';
+import { useRoles } from '../../lib/project-context';
 import { useOpenDialog, useQueryParams } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Panel } from '../../ui/panel';
@@ -19,6 +24,7 @@ import {
   DescriptionAndLabels,
   matchesResource,
   type OpenDialog,
+  useNetworkRule,
 } from './network-components';
 import { NetworkDetails } from './network-details';
 import { CreateNetworkDialog, RulesDialog } from './network-dialogs';
@@ -58,7 +64,11 @@ export const NetworksPanel = () => {
         </ListState>
       </Panel>
       {selected && <NetworkDetails key={selected.name} name={selected.name} />}
-      {dialog?.action === 'create' && <CreateNetworkDialog onClose={onClose} />}
+      {dialog?.action === 'create' && (
+        <CreateInProject onClose={onClose}>
+          <CreateNetworkDialog onClose={onClose} />
+        </CreateInProject>
+      )}
       {dialog?.action === 'edit' && <RulesDialog network={dialog.item} onClose={onClose} />}
       {dialog?.action === 'delete' && (
         <DeleteDialog kind="networks" name={dialog.item.name} onClose={onClose}>
@@ -77,7 +87,10 @@ type NetworkRowProps = {
 };
 
 const NetworkRow = ({ network, isSelected, onOpen }: NetworkRowProps) => {
-  const disabledReason = usePageContext().disabledReasonFor('admin');
+  const { disabledReasonFor } = usePageContext();
+  const networkRule = useNetworkRule(getProjectOf(network.name));
+  const hasManifest = canViewProject(useRoles(), getProjectOf(network.name));
+  const yaml = useYamlView('Network');
   const { name, type, bridge, cidr, vms } = network;
   const nodesWithoutBridge = network.nodes?.filter(({ hasBridge }) => !hasBridge).map(({ node }) => node) ?? [];
   return (
@@ -104,17 +117,22 @@ const NetworkRow = ({ network, isSelected, onOpen }: NetworkRowProps) => {
           actions={[
             {
               label: 'Edit rules…',
-              disabledReason: disabledReason ?? (type === 'bridge' ? 'Bridge networks have no traffic rules.' : null),
+              disabledReason:
+                disabledReasonFor('admin') ?? (type === 'bridge' ? 'Bridge networks have no traffic rules.' : null),
               onSelect: () => onOpen({ action: 'edit', item: network }),
             },
+            ...(hasManifest ? [yaml.getAction(name)] : []),
             {
               label: 'Delete…',
-              disabledReason: disabledReason ?? getDeleteBlockedReason(network),
+              disabledReason:
+                disabledReasonFor(type === 'bridge' ? 'admin' : networkRule, getProjectOf(name)) ??
+                getDeleteBlockedReason(network),
               isDanger: true,
               onSelect: () => onOpen({ action: 'delete', item: network }),
             },
           ]}
         />
+        {yaml.dialog}
       </ActionsCell>
     </tr>
   );

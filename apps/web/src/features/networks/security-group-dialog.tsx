@@ -13,6 +13,7 @@ import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields
 import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { validateLabelText } from '../../components/form/label-draft';
 import { useApiForm } from '../../components/form/use-api-form';
+import { useToFullName } from '../../components/project-components';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
 import { capitalize } from '../../lib/format';
@@ -63,11 +64,12 @@ export const SecurityGroupDialog = ({ group, onClose }: SecurityGroupDialogProps
       'spec.selector': isForAllVms || spec.selector.trim() ? null : 'Enter a selector, or apply the group to all VMs.',
     }),
   });
+  const qualify = useToFullName();
   const save = useComputeMutation({
     run: (input: CreateSecurityGroupInput, idempotency) =>
       group
         ? api.securityGroups.update.mutate({ ...input, resourceVersion: group.resourceVersion }, idempotency)
-        : api.securityGroups.create.mutate(input, idempotency),
+        : api.securityGroups.create.mutate({ ...input, name: qualify(input.name) }, idempotency),
     onSuccess: onClose,
   });
   return (

@@ -7,12 +7,15 @@ import {
   formatSecurityRule,
   type SecurityRule,
 } from '@quorate/core/compute/security-rules';
+import { getProjectOf } from '@quorate/core/resources/names';
 import { Shield } from 'lucide-react';
 import { ColumnHeads, VmLinks } from '../../components/compute-components';
 import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
+import { CreateInProject } from '../../components/project-components';
 import { useSecurityGroups } from '../../lib/compute-queries';
 import { formatPlural } from '../../lib/format';
+import { ProjectScope } from '../../lib/project-context';
 import { useOpenDialog } from '../../lib/use-query-params';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
@@ -84,13 +87,21 @@ export const SecurityGroupsPanel = () => {
               <Cell>
                 <MatchedVms vms={group.vms} />
               </Cell>
-              <EditMenu item={group} onOpen={setDialog} />
+              <EditMenu kind="SecurityGroup" item={group} onOpen={setDialog} />
             </tr>
           ))}
         </Table>
       </ListState>
-      {dialog?.action === 'create' && <SecurityGroupDialog group={null} onClose={onClose} />}
-      {dialog?.action === 'edit' && <SecurityGroupDialog group={dialog.item} onClose={onClose} />}
+      {dialog?.action === 'create' && (
+        <CreateInProject onClose={onClose}>
+          <SecurityGroupDialog group={null} onClose={onClose} />
+        </CreateInProject>
+      )}
+      {dialog?.action === 'edit' && (
+        <ProjectScope value={getProjectOf(dialog.item.name)}>
+          <SecurityGroupDialog group={dialog.item} onClose={onClose} />
+        </ProjectScope>
+      )}
       {dialog?.action === 'delete' && (
         <DeleteDialog kind="securityGroups" name={dialog.item.name} onClose={onClose}>
           The group applies to {formatPlural(dialog.item.vms.length, 'VM')}. A VM that has no other group will accept

@@ -16,6 +16,7 @@ import { NoUsableNodeNotice } from '../../components/no-usable-node-notice';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
 import { RelativeTime } from '../../components/time-text';
+import { useYamlView } from '../../components/yaml-view';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useNodes } from '../../lib/compute-queries';
 import { capitalizeSentence, formatBytes, formatPlural } from '../../lib/format';
@@ -115,6 +116,7 @@ const NodeRow = ({ node, onAction }: { readonly node: Node; readonly onAction: (
   const { name, used, cpus, memoryBytes, freeMemoryBytes, freeDiskBytes } = node;
   const [stateLabel, tone] = STATES[node.state];
   const isCordoned = node.isCordoned || node.state === 'cordoned' || node.state === 'maintenance';
+  const yaml = useYamlView('Node');
   return (
     <tr>
       <RowHead>
@@ -174,6 +176,7 @@ const NodeRow = ({ node, onAction }: { readonly node: Node; readonly onAction: (
                 }
               : { label: 'Cordon', disabledReason: disabledReasonFor('operator'), onSelect: () => onAction('cordon') },
             { label: 'Drain…', disabledReason: disabledReasonFor('operator'), onSelect: () => onAction('drain') },
+            yaml.getAction(name),
             {
               label: 'Delete…',
               disabledReason: disabledReasonFor('admin'),
@@ -182,6 +185,7 @@ const NodeRow = ({ node, onAction }: { readonly node: Node; readonly onAction: (
             },
           ]}
         />
+        {yaml.dialog}
       </ActionsCell>
     </tr>
   );

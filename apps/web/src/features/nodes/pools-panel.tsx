@@ -16,6 +16,7 @@ import {
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
 import { RelativeTime } from '../../components/time-text';
+import { useYamlView } from '../../components/yaml-view';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { useComputeMutation, usePools } from '../../lib/compute-queries';
 import { formatBytes, formatCount, formatList, formatPlural } from '../../lib/format';
@@ -117,6 +118,7 @@ const PoolRow = ({ pool, onAction }: { readonly pool: Pool; readonly onAction: (
     disabledReasonFor('admin') ??
     (path === null ? 'The built-in pool exists on every node and cannot be changed.' : null);
   const inUseReason = vms.length > 0 ? 'The pool contains VM disks.' : null;
+  const yaml = useYamlView('StoragePool');
   return (
     <tr>
       <RowHead>
@@ -151,6 +153,7 @@ const PoolRow = ({ pool, onAction }: { readonly pool: Pool; readonly onAction: (
             { label: 'Show volumes', onSelect: () => onAction('show') },
             { label: 'Scan', disabledReason: disabledReasonFor('operator'), onSelect: () => onAction('scan') },
             { label: 'Edit…', disabledReason: editDisabledReason, onSelect: () => onAction('edit') },
+            yaml.getAction(name),
             {
               label: 'Delete…',
               disabledReason: editDisabledReason ?? inUseReason,
@@ -159,6 +162,7 @@ const PoolRow = ({ pool, onAction }: { readonly pool: Pool; readonly onAction: (
             },
           ]}
         />
+        {yaml.dialog}
       </ActionsCell>
     </tr>
   );

@@ -5,6 +5,7 @@ import { Pause, Pencil, Play, Repeat, Send, Trash2 } from 'lucide-react';
 import { describePayload } from '../../components/jobs/describe-payload';
 import { PageLink } from '../../components/page-link';
 import { RelativeTime, TimeText } from '../../components/time-text';
+import { YamlButton } from '../../components/yaml-view';
 import { describeTiming } from '../../lib/describe-timing';
 import { formatPlural } from '../../lib/format';
 import { Button } from '../../ui/button';
@@ -141,6 +142,7 @@ const ScheduleButtons = ({ schedule: { name, isPaused }, disabledReason, onActio
     >
       Edit…
     </Button>
+    <YamlButton kind="Schedule" name={name} />
     <Button
       size="small"
       variant="quiet-danger"

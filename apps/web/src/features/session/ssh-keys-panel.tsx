@@ -9,6 +9,7 @@ import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
+import { YamlButton } from '../../components/yaml-view';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useSavedSshKeys } from '../../lib/compute-queries';
 import { Button } from '../../ui/button';
@@ -19,7 +20,7 @@ export const SshKeysPanel = () => {
   const api = useApi();
   const query = useSavedSshKeys();
   const keys = query.data?.keys ?? [];
-  const disabledReason = usePageContext().disabledReasonFor('operator');
+  const disabledReason = usePageContext().disabledReasonFor('developer');
   const [isAdding, setIsAdding] = useState(false);
   const remove = useComputeMutation({
     run: (name: string, idempotency) => api.sshKeys.delete.mutate({ name }, idempotency),
@@ -48,6 +49,7 @@ export const SshKeysPanel = () => {
                 <p className="font-medium">{name}</p>
                 <p className="font-mono text-xs text-soft">{fingerprint}</p>
               </div>
+              <YamlButton kind="SSHKey" name={name} />
               <Button
                 size="small"
                 variant="quiet-danger"

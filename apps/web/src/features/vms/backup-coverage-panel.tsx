@@ -5,11 +5,12 @@
 import type { VmCoverage } from '@quorate/core/api/vm-backup-policies';
 import { useInfiniteQuery, useQuery } from '@tanstack/react-query';
 import { Archive, X } from 'lucide-react';
-import { ColumnHeads, LINK_CLASSES, vmPagePath } from '../../components/compute-components';
+import { ClusterLink, ColumnHeads, LINK_CLASSES, vmPagePath } from '../../components/compute-components';
 import { ListState } from '../../components/list-state';
 import { PageLink } from '../../components/page-link';
 import { RelativeTime } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
+import { useProjectOptions } from '../../lib/project-context';
 import { PAGINATED } from '../../lib/query-options';
 import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
@@ -35,7 +36,11 @@ export const BackupCoveragePanel = () => {
   const selector = params.get('selector') ?? '';
   const input = { selector, without: filter.value || undefined, limit: 100 };
   const query = useInfiniteQuery(
-    useTRPC().vmBackupPolicies.coverage.infiniteQueryOptions(input, { ...PAGINATED, ...POLLED }),
+    useTRPC().vmBackupPolicies.coverage.infiniteQueryOptions(input, {
+      ...PAGINATED,
+      ...useProjectOptions(),
+      ...POLLED,
+    }),
   );
   const vms = query.data?.pages.flatMap((page) => page.vms) ?? [];
   const counts = query.data?.pages[0]?.counts;
@@ -98,7 +103,12 @@ export const BackupCoveragePanel = () => {
 
 /** Warns about the VMs that have no backup. Renders nothing if every VM has a backup. */
 export const MissingBackupsNotice = () => {
-  const { data } = useQuery(useTRPC().vmBackupPolicies.coverage.queryOptions({ without: 'backup', limit: 5 }, POLLED));
+  const { data } = useQuery(
+    useTRPC().vmBackupPolicies.coverage.queryOptions(
+      { without: 'backup', limit: 5 },
+      { ...useProjectOptions(), ...POLLED },
+    ),
+  );
   if (!data?.vms.length) return null;
   const count = data.counts.withoutBackup;
   return (
@@ -144,9 +154,9 @@ const PolicyLinks = ({ vm: { policies, schedules } }: { readonly vm: VmCoverage 
       </PageLink>
     ))}
     {schedules.map((name) => (
-      <PageLink key={name} href={`/jobs?tab=schedules&search=${name}`} className={LINK_CLASSES}>
+      <ClusterLink key={name} href={`/jobs?tab=schedules&search=${name}`}>
         schedule {name}
-      </PageLink>
+      </ClusterLink>
     ))}
   </span>
 );

@@ -11,6 +11,7 @@ import {
   VM_BACKUP_KIND,
 } from '@quorate/core/api/vm-backups';
 import type { Vm } from '@quorate/core/api/vms';
+import { getLocalName, getProjectOf, toFullName } from '@quorate/core/resources/names';
 import { Archive, ArchiveRestore, CalendarClock, Copy, Trash2 } from 'lucide-react';
 import type { z } from 'zod';
 import { vmPagePath } from '../../components/compute-components';
@@ -137,7 +138,13 @@ export const RestoreBackupDialog = ({ backup: { id, vm, isAuthenticated }, onClo
   const api = useApi();
   const { form, control } = useApiForm({
     schema: RestoreVmBackupInputSchema,
-    defaultValues: { as: `${vm.slice(0, 31)}-restored`, node: '', pool: '', start: false, allowUnauthenticated: false },
+    defaultValues: {
+      as: `${getLocalName(vm).slice(0, 31)}-restored`,
+      node: '',
+      pool: '',
+      start: false,
+      allowUnauthenticated: false,
+    },
     toInput: ({ as, node, pool, start, allowUnauthenticated }) => ({
       id,
       as,
@@ -161,7 +168,7 @@ export const RestoreBackupDialog = ({ backup: { id, vm, isAuthenticated }, onClo
       icon={ArchiveRestore}
       mutation={restore}
       errorTitle="Failed to restore the backup"
-      onSubmit={(input) => restore.mutate(input)}
+      onSubmit={(input) => restore.mutate({ ...input, as: toFullName(input.as, getProjectOf(vm)) })}
       onClose={onClose}
     >
       <NameField control={control} name="as" label="Name of the new VM" />
@@ -217,7 +224,7 @@ export const CopyBackupDialog = ({
 
 /** A dialog that asks for confirmation and then starts the job that deletes a backup. */
 export const DeleteBackupDialog = ({
-  backup: { id, vm, takenAt },
+  backup: { id, vm, takenAt, retainedUntil },
   onStarted,
   onClose,
 }: Props & { readonly onStarted: (task: VmBackupTask) => void }) => {
@@ -232,7 +239,7 @@ export const DeleteBackupDialog = ({
       name={vm}
       verb="Delete backup"
       icon={Trash2}
-      disabledReason={usePageContext().disabledReasonFor('operator')}
+      disabledReason={usePageContext().disabledReasonFor('developer')}
       busy={remove.isPending}
       failure={remove.failure}
       errorTitle="Failed to delete the backup"
@@ -241,6 +248,7 @@ export const DeleteBackupDialog = ({
     >
       <p>
         The backup from <TimeText at={takenAt} /> will be permanently deleted.
+        {retainedUntil && ' Its retention has not ended yet.'}
       </p>
     </ConfirmDialog>
   );

@@ -6,6 +6,7 @@ import {
   describePolicyRetention,
   describePolicyRun,
 } from '@quorate/core/compute/describe-backup-policy';
+import { getProjectOf } from '@quorate/core/resources/names';
 import { useQuery } from '@tanstack/react-query';
 import { CalendarClock, Plus } from 'lucide-react';
 import {
@@ -19,11 +20,14 @@ import {
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
+import { CreateInProject } from '../../components/project-components';
 import { RelativeTime } from '../../components/time-text';
+import { useYamlView } from '../../components/yaml-view';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { POLL_MS, useComputeMutation } from '../../lib/compute-queries';
 import { describeTiming } from '../../lib/describe-timing';
 import { capitalizeSentence } from '../../lib/format';
+import { ProjectScope, useProjectOptions } from '../../lib/project-context';
 import { useOpenDialog } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
@@ -44,8 +48,11 @@ const COLUMNS = ['Name', 'VMs', 'Schedule', 'Destination and retention', 'Last r
 /** Lists the VM backup policies, with actions to create, edit, pause, run and delete them. */
 export const BackupPoliciesPanel = () => {
   const api = useApi();
-  const disabledReason = usePageContext().disabledReasonFor('operator');
-  const query = useQuery(useTRPC().vmBackupPolicies.list.queryOptions(undefined, { refetchInterval: POLL_MS }));
+  const { disabledReasonFor } = usePageContext();
+  const yaml = useYamlView('BackupPolicy');
+  const query = useQuery(
+    useTRPC().vmBackupPolicies.list.queryOptions(undefined, { ...useProjectOptions(), refetchInterval: POLL_MS }),
+  );
   const policies = query.data?.policies ?? [];
   const [dialog, setDialog] = useOpenDialog<OpenDialog>(CREATE_DIALOG);
   const run = useComputeMutation({
@@ -60,7 +67,7 @@ export const BackupPoliciesPanel = () => {
       size="small"
       variant="primary"
       icon={Plus}
-      disabledReason={disabledReason}
+      disabledReason={disabledReasonFor('developer')}
       onClick={() => setDialog(CREATE_DIALOG)}
     >
       Create policy…
@@ -75,6 +82,7 @@ export const BackupPoliciesPanel = () => {
   );
   const renderRow = (policy: VmBackupPolicy) => {
     const { name } = policy.metadata;
+    const disabledReason = disabledReasonFor('developer', getProjectOf(name));
     const actions = [
       { label: 'Run now', onSelect: () => run.mutate(name) },
       { label: policy.spec.isPaused ? 'Resume' : 'Pause', onSelect: () => togglePause.mutate(policy) },
@@ -90,7 +98,10 @@ export const BackupPoliciesPanel = () => {
             disabledReason={disabledReason}
             onClick={() => setDialog({ action: 'edit', policy })}
           />
-          <ActionMenu name={name} actions={actions.map((action) => ({ ...action, disabledReason }))} />
+          <ActionMenu
+            name={name}
+            actions={[yaml.getAction(name), ...actions.map((action) => ({ ...action, disabledReason }))]}
+          />
         </ActionsCell>
       </tr>
     );
@@ -107,7 +118,17 @@ export const BackupPoliciesPanel = () => {
           </Table>
         </ListState>
       </Panel>
-      {dialog?.action === 'edit' && <BackupPolicyDialog policy={dialog.policy} onClose={() => setDialog(null)} />}
+      {yaml.dialog}
+      {dialog?.action === 'edit' && dialog.policy === null && (
+        <CreateInProject onClose={() => setDialog(null)}>
+          <BackupPolicyDialog policy={null} onClose={() => setDialog(null)} />
+        </CreateInProject>
+      )}
+      {dialog?.action === 'edit' && dialog.policy !== null && (
+        <ProjectScope value={getProjectOf(dialog.policy.metadata.name)}>
+          <BackupPolicyDialog policy={dialog.policy} onClose={() => setDialog(null)} />
+        </ProjectScope>
+      )}
       {dialog?.action === 'delete' && (
         <DeleteBackupPolicyDialog policy={dialog.policy} onClose={() => setDialog(null)} />
       )}

@@ -11,10 +11,11 @@ import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields
 import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import { usePageContext } from '../../components/page-context';
+import { useToFullName } from '../../components/project-components';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { useComputeMutation, usePools } from '../../lib/compute-queries';
+import { useAllowedPools, useComputeMutation } from '../../lib/compute-queries';
 import { describeCron } from '../../lib/describe-timing';
-import { ABORT_ON_UNMOUNT } from '../../lib/query-options';
+import { useProjectOptions } from '../../lib/project-context';
 import { listPolicyDestinations, toPolicyDraft, toPolicyInput } from './backup-policy-draft';
 
 const CODE_FIELD = { mono: true, autoCapitalize: 'none', autoComplete: 'off', spellCheck: false } as const;
@@ -32,16 +33,17 @@ type Props<Policy> = { readonly policy: Policy; readonly onClose: () => void };
 /** A dialog that edits a policy, or creates a policy if `policy` is null. */
 export const BackupPolicyDialog = ({ policy, onClose }: Props<VmBackupPolicy | null>) => {
   const api = useApi();
-  const destinations = listPolicyDestinations(usePools().data?.pools ?? [], policy?.spec.destination);
+  const destinations = listPolicyDestinations(useAllowedPools(), policy?.spec.destination);
   const { form, control, values } = useApiForm({
     schema: CreateVmBackupPolicyInputSchema,
     defaultValues: toPolicyDraft(policy),
     toInput: toPolicyInput,
   });
+  const qualify = useToFullName();
   const save = useComputeMutation({
     run: (input: ReturnType<typeof toPolicyInput>, idempotency) =>
       policy === null
-        ? api.vmBackupPolicies.create.mutate(input, idempotency)
+        ? api.vmBackupPolicies.create.mutate({ ...input, name: qualify(input.name) }, idempotency)
         : api.vmBackupPolicies.update.mutate(
             { ...input, resourceVersion: policy.metadata.resourceVersion },
             idempotency,
@@ -103,7 +105,7 @@ export const BackupPolicyDialog = ({ policy, onClose }: Props<VmBackupPolicy | n
 
 const MatchingVms = ({ selector }: { readonly selector: string }) => {
   const isValid = LabelSelectorSchema.safeParse(selector).success;
-  const options = { ...ABORT_ON_UNMOUNT, enabled: isValid, placeholderData: keepPreviousData };
+  const options = { ...useProjectOptions(), enabled: isValid, placeholderData: keepPreviousData };
   const { data, isError } = useQuery(
     useTRPC().vmBackupPolicies.coverage.queryOptions({ selector, limit: MAX_PREVIEWED_VMS }, options),
   );
@@ -131,7 +133,7 @@ export const DeleteBackupPolicyDialog = ({ policy, onClose }: Props<VmBackupPoli
       name={name}
       verb="Delete policy"
       icon={Trash2}
-      disabledReason={usePageContext().disabledReasonFor('operator')}
+      disabledReason={usePageContext().disabledReasonFor('developer')}
       busy={remove.isPending}
       failure={remove.failure}
       errorTitle="Failed to delete the policy"

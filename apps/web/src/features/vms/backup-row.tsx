@@ -3,6 +3,7 @@
 // One row of the table of VM backups, and the label for the result of a verification.
 
 import type { VmBackup } from '@quorate/core/api/vm-backups';
+import { getProjectOf } from '@quorate/core/resources/names';
 import { RowButton, VmLink } from '../../components/compute-components';
 import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
@@ -29,9 +30,13 @@ const DETAIL_CLASSES = 'block text-xs text-soft';
 
 /** Shows a backup with its actions. */
 export const BackupRow = ({ backup, showVmName, onAction }: RowProps) => {
-  const { disabledReasonFor } = usePageContext();
-  const disabledReason = disabledReasonFor('operator');
-  const restoreDisabledReason = disabledReasonFor(backup.isAuthenticated ? 'operator' : 'admin');
+  const { disabledReasonFor, currentUser } = usePageContext();
+  const disabledReason = disabledReasonFor('developer', getProjectOf(backup.vm));
+  const retainedReason =
+    backup.retainedUntil && currentUser.role !== 'admin'
+      ? 'Only an administrator can delete a backup before its retention ends.'
+      : null;
+  const restoreDisabledReason = backup.isAuthenticated ? disabledReason : disabledReasonFor('admin');
   const { vm, takenAt, place, verification, readBytes, snapshotId } = backup;
   const name = `backup of ${vm} from ${takenAt.slice(0, 16).replace('T', ' ')} UTC`;
   const copyDisabledReason = snapshotId === null ? 'Backups of Quorate 0.3 cannot be copied.' : disabledReason;
@@ -44,6 +49,11 @@ export const BackupRow = ({ backup, showVmName, onAction }: RowProps) => {
           {backup.wasRunning ? 'VM was running' : 'VM was stopped'}
           {backup.wasFrozen && ', file systems frozen'}
         </span>
+        {backup.retainedUntil && (
+          <span className={DETAIL_CLASSES}>
+            Retained until <TimeText at={backup.retainedUntil} />
+          </span>
+        )}
       </RowHead>
       {showVmName && (
         <Cell>
@@ -96,7 +106,12 @@ export const BackupRow = ({ backup, showVmName, onAction }: RowProps) => {
               isDanger: true,
               onSelect: () => onAction('restore-in-place'),
             },
-            { label: 'Delete…', disabledReason, isDanger: true, onSelect: () => onAction('delete') },
+            {
+              label: 'Delete…',
+              disabledReason: disabledReason ?? retainedReason,
+              isDanger: true,
+              onSelect: () => onAction('delete'),
+            },
           ]}
         />
       </ActionsCell>

@@ -21,8 +21,10 @@ import { useApiForm } from '../../components/form/use-api-form';
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
 import { RelativeTime } from '../../components/time-text';
+import { YamlButton } from '../../components/yaml-view';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useImageCatalogs } from '../../lib/compute-queries';
+import { useIsMember } from '../../lib/project-context';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
@@ -35,6 +37,7 @@ export const CatalogImagesPanel = () => {
   const api = useApi();
   const disabledReason = usePageContext().disabledReasonFor('operator');
   const query = useImageCatalogs();
+  const isMember = useIsMember();
   const images = query.data?.catalogs.flatMap((catalog) => catalog.images) ?? [];
   const [task, setTask] = useState<ImageTask | null>(null);
   const download = useComputeMutation({
@@ -58,12 +61,14 @@ export const CatalogImagesPanel = () => {
                   <Builds builds={image.builds} />
                 </Cell>
                 <ActionsCell>
-                  <RowButton
-                    verb={image.builds.length === 0 ? 'Download' : 'Update'}
-                    name={image.name}
-                    disabledReason={disabledReason}
-                    onClick={() => download.mutate(image.name)}
-                  />
+                  {!isMember && (
+                    <RowButton
+                      verb={image.builds.length === 0 ? 'Download' : 'Update'}
+                      name={image.name}
+                      disabledReason={disabledReason}
+                      onClick={() => download.mutate(image.name)}
+                    />
+                  )}
                 </ActionsCell>
               </tr>
             ))}
@@ -125,6 +130,7 @@ export const CatalogSourcesPanel = () => {
                   <span className="block max-w-96 truncate text-soft">{url}</span>
                 </Cell>
                 <ActionsCell>
+                  <YamlButton kind="ImageCatalog" name={name} />
                   <RowButton
                     verb="Edit…"
                     name={name}

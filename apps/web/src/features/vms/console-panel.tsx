@@ -2,15 +2,17 @@
 
 // The Serial console and VNC console tabs of a VM. The terminal and the VNC viewer are loaded on demand.
 
-import { roleAllows } from '@quorate/core/access/role-allows';
+import { canManageProject } from '@quorate/core/access/project-access';
 import type { VmConsoleInput } from '@quorate/core/api/vm-console';
 import type { Vm } from '@quorate/core/api/vms';
+import { getProjectOf } from '@quorate/core/resources/names';
 import { KeyRound, Maximize } from 'lucide-react';
 import { type ComponentProps, type KeyboardEvent, Suspense, useRef, useState } from 'react';
 import { Code } from '../../components/compute-components';
 import { usePreloadDialogs } from '../../components/lazy-dialog';
 import { usePageContext } from '../../components/page-context';
 import { createLazyComponent } from '../../lib/lazy-component';
+import { useRoles } from '../../lib/project-context';
 import { Button } from '../../ui/button';
 import { Checkbox } from '../../ui/checkbox';
 import { CopyButton } from '../../ui/copy-button';
@@ -71,7 +73,7 @@ export const ConsolePanel = ({
   readonly kind: ConsoleKind;
   readonly signIn: CreatedVm['signIn'];
 }) => {
-  const { disabledReason, disabledReasonFor, currentUser } = usePageContext();
+  const { disabledReason, disabledReasonFor } = usePageContext();
   usePreloadDialogs(lazySerialConsole, lazyVncConsole);
   const [connection, setConnection] = useState<ConsoleConnection>({ isOpen: false, failures: 0, failure: null });
   const [hasOutput, setHasOutput] = useState(false);
@@ -80,11 +82,11 @@ export const ConsolePanel = ({
   const container = useRef<HTMLDivElement>(null);
   const keyboardHint = useRef<HTMLParagraphElement>(null);
   const title = kind === 'serial' ? 'Serial console' : 'VNC console';
-  if (!roleAllows(currentUser.role, 'operator'))
+  if (!canManageProject(useRoles(), getProjectOf(vm.name)))
     return (
       <Panel title={title}>
-        <Empty icon={KeyRound} title="Console access requires the operator role">
-          <p>{disabledReasonFor('operator')}</p>
+        <Empty icon={KeyRound} title="Console access requires the operator or developer role">
+          <p>{disabledReasonFor('developer')}</p>
         </Empty>
       </Panel>
     );

@@ -4,6 +4,8 @@ import type { CloudInit } from '@quorate/core/api/cloud-init';
 import type { Catalog } from '@quorate/core/api/image-catalogs';
 import type { Image } from '@quorate/core/api/images';
 import { CreateVmInputSchema } from '@quorate/core/api/vms';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { toFullName } from '@quorate/core/resources/names';
 import { Plus } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';
 import { LINK_CLASSES } from '../../components/compute-components';
@@ -12,8 +14,10 @@ import { FormCheckbox, FormSelect, FormText, FormTextArea } from '../../componen
 import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import { PageLink } from '../../components/page-link';
+import { QUOTAS, QuotaUse } from '../../components/project-components';
 import { useApi } from '../../lib/api-context';
-import { useComputeMutation, useNodes, usePools, useSavedSshKeys } from '../../lib/compute-queries';
+import { useAllowedPools, useComputeMutation, useNodes, useSavedSshKeys } from '../../lib/compute-queries';
+import { useProject, useProjects } from '../../lib/project-context';
 import { CloudInitFileFields } from './cloud-init-dialog';
 import { listImageChoices } from './image-choices';
 import {
@@ -21,7 +25,9 @@ import {
   DISK_MESSAGE,
   getImageDefaults,
   getOvercommitWarnings,
+  gibToBytes,
   MEMORY_MESSAGE,
+  MIB,
   supportsCloudInit,
   supportsUserData,
   toCreateVmInput,
@@ -51,6 +57,7 @@ type CreateProps = {
 /** The Create VM dialog. Every field has a default, so the form can be submitted unchanged. */
 export const CreateVmDialog = ({ images, catalogs, existingNames, onCreated, onClose }: CreateProps) => {
   const api = useApi();
+  const project = useProject() ?? DEFAULT_PROJECT;
   const choices = listImageChoices(images, catalogs);
   const findImage = (name: string) => choices.find((candidate) => candidate.name === name);
   const {
@@ -59,7 +66,7 @@ export const CreateVmDialog = ({ images, catalogs, existingNames, onCreated, onC
     values: draft,
   } = useApiForm({
     schema: CreateVmInputSchema,
-    defaultValues: createInitialDraft(choices, existingNames),
+    defaultValues: createInitialDraft(choices, existingNames, project),
     toInput: (values) => toCreateVmInput(values, findImage(values.image)),
     fields: {
       memoryBytes: 'memoryMib',
@@ -81,7 +88,7 @@ export const CreateVmDialog = ({ images, catalogs, existingNames, onCreated, onC
       if (draft[field] === previous[field]) form.setValue(field, defaults[field]);
   };
   const nodes = useNodes().data?.nodes ?? [];
-  const pools = usePools().data?.pools ?? [];
+  const pools = useAllowedPools();
   const pool = pools.find(({ name, isShared }) => (draft.pool === '' ? isShared : name === draft.pool));
   const create = useComputeMutation({
     run: (input: ReturnType<typeof toCreateVmInput>, idempotency) => api.vms.create.mutate(input, idempotency),
@@ -92,13 +99,13 @@ export const CreateVmDialog = ({ images, catalogs, existingNames, onCreated, onC
   return (
     <FormDialog
       form={form}
-      title="Create VM"
+      title={project === DEFAULT_PROJECT ? 'Create VM' : `Create VM in project ${project}`}
       verb={draft.start ? 'Create and start' : 'Create'}
       icon={Plus}
       incompleteReason={validateNics(draft.nics)}
       mutation={create}
       errorTitle="Failed to create the VM"
-      onSubmit={(input) => create.mutate(input)}
+      onSubmit={(input) => create.mutate({ ...input, name: toFullName(input.name, project) })}
       onClose={onClose}
     >
       <NameField control={control} name="name" />
@@ -136,6 +143,7 @@ export const CreateVmDialog = ({ images, catalogs, existingNames, onCreated, onC
       <p role="status" className="text-xs text-warning empty:hidden">
         {getOvercommitWarnings(draft, { nodes, pools }).join(' ')}
       </p>
+      <QuotaPreview draft={draft} />
       {supportsCloudInit(image) && <SshKeysField />}
       <AdvancedOptions>
         {supportsCloudInit(image) && <UserFields />}
@@ -153,6 +161,31 @@ export const CreateVmDialog = ({ images, catalogs, existingNames, onCreated, onC
         <SettingFields isNew />
       </AdvancedOptions>
     </FormDialog>
+  );
+};
+
+/** Shows the project's quota use, and warns if the new VM would exceed a quota. Renders nothing without quotas. */
+const QuotaPreview = ({ draft }: { readonly draft: VmDraft }) => {
+  const projectName = useProject();
+  const project = useProjects().data?.projects.find(({ name }) => name === projectName);
+  if (project === undefined || QUOTAS.every(({ key }) => project.spec.quota[key] === null)) return null;
+  const requested = {
+    vms: 1,
+    cpus: Number(draft.cpus),
+    memoryBytes: Number(draft.memoryMib) * MIB,
+    diskBytes: gibToBytes(draft.diskGib),
+  };
+  const exceeded = QUOTAS.filter(
+    ({ key }) => project.used[key] + requested[key] > (project.spec.quota[key] ?? Number.POSITIVE_INFINITY),
+  );
+  return (
+    <div className="flex flex-col gap-2 rounded-md border border-line px-3 py-2 text-xs">
+      <p className="font-medium">Current quota use</p>
+      <QuotaUse project={project} />
+      <p role="status" className="text-warning empty:hidden">
+        {exceeded.length > 0 && `This VM would exceed the quota for: ${exceeded.map(({ label }) => label).join(', ')}.`}
+      </p>
+    </div>
   );
 };
 

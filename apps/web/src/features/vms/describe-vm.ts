@@ -148,9 +148,13 @@ const SPEC_OPERATIONS: readonly VmOperation[] = ['start', 'shutdown', 'stop', 'e
 
 /** Returns the reason why the operation is not possible on the VM now, or null if it is possible. */
 export const getBlockedReason = (
-  vm: Pick<Vm, 'conditions' | 'ha' | 'isStale' | 'node' | 'state' | 'task'>,
+  vm: Pick<Vm, 'conditions' | 'ha' | 'isStale' | 'node' | 'state' | 'task'> & {
+    readonly deletionProtection?: boolean | undefined;
+  },
   operation: VmOperation,
 ): string | null => {
+  if (operation === 'delete' && vm.deletionProtection)
+    return 'The VM is protected from deletion. Remove the protection first.';
   // A VM can be powered off even while another job is running.
   if (vm.task !== null && operation !== 'stop')
     return `The VM is busy (${describeRunningJob(vm.task.kind).toLowerCase()}). Wait for the job to finish, or cancel it.`;

@@ -24,6 +24,8 @@ const formatLabel = ({ name, format }: Image): string => {
 export const listImageChoices = (images: readonly Image[], catalogs: readonly Catalog[]): LabeledChoice[] => [
   ...images
     .filter(({ name, phase }) => phase === 'ready' && !isBuildName(name))
+    // The replica resolves a name in the project first, so a public image with the same local name is not offered.
+    .filter(({ name }) => !images.some((other) => other.name.startsWith(`${name}@`)))
     .map((image) => ({ ...image, label: formatLabel(image), group: 'In this cluster', needsDownload: false })),
   ...catalogs
     .flatMap((catalog) => catalog.images)

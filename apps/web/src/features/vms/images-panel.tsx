@@ -2,23 +2,32 @@
 
 // The content of the Images page: the list of disk images and ISOs, and the dialogs that add and delete them.
 
+import { canViewProject } from '@quorate/core/access/project-access';
+import { roleAllows } from '@quorate/core/access/role-allows';
 import type { AddImageInput, Image, ImageTask } from '@quorate/core/api/images';
 import { AddImageInputSchema } from '@quorate/core/api/images';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { getProjectOf } from '@quorate/core/resources/names';
+import { isPublicImage } from '@quorate/core/resources/references';
 import { Disc, Plus, Trash2 } from 'lucide-react';
 import { useEffect, useRef, useState } from 'react';
-import { ColumnHeads, JobNotice, RowButton, VmLinks } from '../../components/compute-components';
+import { ColumnHeads, ComputeFailure, JobNotice, RowButton, VmLinks } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormSegmented, FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
+import { CreateInProject, useToFullName } from '../../components/project-components';
 import { RelativeTime } from '../../components/time-text';
 import { UploadProgress, useUpload } from '../../components/upload';
+import { useYamlView } from '../../components/yaml-view';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useImages } from '../../lib/compute-queries';
 import { formatBytes, formatPlural } from '../../lib/format';
+import { useIsMember, useProjects, useRoles } from '../../lib/project-context';
 import { useOpenDialog } from '../../lib/use-query-params';
+import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { FileField } from '../../ui/file-field';
 import { Panel } from '../../ui/panel';
@@ -39,7 +48,7 @@ const SOURCES = [
 
 /** Lists the images from which VMs are created, with the progress of running imports and deletions. */
 export const ImagesPanel = () => {
-  const disabledReason = usePageContext().disabledReasonFor('operator');
+  const disabledReason = usePageContext().disabledReasonFor('developer');
   const query = useImages();
   const [openDialog, setOpenDialog] = useOpenDialog<Image | 'add'>('add');
   // A rejected image disappears from the list, so keep its import job, which is the only source of the error.
@@ -75,18 +84,15 @@ export const ImagesPanel = () => {
             head={<ColumnHeads names={['Name', 'State', 'Format', 'Size', 'Used by', 'Added']} actions />}
           >
             {images.map((image) => (
-              <ImageRow
-                key={image.name}
-                image={image}
-                disabledReason={disabledReason}
-                onDelete={() => setOpenDialog(image)}
-              />
+              <ImageRow key={image.name} image={image} onDelete={() => setOpenDialog(image)} />
             ))}
           </Table>
         </ListState>
       </Panel>
       {openDialog === 'add' ? (
-        <AddImageDialog onStarted={setImportTask} onClose={onClose} />
+        <CreateInProject onClose={onClose}>
+          <AddImageDialog onStarted={setImportTask} onClose={onClose} />
+        </CreateInProject>
       ) : (
         openDialog && <DeleteImageDialog name={openDialog.name} onClose={onClose} />
       )}
@@ -94,15 +100,27 @@ export const ImagesPanel = () => {
   );
 };
 
-const ImageRow = ({
-  image,
-  disabledReason,
-  onDelete,
-}: {
-  readonly image: Image;
-  readonly disabledReason: string | null;
-  readonly onDelete: () => void;
-}) => {
+const ImageRow = ({ image, onDelete }: { readonly image: Image; readonly onDelete: () => void }) => {
+  const api = useApi();
+  const { disabledReasonFor } = usePageContext();
+  const project = getProjectOf(image.name, 'image');
+  const isPublic = isPublicImage(image);
+  const hasProjects = useProjects().data?.projects.some((other) => other.name !== DEFAULT_PROJECT) === true;
+  const isMember = useIsMember();
+  const yaml = useYamlView('Image');
+  const togglePublic = useComputeMutation({
+    run: (_input: undefined, idempotency) =>
+      api.images.update.mutate({ name: image.name, isPublic: !isPublic }, idempotency),
+  });
+  // Built-in images and catalog images are always public, and have no manifest.
+  const isCustom = !isPublicImage({ name: image.name, isPublic: false });
+  const shareAction = {
+    label: isPublic ? 'Make private' : 'Make public',
+    disabledReason: disabledReasonFor('operator'),
+    onSelect: () => togglePublic.mutate(undefined),
+  };
+  const canShare = hasProjects && !isMember && project === DEFAULT_PROJECT;
+  const hasMenu = canViewProject(useRoles(), project) && isCustom;
   const { name, format, sizeBytes, virtualBytes, vms, createdAt } = image;
   const [phaseLabel, tone] = PHASES[image.phase];
   const isBuiltIn = image.file === null && createdAt === null;
@@ -115,8 +133,10 @@ const ImageRow = ({
     <tr>
       <RowHead>
         <span className="font-medium whitespace-nowrap">{name}</span>
+        {hasProjects && isPublic && <span className="block text-xs text-soft">Public (all projects)</span>}
         {image.url && <span className="block max-w-80 truncate text-xs text-soft">{image.url}</span>}
         {image.sourceVm && <span className="block text-xs text-soft">Saved from VM {image.sourceVm}</span>}
+        <ComputeFailure failure={togglePublic.failure} errorTitle="Failed to change the image" />
       </RowHead>
       <Cell>
         <StatusLabel tone={tone}>{phaseLabel}</StatusLabel>
@@ -140,10 +160,16 @@ const ImageRow = ({
         <RowButton
           verb="Delete…"
           name={name}
-          disabledReason={disabledReason ?? blockedReason}
+          disabledReason={disabledReasonFor(isPublic ? 'operator' : 'developer', project) ?? blockedReason}
           isDanger
           onClick={onDelete}
         />
+        {hasMenu ? (
+          <ActionMenu name={name} actions={[yaml.getAction(name), ...(canShare ? [shareAction] : [])]} />
+        ) : (
+          <span className="w-7" />
+        )}
+        {yaml.dialog}
       </ActionsCell>
     </tr>
   );
@@ -172,6 +198,8 @@ const AddImageDialog = ({
   readonly onClose: () => void;
 }) => {
   const api = useApi();
+  const qualify = useToFullName('image');
+  const canUseUrl = roleAllows(useRoles().role, 'operator');
   const existingImages = useImages().data?.images.filter(({ phase }) => phase !== 'failed') ?? [];
   const [file, setFile] = useState<File | null>(null);
   const { form, control, values } = useApiForm({
@@ -179,7 +207,9 @@ const AddImageDialog = ({
     defaultValues: { source: 'file' as 'file' | 'url', url: '', checksum: '', name: '' },
     // An uploaded file that is named after the image is deleted together with the image.
     toInput: ({ source, name, url, checksum }) =>
-      source === 'file' ? { name, file: `${name}.image` } : { name, url: url.trim(), ...toChecksumField(checksum) },
+      source === 'file'
+        ? { name: qualify(name), file: `${qualify(name)}.image` }
+        : { name: qualify(name), url: url.trim(), ...toChecksumField(checksum) },
     fields: { file: 'name', sha256: 'checksum', sha512: 'checksum' },
     messages: {
       checksum: 'Enter a SHA-256 or SHA-512 checksum (64 or 128 hexadecimal digits).',
@@ -205,7 +235,7 @@ const AddImageDialog = ({
   const submitBlockedReason =
     source === 'file' && file === null
       ? 'Choose a file first.'
-      : existingImages.some((image) => image.name === name)
+      : existingImages.some((image) => image.name === qualify(name))
         ? `An image named ${name} already exists.`
         : null;
   return (
@@ -222,7 +252,7 @@ const AddImageDialog = ({
       onClose={onClose}
     >
       <fieldset disabled={add.isPending} className="flex min-w-0 flex-col gap-3">
-        <div>
+        <div hidden={!canUseUrl}>
           <FormSegmented control={control} name="source" label="Source" segments={SOURCES} />
         </div>
         <div hidden={source !== 'file'}>
@@ -284,7 +314,7 @@ const DeleteImageDialog = ({ name, onClose }: { readonly name: string; readonly 
       name={name}
       verb="Delete image"
       icon={Trash2}
-      disabledReason={usePageContext().disabledReasonFor('operator')}
+      disabledReason={usePageContext().disabledReasonFor('developer')}
       busy={remove.isPending}
       failure={remove.failure}
       errorTitle="Failed to delete the image"

@@ -15,6 +15,7 @@ import { FormCheckbox, FormSelect } from '../../components/form/fields';
 import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { toOptional } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
+import { useToFullName } from '../../components/project-components';
 import { UploadProgress, useUpload } from '../../components/upload';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useNetworks } from '../../lib/compute-queries';
@@ -38,6 +39,7 @@ const listSourceNetworks = (chosen: Chosen | null): string[] => [
 /** A dialog that previews an OVA file, uploads it, starts the import, and opens the page of the new VM. */
 export const ImportVmDialog = ({ onClose }: { readonly onClose: () => void }) => {
   const api = useApi();
+  const qualify = useToFullName();
   const networks = useNetworks().data?.networks ?? [];
   const [chosen, setChosen] = useState<Chosen | null>(null);
   const [problem, setProblem] = useState<string | null>(null);
@@ -51,7 +53,7 @@ export const ImportVmDialog = ({ onClose }: { readonly onClose: () => void }) =>
       node: toOptional(node),
       pool: toOptional(pool),
       networkMap: sources.map((from, index) => ({ from, to: targets[index] || null })),
-      file: importFileName(suggestVmName(name)),
+      file: importFileName(suggestVmName(qualify(name))),
       deleteFile: true,
     }),
   });
@@ -64,7 +66,7 @@ export const ImportVmDialog = ({ onClose }: { readonly onClose: () => void }) =>
     if (file === null || result === null || latestFile.current !== file) return;
     if (result instanceof Error) return setProblem(`This file cannot be imported: ${result.message}.`);
     form.setValue('name', suggestVmName(result.vm.name));
-    form.setValue('targets', Array(result.vm.nics.length).fill('default'));
+    form.setValue('targets', Array(result.vm.nics.length).fill(qualify('default')));
     setChosen({ file, ova: result });
   };
   const upload = useUpload(chosen?.file ?? null, () => undefined);
@@ -85,11 +87,12 @@ export const ImportVmDialog = ({ onClose }: { readonly onClose: () => void }) =>
       title="Import VM"
       description="Create a VM from an OVA file that was exported from VMware or VirtualBox."
       verb="Import"
+      rule="operator"
       icon={Import}
       incompleteReason={chosen === null ? 'Choose an OVA file first.' : null}
       mutation={start}
       errorTitle="Failed to import the VM"
-      onSubmit={(input) => start.mutate(input)}
+      onSubmit={(input) => start.mutate({ ...input, name: qualify(input.name) })}
       onClose={onClose}
     >
       <fieldset disabled={start.isPending} className="flex min-w-0 flex-col gap-3">

@@ -48,7 +48,9 @@ export const RestoreInPlaceDialog = ({
       name={name}
       verb="Restore in place"
       icon={ArchiveRestore}
-      disabledReason={usePageContext().disabledReasonFor('operator') ?? getBlockedReason(plan, options.deleteSnapshots)}
+      disabledReason={
+        usePageContext().disabledReasonFor('developer') ?? getBlockedReason(plan, options.deleteSnapshots)
+      }
       busy={restore.isPending}
       failure={restore.failure}
       errorTitle="Failed to restore the backup"

@@ -2,6 +2,7 @@
 
 import { type AddImageInput, AddImageInputSchema } from '@quorate/core/api/images';
 import type { Vm } from '@quorate/core/api/vms';
+import { getLocalName, getProjectOf, toFullName } from '@quorate/core/resources/names';
 import { listVmDisks } from '@quorate/core/text/vm-disks';
 import { Disc } from 'lucide-react';
 import { FormSelect, FormText } from '../../components/form/fields';
@@ -17,7 +18,7 @@ export const SaveImageDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onC
   const api = useApi();
   const { form, control } = useApiForm({
     schema: AddImageInputSchema,
-    defaultValues: { name: `${vm.name}-template`, disk: '0' },
+    defaultValues: { name: `${getLocalName(vm.name)}-template`, disk: '0' },
     toInput: ({ name, disk }) => ({ name, vm: vm.name, disk: Number(disk) }),
   });
   const save = useComputeMutation({
@@ -37,7 +38,7 @@ export const SaveImageDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onC
       icon={Disc}
       mutation={save}
       errorTitle="Failed to save the VM as an image"
-      onSubmit={(input) => save.mutate(input)}
+      onSubmit={(input) => save.mutate({ ...input, name: toFullName(input.name, getProjectOf(vm.name), 'image') })}
       onClose={onClose}
     >
       <FormText

@@ -4,11 +4,14 @@ import type { Vm } from '@quorate/core/api/vms';
 import { useQuery } from '@tanstack/react-query';
 import { useController } from 'react-hook-form';
 import { useTRPC } from '../../lib/api-context';
-import { usePools } from '../../lib/compute-queries';
+import { useAllowedPools, usePools } from '../../lib/compute-queries';
+import { useIsMember } from '../../lib/project-context';
 import { Notice } from '../../ui/notice';
 import { SelectField } from '../../ui/select-field';
 import { Skeleton } from '../../ui/skeleton';
 import { type BackupDestination, listBackupDestinations } from './backup-destinations';
+
+const AUTOMATIC: BackupDestination = { value: 'automatic', label: 'Automatic', input: {}, isOnSameNode: false };
 
 /**
  * Loads the destinations for the dialogs that create and schedule VM backups. Pass the result to `DestinationField`.
@@ -18,12 +21,15 @@ import { type BackupDestination, listBackupDestinations } from './backup-destina
 export const useBackupDestination = (vm: Pick<Vm, 'node'>) => {
   const trpc = useTRPC();
   const pools = usePools();
-  const backups = useQuery(trpc.backups.status.queryOptions());
+  const isMember = useIsMember();
+  const backups = useQuery(trpc.backups.status.queryOptions(undefined, { enabled: !isMember }));
   const hasObjectStore = backups.data?.status.replicas.some(({ offSite }) => offSite !== undefined) ?? false;
-  const isLoading = pools.isPending || backups.isPending;
+  const isLoading = pools.isPending || backups.isLoading;
   // Only a directory can hold a repository.
-  const directories = pools.data?.pools.filter(({ type }) => type === 'dir') ?? [];
-  const destinations = listBackupDestinations(vm.node, { hasObjectStore, pools: directories });
+  const directories = useAllowedPools().filter(({ type }) => type === 'dir');
+  const known = listBackupDestinations(vm.node, { hasObjectStore, pools: directories });
+  // A member cannot read whether the cluster has an object store, so the replica chooses by default.
+  const destinations = isMember ? [AUTOMATIC, ...known.filter(({ value }) => value !== AUTOMATIC.value)] : known;
   // The field is empty until the user chooses, which selects the first destination.
   const find = (value: string) => destinations.find((destination) => destination.value === value) ?? destinations[0];
   const toInput = (value: string): BackupDestination['input'] => find(value)?.input ?? {};

@@ -8,6 +8,7 @@ import { keepPreviousData, useQuery, useQueryClient } from '@tanstack/react-quer
 import { useState } from 'react';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { POLL_MS } from '../../lib/compute-queries';
+import { useProject } from '../../lib/project-context';
 import { derivedQueryKey } from '../../lib/query-options';
 import { withVmDefaults } from './describe-vm';
 import { useDeadline, useVmStream } from './use-vm-stream';
@@ -28,10 +29,11 @@ export const useVmList = (filter: VmFilter) => {
   const api = useApi();
   const trpc = useTRPC();
   const queryClient = useQueryClient();
+  const project = useProject() ?? undefined;
   const [cursors, setCursors] = useCursors(JSON.stringify(filter));
   const cursor = cursors.at(-1);
   const input = { ...filter, limit: VMS_PER_PAGE, ...(cursor === undefined ? {} : { cursor }) };
-  const queryKey = derivedQueryKey(trpc.vms.list.pathKey(), input);
+  const queryKey = derivedQueryKey(trpc.vms.list.pathKey(), { ...input, project });
   const isFetching = (): boolean => queryClient.isFetching({ queryKey }) > 0;
   const scheduleRefetch = useDeadline(() => {
     // A request in progress may have been answered before the change, so it cannot replace the new request.
@@ -51,7 +53,7 @@ export const useVmList = (filter: VmFilter) => {
   const query = useQuery({
     queryKey,
     queryFn: async ({ signal }): Promise<ListVmsOutput> => {
-      const page = await api.vms.list.query(input, { signal });
+      const page = await api.vms.list.query(input, { signal, context: { project } });
       return { ...page, vms: page.vms.map(withVmDefaults) };
     },
     enabled: !hasInvalidSelector(filter),

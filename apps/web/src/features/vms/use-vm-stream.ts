@@ -6,6 +6,7 @@ import type { VmsMessage } from '@quorate/core/api/vms';
 import { focusManager } from '@tanstack/react-query';
 import { useEffect, useEffectEvent, useReducer, useRef, useState, useSyncExternalStore } from 'react';
 import { useApi } from '../../lib/api-context';
+import { useProjectOptions } from '../../lib/project-context';
 
 /** The delay before a rejected stream is reopened. */
 const REOPEN_AFTER_MS = 5_000;
@@ -34,11 +35,12 @@ export const useDeadline = (onDue: () => void): ((delayMs: number) => void) => {
 };
 
 /**
- * Subscribes to the changes of all VMs, or of the named VM, and returns whether the stream is delivering them. A hidden
+ * Subscribes to the changes of the project's VMs, or of the named VM, and returns whether the stream is live. A hidden
  * tab closes its stream, because a browser allows only six connections to a replica for all tabs together.
  */
 export const useVmStream = (onMessage: (message: VmsMessage) => void, name?: string): boolean => {
   const api = useApi();
+  const { project } = useProjectOptions().trpc.context;
   const isVisible = useSyncExternalStore(focusManager.subscribe, isTabVisible, isTabVisible);
   const [isLive, setIsLive] = useState(false);
   const [attempt, reopen] = useReducer((count: number) => count + 1, 0);
@@ -54,6 +56,7 @@ export const useVmStream = (onMessage: (message: VmsMessage) => void, name?: str
     const subscription = api.vms.watch.subscribe(
       { changesOnly: true, name },
       {
+        context: { project },
         onData: ({ data }) => {
           setIsLive(true);
           handleMessage(data);
@@ -70,7 +73,7 @@ export const useVmStream = (onMessage: (message: VmsMessage) => void, name?: str
       clearTimeout(timer);
       setIsLive(false);
     };
-  }, [api, attempt, isVisible, name]);
+  }, [api, attempt, isVisible, name, project]);
   return isLive;
 };
 

@@ -1,5 +1,6 @@
 'use client';
 
+import { isSameProject } from '@quorate/core/resources/names';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
@@ -28,7 +29,11 @@ export const useVm = (name: string) => {
   }, name);
   return useQuery({
     queryKey,
-    queryFn: ({ signal }) => api.vms.get.query({ name }, { signal }).then(withVmDefaults, nullIfNotFound),
+    queryFn: async ({ signal }) => {
+      const vm = await api.vms.get.query({ name }, { signal }).then(withVmDefaults, nullIfNotFound);
+      // For a member of one project, the replica resolves a name of the project `default` in the member's project.
+      return vm !== null && isSameProject(vm.name, name) ? vm : null;
+    },
     refetchInterval: ({ state }) => {
       if (state.status === 'error') return POLL_MS;
       if (isLive) return false;

@@ -2,12 +2,16 @@
 
 /** The actions on a VM, shared by the list of VMs and the page of one VM. */
 import type { Vm } from '@quorate/core/api/vms';
+import { getProjectOf } from '@quorate/core/resources/names';
 import {
   ArrowRightLeft,
   Copy,
   Disc,
+  FileCode,
   HardDrive,
   KeyRound,
+  Lock,
+  LockOpen,
   type LucideIcon,
   Pause,
   Pencil,
@@ -21,8 +25,10 @@ import {
 import { useState } from 'react';
 import { ComputeFailure } from '../../components/compute-components';
 import { usePageContext } from '../../components/page-context';
+import { useYamlView } from '../../components/yaml-view';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
+import { ProjectScope, useIsMember } from '../../lib/project-context';
 import type { MenuAction } from '../../ui/action-menu';
 import { CloudInitDialog } from './cloud-init-dialog';
 import { getBlockedReason, isOff } from './describe-vm';
@@ -45,7 +51,7 @@ const DIALOGS = {
 } as const;
 
 type ConfirmedAction = keyof typeof DIALOGS;
-type ImmediateAction = 'start' | 'pause' | 'resume';
+type ImmediateAction = 'start' | 'pause' | 'resume' | 'protect' | 'unprotect';
 type VmAction = ConfirmedAction | ImmediateAction;
 
 const ACTION_DISPLAY: Readonly<Record<VmAction, { readonly label: string; readonly icon: LucideIcon }>> = {
@@ -62,9 +68,12 @@ const ACTION_DISPLAY: Readonly<Record<VmAction, { readonly label: string; readon
   resume: { label: 'Resume', icon: Play },
   reset: { label: 'Reset…', icon: RotateCcw },
   stop: { label: 'Power off…', icon: PowerOff },
+  protect: { label: 'Protect from deletion', icon: Lock },
+  unprotect: { label: 'Remove deletion protection', icon: LockOpen },
   delete: { label: 'Delete…', icon: Trash2 },
 };
 
+const changesProtection = (action: VmAction) => action === 'protect' || action === 'unprotect';
 const needsDialog = (action: VmAction): action is ConfirmedAction => action in DIALOGS;
 
 /** The actions to offer, most common first. The first action is the one that changes the VM's current power state. */
@@ -83,7 +92,7 @@ const listOfferedActions = (vm: Vm): readonly VmAction[] => {
     ...(isPaused ? [] : (['pause'] as const)),
     'reset',
     'stop',
-    'delete',
+    vm.deletionProtection ? 'unprotect' : 'protect',
   ];
 };
 
@@ -94,15 +103,21 @@ const listOfferedActions = (vm: Vm): readonly VmAction[] => {
  */
 export const useVmActions = (vms: readonly Vm[]) => {
   const api = useApi();
-  const disabledReason = usePageContext().disabledReasonFor('operator');
+  const { disabledReasonFor } = usePageContext();
+  const isMember = useIsMember();
+  const yaml = useYamlView('VM');
   const [open, setOpen] = useState<{ readonly action: ConfirmedAction; readonly vm: Vm } | null>(null);
   const mutation = useComputeMutation({
     run: ({ action, name }: { action: ImmediateAction; name: string }, idempotency): Promise<unknown> =>
-      api.vms[action].mutate({ name }, idempotency),
+      changesProtection(action)
+        ? api.vms.edit.mutate({ name, deletionProtection: action === 'protect' }, idempotency)
+        : api.vms[action].mutate({ name }, idempotency),
   });
   const getAction = (vm: Vm, action: VmAction): MenuAction & { readonly isBusy: boolean } => ({
     ...ACTION_DISPLAY[action],
-    disabledReason: disabledReason ?? getBlockedReason(vm, action),
+    disabledReason:
+      disabledReasonFor('developer', getProjectOf(vm.name)) ??
+      getBlockedReason(vm, changesProtection(action) ? 'edit' : action),
     isDanger: action === 'delete',
     isBusy: mutation.isPending && mutation.variables?.action === action && mutation.variables.name === vm.name,
     onSelect: () => (needsDialog(action) ? setOpen({ action, vm }) : mutation.mutate({ action, name: vm.name })),
@@ -110,8 +125,20 @@ export const useVmActions = (vms: readonly Vm[]) => {
   const Dialog = open && DIALOGS[open.action];
   return {
     getAction,
-    getActions: (vm: Vm) => listOfferedActions(vm).map((action) => getAction(vm, action)),
-    dialog: Dialog && <Dialog vm={vms.find(({ id }) => id === open.vm.id) ?? open.vm} onClose={() => setOpen(null)} />,
+    getActions: (vm: Vm) => [
+      ...listOfferedActions(vm)
+        .filter((action) => !isMember || action !== 'migrate')
+        .map((action) => getAction(vm, action)),
+      { ...yaml.getAction(vm.name), icon: FileCode, isBusy: false },
+      getAction(vm, 'delete'),
+    ],
+    dialog: Dialog ? (
+      <ProjectScope value={getProjectOf(open.vm.name)}>
+        <Dialog vm={vms.find(({ id }) => id === open.vm.id) ?? open.vm} onClose={() => setOpen(null)} />
+      </ProjectScope>
+    ) : (
+      yaml.dialog
+    ),
     failure: (
       <ComputeFailure
         failure={mutation.failure}

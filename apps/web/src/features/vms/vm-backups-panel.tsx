@@ -4,6 +4,7 @@
 
 import type { VmBackup } from '@quorate/core/api/vm-backups';
 import type { Vm } from '@quorate/core/api/vms';
+import { getProjectOf } from '@quorate/core/resources/names';
 import { Archive, CalendarClock } from 'lucide-react';
 import { useState } from 'react';
 import { ColumnHeads, ComputeFailure, JobNotice } from '../../components/compute-components';
@@ -11,6 +12,7 @@ import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useVmBackups } from '../../lib/compute-queries';
+import { ProjectScope, useIsMember } from '../../lib/project-context';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
@@ -39,7 +41,9 @@ type TrackedJob = { readonly jobId: string; readonly title: string };
  */
 export const VmBackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
   const api = useApi();
-  const disabledReason = usePageContext().disabledReasonFor('operator');
+  const disabledReason = usePageContext().disabledReasonFor('developer');
+  const operatorReason = usePageContext().disabledReasonFor('operator');
+  const isMember = useIsMember();
   const query = useVmBackups(vm?.name);
   const [openDialog, setOpenDialog] = useState<OpenDialog | null>(null);
   const [trackedJob, setTrackedJob] = useState<TrackedJob | null>(null);
@@ -58,19 +62,28 @@ export const VmBackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
   });
   const actions =
     vm === null ? (
-      <Button size="small" disabledReason={disabledReason} busy={scan.isPending} onClick={() => scan.mutate(undefined)}>
-        Scan storage for backups
-      </Button>
-    ) : (
-      <>
+      !isMember && (
         <Button
           size="small"
-          icon={CalendarClock}
-          disabledReason={disabledReason}
-          onClick={() => setOpenDialog({ action: 'schedule' })}
+          disabledReason={operatorReason}
+          busy={scan.isPending}
+          onClick={() => scan.mutate(undefined)}
         >
-          Schedule…
+          Scan storage for backups
         </Button>
+      )
+    ) : (
+      <>
+        {!isMember && (
+          <Button
+            size="small"
+            icon={CalendarClock}
+            disabledReason={operatorReason}
+            onClick={() => setOpenDialog({ action: 'schedule' })}
+          >
+            Schedule…
+          </Button>
+        )}
         <Button
           size="small"
           variant="primary"
@@ -139,12 +152,18 @@ export const VmBackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
         <CreateBackupDialog vm={vm} onStarted={trackJob('Creating the backup')} onClose={onClose} />
       )}
       {openDialog?.action === 'schedule' && vm && <ScheduleBackupsDialog vm={vm} onClose={onClose} />}
-      {openDialog?.action === 'restore' && <RestoreBackupDialog backup={openDialog.backup} onClose={onClose} />}
+      {openDialog?.action === 'restore' && (
+        <ProjectScope value={getProjectOf(openDialog.backup.vm)}>
+          <RestoreBackupDialog backup={openDialog.backup} onClose={onClose} />
+        </ProjectScope>
+      )}
       {openDialog?.action === 'restore-in-place' && (
         <RestoreInPlaceDialog backup={openDialog.backup} onClose={onClose} />
       )}
       {openDialog?.action === 'copy' && (
-        <CopyBackupDialog backup={openDialog.backup} onStarted={trackJob('Copying the backup')} onClose={onClose} />
+        <ProjectScope value={getProjectOf(openDialog.backup.vm)}>
+          <CopyBackupDialog backup={openDialog.backup} onStarted={trackJob('Copying the backup')} onClose={onClose} />
+        </ProjectScope>
       )}
       {openDialog?.action === 'delete' && (
         <DeleteBackupDialog backup={openDialog.backup} onStarted={trackJob('Deleting the backup')} onClose={onClose} />

@@ -1,10 +1,11 @@
+import type { RoleHolder } from '@quorate/core/access/project-access';
+import { canManageProject } from '@quorate/core/access/project-access';
 import type { Vm } from '@quorate/core/api/vms';
+import { getProjectOf } from '@quorate/core/resources/names';
 import { Play, Power, PowerOff, RotateCw, Trash2 } from 'lucide-react';
 import type { BulkAction } from '../../components/bulk/bulk-action';
 import type { ApiClient } from '../../lib/api-context';
 import { getBlockedReason, type VmOperation } from './describe-vm';
-
-const allows = (operation: VmOperation) => (vm: Vm) => getBlockedReason(vm, operation) === null;
 
 /**
  * Returns the bulk actions of the VM list.
@@ -12,54 +13,62 @@ const allows = (operation: VmOperation) => (vm: Vm) => getBlockedReason(vm, oper
  * @param isSelected - Whether the user has selected a VM. Actions that can lose data apply only to selected VMs, and
  *   never to all results of a filter.
  */
-export const listVmBulkActions = (api: ApiClient, isSelected: (vm: Vm) => boolean): readonly BulkAction<Vm>[] => [
-  {
-    verb: 'Start',
-    done: 'starting',
-    icon: Play,
-    consequence: 'Each selected VM is started on its node.',
-    word: null,
-    isHarmless: true,
-    appliesTo: allows('start'),
-    run: ({ name }, idempotency) => api.vms.start.mutate({ name }, idempotency),
-  },
-  {
-    verb: 'Shut down',
-    done: 'shutting down',
-    icon: Power,
-    consequence:
-      'Each selected VM receives an ACPI shutdown request. A VM that does not shut down within two minutes keeps running and reports an error.',
-    word: null,
-    appliesTo: allows('shutdown'),
-    run: ({ name }, idempotency) => api.vms.stop.mutate({ name }, idempotency),
-  },
-  {
-    verb: 'Reboot',
-    done: 'rebooting',
-    icon: RotateCw,
-    consequence:
-      'Each selected VM shuts down and starts again with its pending changes. The VMs reboot concurrently, not one after another.',
-    word: null,
-    appliesTo: allows('reboot'),
-    run: ({ name }, idempotency) => api.vms.reboot.mutate({ name }, idempotency),
-  },
-  {
-    verb: 'Power off',
-    done: 'powering off',
-    icon: PowerOff,
-    consequence: 'Each selected VM stops immediately. Data that a guest has not written to its disks is lost.',
-    word: null,
-    appliesTo: (vm) => isSelected(vm) && allows('stop')(vm),
-    run: ({ name }, idempotency) => api.vms.stop.mutate({ name, force: true }, idempotency),
-  },
-  {
-    verb: 'Delete',
-    done: 'being deleted',
-    icon: Trash2,
-    consequence:
-      'Each selected VM is powered off and permanently deleted, together with its disks and snapshots. Its backups are kept.',
-    word: 'delete',
-    appliesTo: (vm) => isSelected(vm) && allows('delete')(vm),
-    run: ({ name }, idempotency) => api.vms.delete.mutate({ name, confirm: name }, idempotency),
-  },
-];
+export const listVmBulkActions = (
+  api: ApiClient,
+  isSelected: (vm: Vm) => boolean,
+  roles: RoleHolder,
+): readonly BulkAction<Vm>[] => {
+  const allows = (operation: VmOperation) => (vm: Vm) =>
+    canManageProject(roles, getProjectOf(vm.name)) && getBlockedReason(vm, operation) === null;
+  return [
+    {
+      verb: 'Start',
+      done: 'starting',
+      icon: Play,
+      consequence: 'Each selected VM is started on its node.',
+      word: null,
+      isHarmless: true,
+      appliesTo: allows('start'),
+      run: ({ name }, idempotency) => api.vms.start.mutate({ name }, idempotency),
+    },
+    {
+      verb: 'Shut down',
+      done: 'shutting down',
+      icon: Power,
+      consequence:
+        'Each selected VM receives an ACPI shutdown request. A VM that does not shut down within two minutes keeps running and reports an error.',
+      word: null,
+      appliesTo: allows('shutdown'),
+      run: ({ name }, idempotency) => api.vms.stop.mutate({ name }, idempotency),
+    },
+    {
+      verb: 'Reboot',
+      done: 'rebooting',
+      icon: RotateCw,
+      consequence:
+        'Each selected VM shuts down and starts again with its pending changes. The VMs reboot concurrently, not one after another.',
+      word: null,
+      appliesTo: allows('reboot'),
+      run: ({ name }, idempotency) => api.vms.reboot.mutate({ name }, idempotency),
+    },
+    {
+      verb: 'Power off',
+      done: 'powering off',
+      icon: PowerOff,
+      consequence: 'Each selected VM stops immediately. Data that a guest has not written to its disks is lost.',
+      word: null,
+      appliesTo: (vm) => isSelected(vm) && allows('stop')(vm),
+      run: ({ name }, idempotency) => api.vms.stop.mutate({ name, force: true }, idempotency),
+    },
+    {
+      verb: 'Delete',
+      done: 'being deleted',
+      icon: Trash2,
+      consequence:
+        'Each selected VM is powered off and permanently deleted, together with its disks and snapshots. Its backups are kept.',
+      word: 'delete',
+      appliesTo: (vm) => isSelected(vm) && allows('delete')(vm),
+      run: ({ name }, idempotency) => api.vms.delete.mutate({ name, confirm: name }, idempotency),
+    },
+  ];
+};

@@ -11,6 +11,7 @@ import {
 } from '@quorate/core/api/vms';
 import { ComputeNameSchema } from '@quorate/core/compute/vm';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
+import { getLocalName, getProjectOf, toFullName } from '@quorate/core/resources/names';
 import { listVmDisks } from '@quorate/core/text/vm-disks';
 import { ArrowRightLeft, Camera, Copy, HardDrive, Save, Trash2 } from 'lucide-react';
 import { z } from 'zod';
@@ -127,12 +128,12 @@ export const CloneDialog = ({ vm: { name }, onClose }: Props) => {
   const api = useApi();
   const { form, control } = useApiForm({
     schema: CloneVmInputSchema,
-    defaultValues: { as: `${name.slice(0, 35)}-copy`, start: false },
+    defaultValues: { as: `${getLocalName(name).slice(0, 35)}-copy`, start: false },
     toInput: (options) => ({ name, ...options }),
   });
   const clone = useComputeMutation({
     run: (input: { as: string; start: boolean }, idempotency) => api.vms.clone.mutate({ name, ...input }, idempotency),
-    onSuccess: (_task, { as }) => navigate(vmPagePath(as)),
+    onSuccess: (_task, { as }) => navigate(vmPagePath(toFullName(as, getProjectOf(name)))),
   });
   return (
     <FormDialog
@@ -232,7 +233,7 @@ export const DeleteDialog = ({ vm, onClose }: Props) => {
       name={name}
       verb="Delete VM"
       icon={Trash2}
-      disabledReason={usePageContext().disabledReasonFor('operator')}
+      disabledReason={usePageContext().disabledReasonFor('developer')}
       busy={remove.isPending}
       failure={remove.failure}
       errorTitle="Failed to delete the VM"

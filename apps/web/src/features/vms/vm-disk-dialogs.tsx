@@ -14,7 +14,7 @@ import { FormDialog } from '../../components/form/form-dialog';
 import { toOptional } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useApi } from '../../lib/api-context';
-import { useComputeMutation, useImages, usePools } from '../../lib/compute-queries';
+import { useAllowedPools, useComputeMutation, useImages } from '../../lib/compute-queries';
 import { formatBytes } from '../../lib/format';
 import { DISK_MESSAGE, gibToBytes, MIB } from './vm-draft';
 
@@ -37,7 +37,7 @@ const useIsoOptions = () =>
 /** Creates an empty disk and attaches it. */
 export const AddDiskDialog = ({ vm, onClose }: Props) => {
   const api = useApi();
-  const pools = usePools().data?.pools ?? [];
+  const pools = useAllowedPools();
   const { form, control } = useApiForm({
     schema: AddVmDiskInputSchema,
     defaultValues: { gib: '10', pool: vm.disks[0]?.pool ?? 'local', bus: vm.disks[0]?.bus ?? 'virtio' },

@@ -7,9 +7,8 @@ import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { describeDiskLimits, describeDiskState, type ListedDisk, listVmDisks } from '@quorate/core/text/vm-disks';
 import { Disc3, Plus } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
-import { ColumnHeads, LINK_CLASSES, RowButton } from '../../components/compute-components';
+import { ClusterLink, ColumnHeads, RowButton } from '../../components/compute-components';
 import { usePageContext } from '../../components/page-context';
-import { PageLink } from '../../components/page-link';
 import { formatBytes } from '../../lib/format';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
@@ -32,7 +31,7 @@ const CD_DRIVES = ['iso', 'secondIso'] as const;
 
 /** Returns why the user cannot request an operation, or null. */
 const useBlockedReason = (vm: Vm, operation: VmOperation): string | null =>
-  usePageContext().disabledReasonFor('operator') ?? getBlockedReason(vm, operation);
+  usePageContext().disabledReasonFor('developer') ?? getBlockedReason(vm, operation);
 
 const getVersionReason = (vm: Vm): string | null =>
   getVmSettings(vm).hardwareVersion < 2
@@ -64,7 +63,10 @@ export const DisksPanel = ({ vm }: Props) => {
     {
       label: 'Delete…',
       isDanger: true,
-      disabledReason: disk.isAttached || disk.isPending ? 'Only an unused disk can be deleted.' : jobReason,
+      disabledReason:
+        disk.isAttached || disk.isPending
+          ? 'Only an unused disk can be deleted.'
+          : (jobReason ?? getBlockedReason(vm, 'delete')),
       onSelect: () => setDialog(<DeleteDiskDialog {...props} disk={disk} />),
     },
   ];
@@ -97,9 +99,7 @@ export const DisksPanel = ({ vm }: Props) => {
             </Cell>
             <Cell>{describeDiskLimits(disk) ?? <span className="text-faint">none</span>}</Cell>
             <Cell>
-              <PageLink href={`/storage?pool=${disk.pool}`} className={LINK_CLASSES}>
-                {disk.pool}
-              </PageLink>
+              <ClusterLink href={`/storage?pool=${disk.pool}`}>{disk.pool}</ClusterLink>
               <span className="block font-mono text-xs whitespace-nowrap text-soft">{disk.volume}</span>
             </Cell>
             <Cell>{disk.image ?? <span className="text-faint">none</span>}</Cell>

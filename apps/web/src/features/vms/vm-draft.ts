@@ -14,6 +14,8 @@ import {
   VM_SETTING_ENTRIES,
   type VmSettingName,
 } from '@quorate/core/compute/vm-settings';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { getLocalName, getProjectOf, toFullName } from '@quorate/core/resources/names';
 import { formatForward } from '../../components/compute-components';
 import { toNumber } from '../../components/form/form-rules';
 import { formatBytes, formatPlural } from '../../lib/format';
@@ -98,20 +100,27 @@ export const supportsCloudInit = (image: ImageChoice | undefined): boolean =>
   image !== undefined && image.format !== 'iso' && image.name !== TINY;
 
 /** Returns the initial form values. They are complete, so submitting them unchanged creates a running VM. */
-export const createInitialDraft = (images: readonly ImageChoice[], existingNames: readonly string[]): VmDraft => ({
+export const createInitialDraft = (
+  images: readonly ImageChoice[],
+  existingNames: readonly string[],
+  project = DEFAULT_PROJECT,
+): VmDraft => ({
   ...getImageDefaults(
     images.find(({ name }) => name === TINY_LINUX) ??
       images.find(supportsCloudInit) ??
       images.find(({ name }) => name === TINY),
   ),
   ...toSettingDrafts(null),
-  name: findUnusedName('vm', existingNames),
+  name: findUnusedName(
+    'vm',
+    existingNames.filter((name) => getProjectOf(name) === project).map((name) => getLocalName(name)),
+  ),
   password: generatePassword(),
   sshKeys: '',
   ...EMPTY_CLOUD_INIT_FILES,
   node: '',
   pool: '',
-  nics: [NEW_NIC],
+  nics: [{ ...NEW_NIC, network: toFullName(NEW_NIC.network, project) }],
   ha: false,
   start: true,
 });

@@ -3,6 +3,7 @@
 // Form fields that are shared by the dialogs that create, edit, migrate and restore a VM. Each component reads and
 // writes the enclosing form through React context.
 
+import { roleAllows } from '@quorate/core/access/role-allows';
 import type { Node } from '@quorate/core/api/nodes';
 import type { Pool } from '@quorate/core/api/pools';
 import { MAX_NICS, NicModelSchema } from '@quorate/core/compute/vm';
@@ -10,8 +11,10 @@ import { Plus, X } from 'lucide-react';
 import { useFieldArray, useFormContext } from 'react-hook-form';
 import { DocumentLink } from '../../components/document-link';
 import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields';
-import { useNetworks, useNodes, usePools } from '../../lib/compute-queries';
+import { useToFullName } from '../../components/project-components';
+import { useAllowedPools, useNetworks, useNodes } from '../../lib/compute-queries';
 import { formatBytes } from '../../lib/format';
+import { useIsMember, useRoles } from '../../lib/project-context';
 import { Button } from '../../ui/button';
 import { IconButton } from '../../ui/icon-button';
 import { describeFencing } from './describe-vm';
@@ -48,19 +51,22 @@ type PlacementProps = {
 export const PlacementFields = ({ from, defaultPoolLabel }: PlacementProps) => {
   const { control } = useVmForm<'node' | 'pool'>();
   const nodes = (useNodes().data?.nodes ?? []).filter((node) => canRunVms(node) && node.name !== from);
-  const pools = usePools().data?.pools ?? [];
+  const pools = useAllowedPools();
+  const isMember = useIsMember();
   const nodeOptions = nodes.map(({ name, freeMemoryBytes: free }) => ({
     value: name,
     label: free === null ? name : `${name} (${formatBytes(free)} of memory free)`,
   }));
   return (
     <div className="grid gap-3 sm:grid-cols-2">
-      <FormSelect
-        control={control}
-        name="node"
-        label="Node"
-        options={[{ value: '', label: 'Automatic (most free capacity)' }, ...nodeOptions]}
-      />
+      {!isMember && (
+        <FormSelect
+          control={control}
+          name="node"
+          label="Node"
+          options={[{ value: '', label: 'Automatic (most free capacity)' }, ...nodeOptions]}
+        />
+      )}
       <FormSelect
         control={control}
         name="pool"
@@ -93,6 +99,7 @@ export const HaField = ({ pool }: { readonly pool: Pool | undefined }) => {
 export const NicFields = () => {
   const { control, setValue, watch } = useVmForm<'nics'>();
   const { fields, append, remove } = useFieldArray({ control, name: 'nics' });
+  const defaultNetwork = useToFullName()(NEW_NIC.network);
   const current = watch('nics');
   const nics = fields.map((field, index) => ({ ...field, ...current[index] }));
   const networks = useNetworks().data?.networks ?? [];
@@ -141,7 +148,7 @@ export const NicFields = () => {
           size="small"
           icon={Plus}
           disabledReason={nics.length < MAX_NICS ? null : `A VM can have at most ${MAX_NICS} NICs.`}
-          onClick={() => append(NEW_NIC, { shouldFocus: false })}
+          onClick={() => append({ ...NEW_NIC, network: defaultNetwork }, { shouldFocus: false })}
         >
           Add NIC
         </Button>
@@ -174,6 +181,8 @@ const ForwardsField = ({ index }: { readonly index: number }) => {
 
 const BridgeFields = ({ index }: { readonly index: number }) => {
   const { control } = useVmForm<'nics'>();
+  // Only an operator can turn off the spoofing filter.
+  const isOperator = roleAllows(useRoles().role, 'operator');
   return (
     <>
       <FormText control={control} name={`nics.${index}.vlan`} label="VLAN tag" placeholder="None" inputMode="numeric" />
@@ -187,9 +196,11 @@ const BridgeFields = ({ index }: { readonly index: number }) => {
       <FormCheckbox control={control} name={`nics.${index}.securityGroups`}>
         Apply security groups
       </FormCheckbox>
-      <FormCheckbox control={control} name={`nics.${index}.antiSpoofing`}>
-        Block spoofed addresses
-      </FormCheckbox>
+      {isOperator && (
+        <FormCheckbox control={control} name={`nics.${index}.antiSpoofing`}>
+          Block spoofed addresses
+        </FormCheckbox>
+      )}
     </>
   );
 };

@@ -6,6 +6,7 @@ import { type VmState, VmStateSchema } from '@quorate/core/compute/vm';
 import { LabelSelectorSchema } from '@quorate/core/resources/label-selector';
 import { useId } from 'react';
 import { ListSearch, searchInput, useSearch } from '../../components/list-search';
+import { useIsMember } from '../../lib/project-context';
 import { useQueryParams } from '../../lib/use-query-params';
 import { FilterField } from '../../ui/filter-field';
 import { SelectField } from '../../ui/select-field';
@@ -47,6 +48,7 @@ type VmFiltersProps = { readonly filter: VmFilter; readonly nodeNames: readonly 
 /** The toolbar with the search field and the filters for labels, state and node. */
 export const VmFilters = ({ filter, nodeNames }: VmFiltersProps) => {
   const [, updateQuery] = useQueryParams();
+  const isMember = useIsMember();
   const errorId = useId();
   const isInvalid = hasInvalidSelector(filter);
   const nodeOptions = [...new Set(['', filter.node ?? '', ...nodeNames])]
@@ -71,12 +73,14 @@ export const VmFilters = ({ filter, nodeNames }: VmFiltersProps) => {
         value={filter.state ?? ''}
         onValue={(state) => updateQuery({ state })}
       />
-      <SelectField
-        label="Node"
-        options={nodeOptions}
-        value={filter.node ?? ''}
-        onValue={(node) => updateQuery({ node })}
-      />
+      {!isMember && (
+        <SelectField
+          label="Node"
+          options={nodeOptions}
+          value={filter.node ?? ''}
+          onValue={(node) => updateQuery({ node })}
+        />
+      )}
       {isInvalid && (
         <p id={errorId} role="status" className="basis-full text-xs text-critical">
           The label selector is not valid. Use comma-separated terms such as app=web, tier!=db, zone in (a,b), canary or

@@ -18,7 +18,7 @@ import { VmLabels } from './vm-labels';
 
 /** Shows a VM's labels and description. An operator can edit both, even while a job is operating on the VM. */
 export const VmMetadataPanel = ({ vm }: { readonly vm: Vm }) => {
-  const disabledReason = usePageContext().disabledReasonFor('operator');
+  const disabledReason = usePageContext().disabledReasonFor('developer');
   // The dialog compares its values with the VM as it was when the dialog opened.
   const [editedVm, setEditedVm] = useState<Vm | null>(null);
   const editButton = (

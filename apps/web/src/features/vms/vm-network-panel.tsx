@@ -22,7 +22,7 @@ import { NicFields } from './vm-fields';
 
 /** Shows a VM's DNS names, security groups, load balancers and port forwards on its Summary tab. */
 export const VmNetworkPanel = ({ vm }: { readonly vm: Vm }) => {
-  const disabledReason = usePageContext().disabledReasonFor('operator') ?? getBlockedReason(vm, 'edit');
+  const disabledReason = usePageContext().disabledReasonFor('developer') ?? getBlockedReason(vm, 'edit');
   const [isEditing, setEditing] = useState(false);
   const dnsNames = [...new Set(vm.nics.flatMap(({ dnsName }) => dnsName ?? []))];
   const forwards = vm.nics.flatMap((nic) => nic.forwards.map(formatForward));

@@ -100,7 +100,7 @@ export const PowerOffDialog = ({ vm: { name }, onClose }: Props) => {
       name={null}
       verb="Power off"
       icon={PowerOff}
-      disabledReason={usePageContext().disabledReasonFor('operator')}
+      disabledReason={usePageContext().disabledReasonFor('developer')}
       busy={stop.isPending}
       failure={stop.failure}
       errorTitle="Failed to power off the VM"
@@ -127,7 +127,7 @@ export const ResetDialog = ({ vm: { name }, onClose }: Props) => {
       name={null}
       verb="Reset VM"
       icon={RotateCcw}
-      disabledReason={usePageContext().disabledReasonFor('operator')}
+      disabledReason={usePageContext().disabledReasonFor('developer')}
       busy={reset.isPending}
       failure={reset.failure}
       errorTitle="Failed to reset the VM"

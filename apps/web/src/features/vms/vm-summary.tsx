@@ -5,7 +5,7 @@ import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
 import { describeMigration, describeRelay } from '@quorate/core/compute/migration-report';
 import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
 import { useNow } from '../../components/clock';
-import { Code, LINK_CLASSES, vmPagePath } from '../../components/compute-components';
+import { ClusterLink, Code, LINK_CLASSES, vmPagePath } from '../../components/compute-components';
 import { PageLink } from '../../components/page-link';
 import { RelativeTime } from '../../components/time-text';
 import { usePools, useVmBackups } from '../../lib/compute-queries';
@@ -76,9 +76,7 @@ const StatusFacts = ({ vm }: { readonly vm: Vm }) => {
         <VmStateMark vm={vm} />
       </Fact>
       <Fact name="Node">
-        <PageLink href="/nodes" className={LINK_CLASSES}>
-          {vm.node}
-        </PageLink>
+        <ClusterLink href="/nodes">{vm.node}</ClusterLink>
       </Fact>
       <Fact name="IP addresses" wide>
         {vm.nics.length === 0 && 'None (no NICs)'}

@@ -91,7 +91,7 @@ type SnapshotAction = { readonly action: 'revert' | 'deleteSnapshot'; readonly s
 
 /** The Snapshots tab, which lists the VM's snapshots, newest first, and can create, revert to and delete them. */
 export const SnapshotsPanel = ({ vm }: { readonly vm: Vm }) => {
-  const disabledReason = usePageContext().disabledReasonFor('operator') ?? getBlockedReason(vm, 'snapshot');
+  const disabledReason = usePageContext().disabledReasonFor('developer') ?? getBlockedReason(vm, 'snapshot');
   const [openDialog, setOpenDialog] = useState<SnapshotAction | 'create' | null>(null);
   const onClose = (): void => setOpenDialog(null);
   const createButton = (
@@ -176,7 +176,7 @@ const SnapshotActionDialog = ({
       name={isRevert ? name : snapshot.name}
       verb={isRevert ? 'Revert' : 'Delete snapshot'}
       icon={isRevert ? Undo2 : Trash2}
-      disabledReason={usePageContext().disabledReasonFor('operator')}
+      disabledReason={usePageContext().disabledReasonFor('developer')}
       busy={mutation.isPending}
       failure={mutation.failure}
       errorTitle={isRevert ? 'Failed to revert the VM' : 'Failed to delete the snapshot'}

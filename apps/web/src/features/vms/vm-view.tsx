@@ -2,13 +2,14 @@
 
 import type { Vm } from '@quorate/core/api/vms';
 import { findUnmetSpec } from '@quorate/core/compute/unmet-spec';
-import { ArrowLeft, LoaderCircle, Monitor, Play } from 'lucide-react';
+import { ArrowLeft, LoaderCircle, Lock, Monitor, Play } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { JobFailure, JobNotice, vmPagePath } from '../../components/compute-components';
 import { ReadFailure } from '../../components/failure-notice';
 import { PageLink } from '../../components/page-link';
 import { PageTabs } from '../../components/page-tabs';
 import { capitalizeSentence } from '../../lib/format';
+import { useIsMember } from '../../lib/project-context';
 import { useQueryParams } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
@@ -16,6 +17,7 @@ import { CopyBlock } from '../../ui/copy-block';
 import { Empty } from '../../ui/empty';
 import { Notice } from '../../ui/notice';
 import { Skeleton } from '../../ui/skeleton';
+import { StatusLabel } from '../../ui/status-label';
 import { ConsolePanel } from './console-panel';
 import type { CreatedVm } from './create-vm-dialog';
 import { describeFailedJob, describeRunningJob, VM_STATE_DISPLAY } from './describe-vm';
@@ -56,7 +58,9 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
   const isMissing = query.data === null;
   const vm = query.data ?? undefined;
   const actions = useVmActions(vm ? [vm] : []);
-  const tab = TABS.find(([tabId]) => tabId === searchParams.get('tab'))?.[0] ?? 'summary';
+  const isMember = useIsMember();
+  const tabs = TABS.filter(([tabId]) => !isMember || tabId !== 'placement');
+  const tab = tabs.find(([tabId]) => tabId === searchParams.get('tab'))?.[0] ?? 'summary';
   // A VM whose creation failed leaves no record, so remember the last job, which is the only source of the error.
   const [lastTask, setLastTask] = useState(createdVm && { jobId: createdVm.jobId, kind: 'vm.create' });
   if (vm?.task && vm.task.jobId !== lastTask?.jobId) setLastTask(vm.task);
@@ -82,7 +86,7 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
           {vm.nics.length > 0 && (tab === 'summary' || createdVm !== null) && <SshCommands vm={vm} />}
           <PageTabs
             label="VM sections"
-            tabs={TABS.map(([tabId, label]) => ({ href: vmPagePath(name, tabId), label, isCurrent: tabId === tab }))}
+            tabs={tabs.map(([tabId, label]) => ({ href: vmPagePath(name, tabId), label, isCurrent: tabId === tab }))}
           />
           {tab === 'summary' && <VmSummary vm={vm} signIn={createdVm?.signIn} />}
           {(tab === 'console' || tab === 'screen') && (
@@ -120,6 +124,11 @@ const Heading = ({ name, vm }: { readonly name: string; readonly vm: Vm | undefi
         {vm && <VmStateMark vm={vm} pill />}
       </span>
       {vm && <span className="text-soft">on {vm.node}</span>}
+      {vm?.deletionProtection && (
+        <StatusLabel tone="info" icon={Lock} pill>
+          protected from deletion
+        </StatusLabel>
+      )}
     </div>
   </div>
 );

@@ -11,9 +11,12 @@ import { createLazyDialog } from '../../components/lazy-dialog';
 import { ListState } from '../../components/list-state';
 import { NoUsableNodeNotice } from '../../components/no-usable-node-notice';
 import { usePageContext } from '../../components/page-context';
+import { CreateInProject } from '../../components/project-components';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { POLL_MS, useImageCatalogs, useImages, useRefreshCompute, vmKey } from '../../lib/compute-queries';
 import { formatBytes, formatCount, formatPlural } from '../../lib/format';
+import { navigate } from '../../lib/navigate';
+import { useIsMember, useRoles } from '../../lib/project-context';
 import { useQueryFlag } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
@@ -33,11 +36,14 @@ const lazyImportDialog = createLazyDialog(async () => (await import('./import-vm
 
 type CreatedHandler = (createdVm: CreatedVm) => void;
 
-/** The list of all VMs, with filters, pages, bulk actions and the Create VM dialog. */
-export const VmsPanel = ({ onCreated }: { readonly onCreated: CreatedHandler }) => {
+/**
+ * The list of the current project's VMs, with filters, pages, bulk actions and the Create VM dialog. Without
+ * `onCreated`, the dialog opens on the VMs page.
+ */
+export const VmsPanel = ({ onCreated }: { readonly onCreated?: CreatedHandler }) => {
+  const roles = useRoles();
   const api = useApi();
-  const trpc = useTRPC();
-  const disabledReason = usePageContext().disabledReasonFor('operator');
+  const disabledReason = usePageContext().disabledReasonFor('developer');
   const filter = useVmFilter();
   const isFiltered = Object.keys(filter).length > 0;
   const isInvalid = hasInvalidSelector(filter);
@@ -45,12 +51,7 @@ export const VmsPanel = ({ onCreated }: { readonly onCreated: CreatedHandler }) 
   const { query } = list;
   const page = isInvalid ? undefined : query.data;
   const vms = page?.vms ?? [];
-  const nodes = useQuery(
-    trpc.nodes.list.queryOptions(
-      {},
-      { refetchInterval: ({ state }) => (state.data?.nodes.some(canRunVms) ? READY_NODES_POLL_MS : POLL_MS) },
-    ),
-  ).data?.nodes;
+  const nodes = useSlowlyPolledNodes();
   const selection = useSelection(vms, ({ id }) => id);
   const [isCreateOpen, setIsCreateOpen] = useQueryFlag('new');
   const actions = useVmActions(vms);
@@ -63,7 +64,7 @@ export const VmsPanel = ({ onCreated }: { readonly onCreated: CreatedHandler }) 
       variant="primary"
       icon={Plus}
       disabledReason={createDisabledReason}
-      onClick={() => setIsCreateOpen(true)}
+      onClick={() => (onCreated ? setIsCreateOpen(true) : navigate('/vms?new=1'))}
     >
       {label}
     </Button>
@@ -96,7 +97,7 @@ export const VmsPanel = ({ onCreated }: { readonly onCreated: CreatedHandler }) 
           selection={selection}
           noun="VM"
           getName={({ name }) => name}
-          actions={listVmBulkActions(api, selection.has)}
+          actions={listVmBulkActions(api, selection.has, roles)}
           isFiltered={isFiltered && !query.isPlaceholderData}
           disabledReason={disabledReason}
           onSettled={refresh}
@@ -109,26 +110,46 @@ export const VmsPanel = ({ onCreated }: { readonly onCreated: CreatedHandler }) 
         )}
         {!isInvalid && <Pager list={list} />}
       </Panel>
-      {isCreateOpen && (isInvalid || query.isFetchedAfterMount) && (
-        <CreateVm
-          existingNames={vms.map(({ name }) => name)}
-          onCreated={onCreated}
-          onClose={() => setIsCreateOpen(false)}
-        />
+      {isCreateOpen && onCreated && (isInvalid || query.isFetchedAfterMount) && (
+        <CreateInProject onClose={() => setIsCreateOpen(false)}>
+          <CreateVm
+            existingNames={vms.map(({ name }) => name)}
+            onCreated={onCreated}
+            onClose={() => setIsCreateOpen(false)}
+          />
+        </CreateInProject>
       )}
       {actions.dialog}
     </>
   );
 };
 
+/** Returns the nodes, or undefined for a member, who may not read them. */
+const useSlowlyPolledNodes = () =>
+  useQuery(
+    useTRPC().nodes.list.queryOptions(
+      {},
+      {
+        enabled: !useIsMember(),
+        refetchInterval: ({ state }) => (state.data?.nodes.some(canRunVms) ? READY_NODES_POLL_MS : POLL_MS),
+      },
+    ),
+  ).data?.nodes;
+
 const ImportVmButton = ({ disabledReason }: { readonly disabledReason: string | null }) => {
   const [isOpen, setIsOpen] = useState(false);
+  const roleReason = usePageContext().disabledReasonFor('operator');
+  if (useIsMember()) return null;
   return (
     <>
-      <Button size="small" icon={Import} disabledReason={disabledReason} onClick={() => setIsOpen(true)}>
+      <Button size="small" icon={Import} disabledReason={roleReason ?? disabledReason} onClick={() => setIsOpen(true)}>
         Import VM
       </Button>
-      {isOpen && <lazyImportDialog.Component onClose={() => setIsOpen(false)} />}
+      {isOpen && (
+        <CreateInProject onClose={() => setIsOpen(false)}>
+          <lazyImportDialog.Component onClose={() => setIsOpen(false)} />
+        </CreateInProject>
+      )}
     </>
   );
 };

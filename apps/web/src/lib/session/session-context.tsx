@@ -2,7 +2,7 @@
 
 // Starts the session when the page loads and provides it to React components.
 
-import type { Role } from '@quorate/core/access/role';
+import type { RoleHolder } from '@quorate/core/access/project-access';
 import { createContext, type ReactNode, useContext, useEffect, useState, useSyncExternalStore } from 'react';
 import { getHomeUrl } from '../navigate';
 import { createSession, FRAGMENT, type Session, type SessionState } from './session';
@@ -82,7 +82,7 @@ export const useSessionState = (): SessionState => {
 };
 
 /** Returns the name and role of the signed-in user. Use it only in components that are rendered after sign-in. */
-export const useCurrentUser = (): { readonly name: string; readonly role: Role } => {
+export const useCurrentUser = (): RoleHolder & { readonly name: string } => {
   const state = useSessionState();
   return state.phase === 'signed-in' ? state : { name: '', role: 'viewer' };
 };

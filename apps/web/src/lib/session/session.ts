@@ -11,7 +11,7 @@ import { type AccessTokenManager, createAccessTokenManager } from '@quorate/clie
 import { normalizeEndpointUrl } from '@quorate/client/endpoints';
 import { platformPorts } from '@quorate/client/ports';
 import { createQuorateClient } from '@quorate/client/quorate-client';
-import type { Role } from '@quorate/core/access/role';
+import type { ProjectRoles, Role } from '@quorate/core/access/role';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { EndSessionOutput, SessionResponse } from '@quorate/core/api/session';
 import type { AppRouter } from '@quorate/daemon/router';
@@ -41,6 +41,7 @@ export type SessionState =
       readonly id: string;
       readonly name: string;
       readonly role: Role;
+      readonly projectRoles: ProjectRoles;
       readonly user: SessionUser | null;
       readonly status?: ClusterStatus | null;
     };
@@ -195,6 +196,7 @@ const toSignedInState = ({ user, sessionId }: SessionResponse): SignedIn => ({
   id: sessionId,
   name: user.displayName || user.userName,
   role: user.role,
+  projectRoles: user.projectRoles,
   user,
 });
 
@@ -302,8 +304,8 @@ const refreshSession = async ({ api, serving }: Api, home: string, signal: Abort
 };
 
 const describeToken = async (api: ApiClient, token: string): Promise<SignedIn> => {
-  const { name, role } = await api.session.whoAmI.query();
-  return { phase: 'signed-in', id: token, name, role, user: null };
+  const { name, role, projectRoles } = await api.session.whoAmI.query();
+  return { phase: 'signed-in', id: token, name, role, projectRoles, user: null };
 };
 
 /** Returns true if the error is worth retrying, because no replica responded or the cluster is not ready yet. */

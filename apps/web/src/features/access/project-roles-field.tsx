@@ -1,0 +1,49 @@
+'use client';
+
+import { getGrantedRole, hasProjectRole } from '@quorate/core/access/project-access';
+import { PROJECT_ROLES, type ProjectRole, type ProjectRoles, type Role } from '@quorate/core/access/role';
+import { useController, useWatch } from 'react-hook-form';
+import { FieldError } from '../../components/form/fields';
+import { capitalize } from '../../lib/format';
+import { useProjects, useRoles } from '../../lib/project-context';
+import { SelectField } from '../../ui/select-field';
+
+type RoleValues = { readonly role: Role; readonly projectRoles: ProjectRoles };
+
+/**
+ * The `projectRoles` field of the enclosing form. It offers only roles that the current user has, and it is hidden when
+ * project roles would not be useful with the form's cluster role.
+ */
+export const ProjectRolesField = () => {
+  const { field, fieldState } = useController<RoleValues, 'projectRoles'>({ name: 'projectRoles' });
+  const role = useWatch<RoleValues, 'role'>({ name: 'role' });
+  const ownRoles = useRoles();
+  const projects = useProjects().data?.projects ?? [];
+  const isUseful = role === 'member' || (role === 'viewer' && projects.length > 1);
+  if (!isUseful && Object.keys(field.value).length === 0) return null;
+  const setRole = (project: string, projectRole: ProjectRole | ''): void => {
+    const { [project]: _, ...others } = field.value;
+    field.onChange(projectRole === '' ? others : { ...others, [project]: projectRole });
+  };
+  return (
+    <fieldset className="grid grid-cols-2 gap-3 sm:grid-cols-3">
+      <legend className="mb-1 text-sm font-medium">Project roles</legend>
+      {projects.map(({ name }) => (
+        <SelectField<ProjectRole | ''>
+          key={name}
+          label={name}
+          options={[
+            { value: '', label: 'None' },
+            ...PROJECT_ROLES.filter((value) => hasProjectRole(ownRoles, name, value)).map((value) => ({
+              value,
+              label: capitalize(value),
+            })),
+          ]}
+          value={getGrantedRole(field.value, name) ?? ''}
+          onValue={(value) => setRole(name, value)}
+        />
+      ))}
+      <FieldError message={fieldState.error?.message} />
+    </fieldset>
+  );
+};

@@ -1,0 +1,76 @@
+'use client';
+
+import { useInfiniteQuery } from '@tanstack/react-query';
+import { ListTodo } from 'lucide-react';
+import { ColumnHeads, LINK_CLASSES } from '../../components/compute-components';
+import { describePayload } from '../../components/jobs/describe-payload';
+import { JobPhaseLabel } from '../../components/jobs/job-phase';
+import { ListSearch, searchInput, useSearch } from '../../components/list-search';
+import { ListState } from '../../components/list-state';
+import { usePageContext } from '../../components/page-context';
+import { RelativeTime } from '../../components/time-text';
+import { useTRPC } from '../../lib/api-context';
+import { POLL_MS } from '../../lib/compute-queries';
+import { useProjectOptions } from '../../lib/project-context';
+import { PAGINATED } from '../../lib/query-options';
+import { useQueryParams } from '../../lib/use-query-params';
+import { Empty } from '../../ui/empty';
+import { Panel } from '../../ui/panel';
+import { Cell, RowHead, Table } from '../../ui/table';
+import { JobDrawer } from './job-drawer';
+
+/** Lists the jobs of the current project for a member, who may not read queues or workers. `?id=` opens a job. */
+export const ProjectTasksPanel = () => {
+  const { disabledReasonFor } = usePageContext();
+  const [params, updateQuery] = useQueryParams();
+  const query = useInfiniteQuery(
+    useTRPC().jobs.list.infiniteQueryOptions(
+      { limit: 50, ...searchInput(useSearch()) },
+      { ...PAGINATED, ...useProjectOptions(), refetchInterval: POLL_MS },
+    ),
+  );
+  const jobs = query.data?.pages.flatMap((page) => page.jobs) ?? [];
+  const openId = params.get('id');
+  const close = (): void => updateQuery({ id: null });
+  return (
+    <Panel title="Recent tasks" flush>
+      <ListSearch itemsName="tasks" placeholder="VM, image or error" />
+      <ListState
+        query={query}
+        subject="The tasks"
+        isEmpty={jobs.length === 0}
+        empty={<Empty icon={ListTodo} title="No tasks found" />}
+        loadMoreLabel="Show older tasks"
+      >
+        <Table label="Tasks" head={<ColumnHeads names={['Task', 'State', 'Created']} />}>
+          {jobs.map(({ id, kind, payload, phase, createdAt }) => (
+            <tr key={id}>
+              <RowHead>
+                <button type="button" className={LINK_CLASSES} onClick={() => updateQuery({ id })}>
+                  {kind}
+                </button>
+                <span className="block max-w-md truncate text-xs text-soft">{describePayload(kind, payload)}</span>
+              </RowHead>
+              <Cell>
+                <JobPhaseLabel phase={phase} />
+              </Cell>
+              <Cell>
+                <RelativeTime at={createdAt} />
+              </Cell>
+            </tr>
+          ))}
+        </Table>
+      </ListState>
+      {openId !== null && (
+        <JobDrawer
+          key={openId}
+          id={openId}
+          pausedQueues={[]}
+          disabledReason={disabledReasonFor('developer')}
+          onMessage={close}
+          onClose={close}
+        />
+      )}
+    </Panel>
+  );
+};

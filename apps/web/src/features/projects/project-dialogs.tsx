@@ -1,0 +1,208 @@
+'use client';
+
+// The dialogs that create, edit and delete a project.
+
+import {
+  ALLOW_ALL,
+  type CreateProjectInput,
+  CreateProjectInputSchema,
+  type Project,
+  ProjectSpecSchema,
+} from '@quorate/core/api/projects';
+import { useQuery } from '@tanstack/react-query';
+import { FolderKanban, Trash2 } from 'lucide-react';
+import { useFormContext } from 'react-hook-form';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { FormCheckboxList, FormText } from '../../components/form/fields';
+import { FormDialog } from '../../components/form/form-dialog';
+import { toList, toNumber } from '../../components/form/form-rules';
+import { useApiForm } from '../../components/form/use-api-form';
+import { usePageContext } from '../../components/page-context';
+import { useApi, useTRPC } from '../../lib/api-context';
+import { useComputeMutation, usePools } from '../../lib/compute-queries';
+
+const GIB = 2 ** 30;
+const QUOTA_FIELDS = [
+  ['vms', 'VMs'],
+  ['cpus', 'vCPUs'],
+  ['memoryBytes', 'Memory (GiB)'],
+  ['diskBytes', 'Disk (GiB)'],
+] as const;
+
+const formatGib = (bytes: number | null): string => (bytes === null ? '' : String(bytes / GIB));
+const parseGib = (text: string): number | null => (text.trim() === '' ? null : Math.round(Number(text) * GIB));
+const parseCount = (text: string): number | null => (text.trim() === '' ? null : Number(text));
+
+/** The form values have the same paths as the request, so that each validation error appears under its field. */
+const toDraft = ({ name = '', description = '', spec = ProjectSpecSchema.parse({}) }: Partial<Project>) => ({
+  name,
+  description,
+  spec: {
+    ...spec,
+    quota: {
+      vms: String(spec.quota.vms ?? ''),
+      cpus: String(spec.quota.cpus ?? ''),
+      memoryBytes: formatGib(spec.quota.memoryBytes),
+      diskBytes: formatGib(spec.quota.diskBytes),
+    },
+    backupRetentionDays: String(spec.backupRetentionDays),
+  },
+});
+type Draft = ReturnType<typeof toDraft>;
+
+const toInput = ({ name, description, spec }: Draft): CreateProjectInput => ({
+  name,
+  description,
+  spec: {
+    ...spec,
+    quota: {
+      vms: parseCount(spec.quota.vms),
+      cpus: parseCount(spec.quota.cpus),
+      memoryBytes: parseGib(spec.quota.memoryBytes),
+      diskBytes: parseGib(spec.quota.diskBytes),
+    },
+    vlans: toList(spec.vlans).join(','),
+    publishedPorts: toList(spec.publishedPorts).join(','),
+    backupRetentionDays: toNumber(spec.backupRetentionDays),
+  },
+});
+
+type ProjectDialogProps = { readonly project: Project | null; readonly onClose: () => void };
+
+/** Creates a project if `project` is null, and otherwise edits it. An edit fails if the project has changed. */
+export const ProjectDialog = ({ project, onClose }: ProjectDialogProps) => {
+  const api = useApi();
+  const pools = usePools().data?.pools ?? [];
+  const networks = useQuery(useTRPC().networks.list.queryOptions()).data?.networks ?? [];
+  const { form, control } = useApiForm({
+    schema: CreateProjectInputSchema,
+    defaultValues: toDraft(project ?? {}),
+    toInput,
+  });
+  const save = useComputeMutation({
+    run: (input: CreateProjectInput, idempotency) =>
+      project
+        ? api.projects.update.mutate({ ...input, resourceVersion: project.resourceVersion }, idempotency)
+        : api.projects.create.mutate(input, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <FormDialog
+      form={form}
+      title={project ? `Edit project ${project.name}` : 'Create project'}
+      verb={project ? 'Save' : 'Create'}
+      icon={FolderKanban}
+      rule="admin"
+      mutation={save}
+      errorTitle="Failed to save the project"
+      onSubmit={(input) => save.mutate(input)}
+      onClose={onClose}
+    >
+      {project === null && (
+        <FormText
+          control={control}
+          name="name"
+          label="Name"
+          mono
+          required
+          autoComplete="off"
+          autoCapitalize="none"
+          hint="Use up to 20 lowercase letters, digits and hyphens. The name cannot be changed later."
+        />
+      )}
+      <FormText control={control} name="description" label="Description" />
+      <fieldset className="grid grid-cols-2 items-start gap-3 sm:grid-cols-4">
+        <legend className="mb-1 text-xs text-soft">Quotas. A lower quota does not stop existing VMs.</legend>
+        {QUOTA_FIELDS.map(([key, label]) => (
+          <FormText
+            key={key}
+            control={control}
+            name={`spec.quota.${key}`}
+            label={label}
+            placeholder="No limit"
+            inputMode="decimal"
+          />
+        ))}
+      </fieldset>
+      <div className="grid items-start gap-3 sm:grid-cols-2">
+        <AllowedField name="spec.pools" noun="storage pools" choices={pools} />
+        <AllowedField
+          name="spec.bridges"
+          noun="bridge networks"
+          choices={networks.filter(({ type }) => type === 'bridge')}
+        />
+        <FormText
+          control={control}
+          name="spec.publishedPorts"
+          label="Published ports"
+          placeholder="None"
+          hint="Node ports for port forwarding and load balancers, such as 443, 22000-22099."
+          mono
+        />
+        <FormText
+          control={control}
+          name="spec.vlans"
+          label="VLAN tags"
+          placeholder="None"
+          hint="Tags that a NIC may set, such as 10, 100-199."
+          mono
+        />
+      </div>
+      <FormText
+        control={control}
+        name="spec.backupRetentionDays"
+        label="Minimum backup retention (days)"
+        inputMode="numeric"
+        required
+        hint="Only an administrator can delete a VM backup during this time."
+      />
+    </FormDialog>
+  );
+};
+
+type AllowedFieldProps = {
+  readonly name: 'spec.pools' | 'spec.bridges';
+  readonly noun: string;
+  readonly choices: readonly { readonly name: string }[];
+};
+
+const AllowedField = ({ name, noun, choices }: AllowedFieldProps) => {
+  const { control, watch } = useFormContext<Draft>();
+  const checked = watch(name);
+  const names = checked.includes(ALLOW_ALL) ? [] : [...new Set([...choices.map((choice) => choice.name), ...checked])];
+  return (
+    <fieldset className="flex flex-col gap-1.5">
+      <legend className="mb-1 text-sm font-medium">Allowed {noun}</legend>
+      <FormCheckboxList
+        control={control}
+        name={name}
+        options={[{ value: ALLOW_ALL, label: `All ${noun}` }, ...names.map((value) => ({ value, label: value }))]}
+      />
+    </fieldset>
+  );
+};
+
+/** Deletes an empty project after the user has typed its name. */
+export const DeleteProjectDialog = ({ name, onClose }: { readonly name: string; readonly onClose: () => void }) => {
+  const api = useApi();
+  const remove = useComputeMutation({
+    run: (_input: undefined, idempotency) => api.projects.delete.mutate({ name }, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <ConfirmDialog
+      title={`Delete project ${name}?`}
+      name={name}
+      verb="Delete project"
+      icon={Trash2}
+      disabledReason={usePageContext().disabledReasonFor('admin')}
+      busy={remove.isPending}
+      failure={remove.failure}
+      errorTitle="Failed to delete the project"
+      onConfirm={() => remove.mutate(undefined)}
+      onClose={onClose}
+    >
+      <p>Only an empty project can be deleted. Its members lose their roles in the project, and keep their accounts.</p>
+    </ConfirmDialog>
+  );
+};

@@ -1,0 +1,122 @@
+'use client';
+
+import type { Project } from '@quorate/core/api/projects';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { Plus } from 'lucide-react';
+import { ColumnHeads, LINK_CLASSES } from '../../components/compute-components';
+import { ListState } from '../../components/list-state';
+import { usePageContext } from '../../components/page-context';
+import { PageLink } from '../../components/page-link';
+import { QUOTAS, QuotaMeter } from '../../components/project-components';
+import { useYamlView } from '../../components/yaml-view';
+import { useProjectSelection, useProjects } from '../../lib/project-context';
+import { useOpenDialog } from '../../lib/use-query-params';
+import { ActionMenu } from '../../ui/action-menu';
+import { Button } from '../../ui/button';
+import { Panel } from '../../ui/panel';
+import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
+import { MembersDialog } from './members-dialog';
+import { DeleteProjectDialog, ProjectDialog } from './project-dialogs';
+import { listAllowances } from './project-summaries';
+
+type OpenDialog =
+  | { readonly action: 'create' }
+  | { readonly action: 'edit' | 'members' | 'delete'; readonly project: Project };
+
+const COLUMNS = ['Name', ...QUOTAS.map(({ label }) => label), 'May use'];
+
+/** Lists the projects with their quota use. Administrators can manage the projects and their members. */
+export const ProjectsPanel = () => {
+  const { disabledReasonFor, readBlockedReason } = usePageContext();
+  const query = useProjects();
+  const projects = query.data?.projects ?? [];
+  const [dialog, setDialog] = useOpenDialog<OpenDialog>({ action: 'create' });
+  const onClose = (): void => setDialog(null);
+  const createButton = (
+    <Button
+      size="small"
+      variant="primary"
+      icon={Plus}
+      disabledReason={disabledReasonFor('admin')}
+      onClick={() => setDialog({ action: 'create' })}
+    >
+      Create project
+    </Button>
+  );
+  return (
+    <Panel title="All projects" note="Stopped VMs count toward the quotas." actions={createButton} flush>
+      {readBlockedReason !== null && query.isPending ? (
+        <p className="p-4 text-soft">{readBlockedReason}</p>
+      ) : (
+        <ListState query={query} subject="The projects" isEmpty={projects.length === 0}>
+          <Table label="Projects" head={<ColumnHeads names={COLUMNS} actions />}>
+            {projects.map((project) => (
+              <ProjectRow key={project.name} project={project} onOpen={setDialog} />
+            ))}
+          </Table>
+        </ListState>
+      )}
+      {dialog?.action === 'create' && <ProjectDialog project={null} onClose={onClose} />}
+      {dialog?.action === 'edit' && <ProjectDialog project={dialog.project} onClose={onClose} />}
+      {dialog?.action === 'members' && <MembersDialog project={dialog.project.name} onClose={onClose} />}
+      {dialog?.action === 'delete' && <DeleteProjectDialog name={dialog.project.name} onClose={onClose} />}
+    </Panel>
+  );
+};
+
+const getDeleteBlockedReason = ({ name, used }: Project): string | null => {
+  if (name === DEFAULT_PROJECT) return 'The default project cannot be deleted.';
+  return used.vms > 0 ? "Delete the project's VMs first." : null;
+};
+
+const ProjectRow = ({
+  project,
+  onOpen,
+}: {
+  readonly project: Project;
+  readonly onOpen: (dialog: OpenDialog) => void;
+}) => {
+  const disabledReason = usePageContext().disabledReasonFor('admin');
+  const { select } = useProjectSelection();
+  const yaml = useYamlView('Project');
+  const { name, description, spec } = project;
+  return (
+    <tr>
+      <RowHead>
+        <PageLink href="/vms" className={LINK_CLASSES} onClick={() => select(name)}>
+          {name}
+        </PageLink>
+        <span className="block max-w-64 text-xs text-soft">{description}</span>
+      </RowHead>
+      {QUOTAS.map((quota) => (
+        <Cell key={quota.key}>
+          <QuotaMeter project={project} quota={quota} />
+        </Cell>
+      ))}
+      <Cell>
+        {listAllowances(spec).map(([label, value]) => (
+          <span key={label} className="block text-xs">
+            <span className="text-soft">{label}:</span> {value}
+          </span>
+        ))}
+      </Cell>
+      <ActionsCell>
+        <ActionMenu
+          name={name}
+          actions={[
+            { label: 'Edit…', disabledReason, onSelect: () => onOpen({ action: 'edit', project }) },
+            { label: 'Manage members…', disabledReason, onSelect: () => onOpen({ action: 'members', project }) },
+            yaml.getAction(name),
+            {
+              label: 'Delete…',
+              isDanger: true,
+              disabledReason: disabledReason ?? getDeleteBlockedReason(project),
+              onSelect: () => onOpen({ action: 'delete', project }),
+            },
+          ]}
+        />
+        {yaml.dialog}
+      </ActionsCell>
+    </tr>
+  );
+};
