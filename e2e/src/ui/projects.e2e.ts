@@ -85,7 +85,14 @@ describe.runIf(executablePath !== null && hasQemu())('projects in the dashboard'
     await field(admin, 'Username').fill('dana');
     await press(admin, 'Add member');
     await expectPage(admin.getByRole('row', { name: /^dana/ })).toContainText('Developer');
+    await field(admin, 'Type').selectOption('group');
+    await field(admin, 'Group name').fill('testers');
+    await press(admin, 'Add member');
+    await selectAction(admin, 'testers', 'Change role to viewer');
+    await expectPage(admin.getByRole('row', { name: /^testers/ })).toContainText('Viewer');
     await saveScreenshot(admin, 'projects-members');
+    await selectAction(admin, 'testers', 'Remove from project');
+    await expectPage(admin.getByRole('row', { name: /^testers/ })).toHaveCount(0);
     await expectPage(developer.getByRole('region', { name: 'Project shop' })).toContainText('0 of 2', jobWait);
   });
 
@@ -135,6 +142,41 @@ describe.runIf(executablePath !== null && hasQemu())('projects in the dashboard'
     await expectPage(await openAction(developer, /^Actions for backup/, 'Delete…')).toContainText(
       'Only an administrator',
     );
+  });
+
+  it('shows the developer only images of the project and public images', slow, async () => {
+    for (const [page, name] of [
+      [admin, 'base'],
+      [developer, 'own'],
+    ] as const) {
+      await goTo(page, '/images?new=1');
+      if (page === admin) await press(admin, 'Continue');
+      await field(page, 'File').setInputFiles({
+        name: `${name}.raw`,
+        mimeType: 'application/octet-stream',
+        buffer: Buffer.alloc(2 ** 20, name).fill('55aa', 510, 512, 'hex'),
+      });
+      await submit(page, 'Add');
+      await expectPage(page.getByRole('row', { name: new RegExp(`^${name}`) })).toContainText('ready', jobWait);
+    }
+    const names = developer.getByRole('table', { name: 'Images', exact: true });
+    await expectPage(names).toContainText('own@shop');
+    await expectPage(names).not.toContainText('base');
+    await selectAction(admin, 'base', 'Make public');
+    await expectPage(names).toContainText('base');
+  });
+
+  it.each([
+    ['Project', '/projects', 'shop'],
+    ['Image', '/images', 'own@shop'],
+    ['Network', '/networks', 'default.shop'],
+    ['SecurityGroup', '/networks?tab=security-groups', 'all.shop'],
+    ['Node', '/nodes', 'quorate-0'],
+    ['StoragePool', '/storage', 'local'],
+  ])('shows a manifest of the kind %s', slow, async (kind, path, name) => {
+    await resetAndGoTo(admin, path);
+    await selectAction(admin, name, 'View as YAML');
+    await expectPage(admin.getByRole('dialog')).toContainText(`kind: ${kind}`);
   });
 
   it('never opens a VM of the selected project for a link to a VM of the default project', slow, async () => {

@@ -476,11 +476,19 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
       requestId: 'r',
       data: { outcome: 'unknown' },
     };
+    // Removing the route would race with a request that is being resent.
+    let isReleased = false;
     await page.route('**/trpc/vms.create', async (route) => {
       keys.add(route.request().headers()['idempotency-key']);
+      if (isReleased) return route.fallback();
       await route.fulfill({ status: 503, json: { error: { message: '', code: -32000, data: { problem } } } });
     });
-    return { keys, release: () => page.unroute('**/trpc/vms.create') };
+    return {
+      keys,
+      release: () => {
+        isReleased = true;
+      },
+    };
   };
 
   it('says that the result is unknown when a response is lost, and then shows the new VM with its password', async () => {
@@ -493,9 +501,7 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
     await expectText('Result unknown, checking…');
     await expectPage(page.getByText('Failed to create')).toHaveCount(0);
     await expectAccessibleAndResponsive(page, 'result-unknown');
-    const resent = page.waitForRequest('**/trpc/vms.create');
-    await release();
-    keys.add((await resent).headers()['idempotency-key']);
+    release();
     await expectText(password);
     expect(keys.size).toBe(1);
   });
@@ -513,7 +519,7 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
     await vmsPage.press('Cancel');
     await expectText('Your earlier change (audit log action vms.create) is not confirmed yet');
     await saveScreenshot(page, 'result-unknown-banner');
-    await release();
+    release();
     await expectText('Your earlier change (audit log action vms.create) was applied.');
     await expectText(password);
     await page

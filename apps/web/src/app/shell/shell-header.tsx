@@ -43,9 +43,9 @@ export const ShellHeader = ({ path, status }: ShellHeaderProps) => {
         />
         {status && role !== 'member' && (
           <p className="flex min-w-0 flex-1 items-baseline gap-1.5 overflow-hidden text-xs whitespace-nowrap">
-            <span className="text-faint max-sm:sr-only">Served by</span>
+            <span className="text-faint max-xl:sr-only">Served by</span>
             <span className="truncate font-medium">{status.servedBy.name}</span>
-            <span className="text-faint max-sm:sr-only">({status.servedBy.role})</span>
+            <span className="text-faint max-xl:sr-only">({status.servedBy.role})</span>
           </p>
         )}
         <div className="ml-auto flex items-center gap-2">

@@ -2,8 +2,8 @@
 
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { ListTodo } from 'lucide-react';
+import { z } from 'zod';
 import { ColumnHeads, LINK_CLASSES } from '../../components/compute-components';
-import { describePayload } from '../../components/jobs/describe-payload';
 import { JobPhaseLabel } from '../../components/jobs/job-phase';
 import { ListSearch, searchInput, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
@@ -18,6 +18,13 @@ import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
 import { Cell, RowHead, Table } from '../../ui/table';
 import { JobDrawer } from './job-drawer';
+
+const NamedPayloadSchema = z.object({ name: z.string().nullish(), vm: z.string().nullish() });
+
+const getResourceName = (payload: unknown): string => {
+  const named = NamedPayloadSchema.safeParse(payload).data;
+  return named?.name ?? named?.vm ?? '';
+};
 
 /** Lists the jobs of the current project for a member, who may not read queues or workers. `?id=` opens a job. */
 export const ProjectTasksPanel = () => {
@@ -49,7 +56,7 @@ export const ProjectTasksPanel = () => {
                 <button type="button" className={LINK_CLASSES} onClick={() => updateQuery({ id })}>
                   {kind}
                 </button>
-                <span className="block max-w-md truncate text-xs text-soft">{describePayload(kind, payload)}</span>
+                <span className="block max-w-md truncate text-xs text-soft">{getResourceName(payload)}</span>
               </RowHead>
               <Cell>
                 <JobPhaseLabel phase={phase} />

@@ -95,7 +95,7 @@ const ProjectRow = ({
       ))}
       <Cell>
         {listAllowances(spec).map(([label, value]) => (
-          <span key={label} className="block text-xs">
+          <span key={label} className="block min-w-32 text-xs">
             <span className="text-soft">{label}:</span> {value}
           </span>
         ))}
