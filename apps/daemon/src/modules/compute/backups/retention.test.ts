@@ -9,6 +9,7 @@ import { createBackupRecord } from './testing/backup-record';
 const verified = (outcome: VerificationOutcome) => ({
   verification: { at: '', outcome, message: '', consoleText: '' },
 });
+const unlocked = { lock: { untilMs: 0 } };
 const nightly = { policy: 'nightly' };
 const scheduled = { takenBy: 'schedule:nightly' };
 
@@ -21,7 +22,7 @@ it.each<[string, Partial<ResticBackupRecord>[], number[]]>([
   ['keeps the newest verified backup', [verified('passed'), verified('passed'), verified('inconclusive'), {}], [3, 1]],
   ['does not let failed backups displace others', [{}, {}, verified('failed'), verified('failed')], [3, 1]],
 ])('retention %s', (_, history, expiredDays) => {
-  const backups = history.map((overrides, index) => createBackupRecord(index + 1, overrides));
+  const backups = history.map((overrides, index) => createBackupRecord(index + 1, { ...unlocked, ...overrides }));
   const latest = createBackupRecord(history.length, history.at(-1));
   const retention = { newest: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
   const expired = findExpiredBackups(backups, { latest, retention, nowMs: latest.takenAtMs });
@@ -30,7 +31,7 @@ it.each<[string, Partial<ResticBackupRecord>[], number[]]>([
 
 it('predicts whether a planned backup will replace an older backup', () => {
   const planned = createBackupRecord(2, { phase: 'taking', content: null });
-  const backups = [createBackupRecord(1, verified('passed'))];
+  const backups = [createBackupRecord(1, { ...unlocked, ...verified('passed') })];
   const retention = { newest: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
   expect(willExpireAnother(planned, { backups, retention })).toBe(true);
   expect(willExpireAnother(planned, { backups, retention: { ...retention, newest: 2 } })).toBe(false);
@@ -49,7 +50,7 @@ describe('the retention lock', () => {
     for (const [index, { everyMs, retention, isManual }] of runs.entries()) {
       takenAtMs += everyMs;
       const ticks = isManual ? null : createTicks({ everyMs }, takenAtMs);
-      const lock = hasLocks ? planRetentionLock({ takenAtMs, minDays: 7, retention, ticks }) : undefined;
+      const lock = hasLocks ? planRetentionLock({ takenAtMs, minDays: 7, retention, ticks }) : unlocked.lock;
       const latest = createBackupRecord(1, { ...(!isManual && nightly), fence: String(index), takenAtMs, lock });
       backups.push(latest);
       const expired = findExpiredBackups(backups, { latest, retention, nowMs: takenAtMs });
@@ -74,6 +75,16 @@ describe('the retention lock', () => {
 
   it('keeps existing backups if the policy runs more often', () => {
     expect(simulate([threeNights, { ...threeNights, count: 5, everyMs: 1_000 }]).positions).toEqual([0, 1, 2, 5, 6, 7]);
+  });
+
+  it('keeps a backup without a stored lock, such as a backup of 0.3.2, for 7 days', () => {
+    const old = createBackupRecord(1);
+    const findExpiredOn = (day: number) => {
+      const latest = createBackupRecord(day);
+      return findExpiredBackups([old, latest], { latest, retention: keepLast(1), nowMs: latest.takenAtMs });
+    };
+    expect(findExpiredOn(7)).toEqual([]);
+    expect(findExpiredOn(8)).toEqual([old]);
   });
 
   it("keeps manual backups for the project's period", () => {

@@ -38,14 +38,16 @@ export const planRetentionLock = ({ takenAtMs, minDays, retention, ticks }: NewL
   return { untilMs, rotation: { retention, fromMs: runs[newest - 1] ?? untilMs } };
 };
 
-const getLock = (record: VmBackupRecord): RetentionLock | undefined => (record.v === 2 ? record.lock : undefined);
+/** A backup of 0.3.2 has no stored lock, and gets the default period. */
+const getLock = (record: VmBackupRecord): RetentionLock =>
+  (record.v === 2 ? record.lock : undefined) ?? { untilMs: record.takenAtMs + DEFAULT_BACKUP_RETENTION_DAYS * DAY_MS };
 
 /**
  * Returns the time until which only an administrator can delete a backup, in ISO 8601 format, or null if that time has
- * passed. A backup of 0.3.2 has no lock, and gets the default period.
+ * passed.
  */
 export const getRetainedUntil = (record: VmBackupRecord, nowMs: number): string | null => {
-  const untilMs = getLock(record)?.untilMs ?? record.takenAtMs + DEFAULT_BACKUP_RETENTION_DAYS * DAY_MS;
+  const { untilMs } = getLock(record);
   return untilMs > nowMs ? new Date(untilMs).toISOString() : null;
 };
 
@@ -71,10 +73,10 @@ const toSnapshotName = ({ takenAtMs }: VmBackupRecord): string =>
  */
 export const findExpiredBackups = (backups: readonly VmBackupRecord[], expiry: Expiry): VmBackupRecord[] => {
   const { retention, nowMs } = expiry;
-  const withSameRules = backups.filter((record) => isDeepStrictEqual(getLock(record)?.rotation?.retention, retention));
+  const withSameRules = backups.filter((record) => isDeepStrictEqual(getLock(record).rotation?.retention, retention));
   const rotated = new Set(findSurplusBackups(withSameRules, expiry));
   return findSurplusBackups(backups, expiry).filter((record) => {
-    const { untilMs = 0, rotation } = getLock(record) ?? {};
+    const { untilMs, rotation } = getLock(record);
     return nowMs >= (rotation !== undefined && rotated.has(record) ? rotation.fromMs : untilMs);
   });
 };
