@@ -69,14 +69,15 @@ export const createApiTokensService = (deps: ApiTokensDeps) => {
      * Creates a token, which expires no later than its parent token. A retry with the same idempotency key returns the
      * same token and plaintext.
      *
-     * @throws AppError `FORBIDDEN` if the token would have a higher role or more scopes than the caller, and the
-     *   errors of `CheckRoles`.
+     * @throws AppError `FORBIDDEN` if the token would have a higher role or more scopes than the caller,
+     *   `INVALID_INPUT` for a reserved name, and the errors of `CheckRoles`.
      */
     create: async (
       input: CreateApiTokenInput,
       mutation: ActorMutationContext,
     ): Promise<{ token: ApiToken; plaintext: string }> => {
       const { actor, idempotency, signal } = mutation;
+      requireUnreservedName(input.name);
       requireWithinCallerPermissions(input, actor);
       await deps.checkRoles({ after: input }, signal);
       const parent = getParentToken(view, actor);
@@ -168,6 +169,15 @@ const canSeeToken = (view: AccessView, record: ApiTokenRecord, actor: Actor): bo
   if (owner !== undefined && includesRoles(actor, getUserRoles(view, owner))) return true;
   // An administrator can create tokens for several teams. Each of these tokens sees only itself and its descendants.
   return [record, ...(getAncestorTokens(view, record) ?? [])].some(({ id }) => id === actor.id);
+};
+
+/** A job records its creator by name, and backup retention trusts the names of schedules and backup policies. */
+const requireUnreservedName = (name: string): void => {
+  if (/^(schedule|policy):/.test(name))
+    throw new AppError('INVALID_INPUT', {
+      message: 'the name of an API token must not start with "schedule:" or "policy:"',
+      hint: 'Choose a different name. These prefixes identify the jobs of schedules and backup policies.',
+    });
 };
 
 const requireWithinCallerPermissions = (input: CreateApiTokenInput, actor: Actor): void => {

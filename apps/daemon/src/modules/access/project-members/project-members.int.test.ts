@@ -61,6 +61,13 @@ it("hides an administrator's other tokens from a token for one project", async (
   expect(await errorCodeOf(() => apiTokens.revoke(other.id, requestBy(own.actor())))).toBe('NOT_FOUND');
 });
 
+it('does not let a token take the name of a schedule or a backup policy', async () => {
+  for (const name of ['schedule:nightly', 'policy:nightly']) {
+    const create = () => replica.service.apiTokens.create({ name, ...DEVELOPER }, requestBy(ada));
+    expect(await errorCodeOf(create)).toBe('INVALID_INPUT');
+  }
+});
+
 it('does not let a scoped token create a developer or reset the password of one', async () => {
   const scoped = (await createToken(ada, { role: 'admin', scopes: ['access'] })).actor();
   const { users } = replica.service;
