@@ -137,7 +137,7 @@ export const fakeImages = (hasSampleData = false, job = defaultJob): ApiServices
       description: '',
       phase: 'ready',
       format: 'qcow2',
-      sizeBytes: GIB / 3,
+      sizeBytes: Math.round(GIB / 3),
       virtualBytes: 3 * GIB,
       sha256: '5f1c2d3e4a5b6c7d'.repeat(4),
     },
