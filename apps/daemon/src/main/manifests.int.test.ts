@@ -248,6 +248,17 @@ describe.skipIf(installedQemu === null)('manifests', () => {
     expect(await admin.apply(withoutVm, allowed)).toEqual(['delete VM data', 'create SecurityGroup data']);
   });
 
+  it('requires slots to remove one of several data disks', EXTENDED, async () => {
+    const options = { allowDataLoss: true };
+    await admin.apply([vm('slots', { disks: [{}, { size: '1MiB' }, { size: '2MiB' }] })]);
+
+    expect(await admin.listProblems([vm('slots', { disks: [{}, { size: '2MiB' }] })], options)).toEqual([
+      '0 spec.disks.1.slot INVALID_INPUT',
+    ]);
+    await admin.apply([vm('slots', { disks: [{}, { slot: 2, size: '2MiB' }] })], options);
+    expect((await getVm('slots')).disks).toMatchObject([{ slot: 0 }, { slot: 2 }]);
+  });
+
   it('sets and resets mutable fields, and moves a VM off a network before pruning it', EXTENDED, async () => {
     const options = { set: 'edit', prune: true, allowDataLoss: true };
     const policy = { selector: 'a=b', schedule: { cron: '0 3 1 1 *' }, destination: { node: 'r0' } };

@@ -34,9 +34,23 @@ export const describeDisks = (spec: VmSpec): ManifestDisk[] =>
     detached: spec.unusedDisks?.some((disk) => disk.slot === slot) || undefined,
   }));
 
+/** Removing an entry shifts the positions of the later entries, so a plan by position would delete the wrong disk. */
+const requireSlotsForRemoval = (disks: readonly ManifestDisk[], dataDisks: readonly ManifestDisk[]): void => {
+  const slots = new Set<number | undefined>(disks.map(({ slot }, index) => slot ?? index));
+  const ambiguous = disks.findIndex(({ slot }, index) => index > 0 && slot === undefined);
+  if (ambiguous < 0 || dataDisks.every(({ slot }) => slots.has(slot))) return;
+  const choices = dataDisks.map(({ slot, size }) => `slot ${slot} (${size})`).join(', ');
+  throw fieldError(
+    ['spec', 'disks', ambiguous, 'slot'],
+    'is required, because the list omits a disk of the VM, and the wrong disk could be deleted',
+    `List each data disk that you want to keep with its "slot". The VM has these data disks: ${choices}.`,
+  );
+};
+
 /** Returns the disks that the VM will have. Without `disks`, a document describes only the system disk. */
 export const resolveDisks = ({ name, spec, current }: Target<'VM'>, context: PlanContext): ManifestDisk[] => {
   const [system, ...others] = current?.spec.disks ?? [];
+  if (spec.disks !== undefined) requireSlotsForRemoval(spec.disks, others);
   const requests: ManifestDisk[] = spec.disks ?? [{ limits: system?.limits }];
   const resolved = requests.map((disk, index) => {
     const shortForms: Spec = index === 0 ? spec : {};
