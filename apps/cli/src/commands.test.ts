@@ -618,6 +618,8 @@ describe('quorate', () => {
     [['cluster', 'member', 'remove'], 'missing required argument'],
     [['cluster', 'simulate'], 'at least one failure with --down, --nodes or --links'],
     [['cluster', 'status', 'now'], 'too many arguments'],
+    [['apply', '-f', 'a.yaml', '--dry-run'], 'quorate diff -f FILE'],
+    [['vm', 'list', '--namespace', 'shop'], 'Did you mean --project?'],
     [['cluster'], 'requires a subcommand'],
     [['cluster', 'member', 'list', '--watch', 'x'], 'too many arguments'],
     [['backup', 'list', '--limit', '1', '--limit', '2'], 'can be specified only once'],

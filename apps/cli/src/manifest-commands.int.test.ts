@@ -105,6 +105,17 @@ describe('manifest commands', () => {
     expect((await quorate(`${get} -o yaml`)).err).toContain('NOT_FOUND');
   });
 
+  it('deletes nothing if the wrong project is selected, and says why', EXTENDED, async () => {
+    const input = group('web, project: production');
+    await outputOf('apply -f -', document('Project', 'production', '') + input);
+    for (const command of ['diff', 'apply', 'delete --yes'])
+      expect((await quorate(`${command} -f - --project default`, { input })).err).toContain(
+        '<stdin>:4:24: metadata.project must match --project default, but is production',
+      );
+    expect((await quorate('delete -f - --yes', { input: group('web') })).err).toContain('Found nothing to delete');
+    expect(await outputOf('delete -f - --yes --project production', input)).toContain('Done: 1 deleted.');
+  });
+
   it('updates a changed secret without showing it', async () => {
     const input = CHANNEL + SCHEDULE;
     await outputOf('apply -f -', input);

@@ -14,8 +14,9 @@ import { parseDurationMs } from '@quorate/core/config/duration';
 import { AppError } from '@quorate/core/errors/app-error';
 import { toFullName } from '@quorate/core/resources/names';
 import type { Command } from 'commander';
+import { z } from 'zod';
 import { createTooLargeError, readManifestFiles, readSecrets } from '../manifests/files';
-import { parseManifests } from '../manifests/parse';
+import { type ParsedDocument, parseManifests } from '../manifests/parse';
 import { ManifestError, type Problem } from '../manifests/problems';
 import { type ApplyResult, runRounds, toInitialState } from '../manifests/rounds';
 import type { Session } from '../session';
@@ -32,6 +33,7 @@ type PlanOptions = Partial<Omit<PlanManifestInput, 'documents'>> & {
 type ApplyOptions = PlanOptions & { readonly wait?: boolean; readonly timeout: string; readonly yes?: boolean };
 
 const MAX_TIMEOUT_MS = 7 * 86_400_000;
+const DocumentProjectSchema = z.object({ metadata: z.object({ project: z.string() }) });
 
 const defineFileCommand = (name: string, description: string, examples: readonly string[]): Command =>
   defineCommand(name, description, examples).requiredOption(
@@ -110,6 +112,21 @@ const readDocuments = async (session: Session, { filename, secretFile = [], mode
   });
 };
 
+/** A user who passes `--project staging` does not expect an export of production to change or delete production. */
+const rejectOtherProjects = (documents: readonly ParsedDocument[], selected: string): void => {
+  const problems = documents.flatMap(({ value, locate }): Problem[] => {
+    const project = DocumentProjectSchema.safeParse(value).data?.metadata.project ?? selected;
+    if (project === selected) return [];
+    const message = `must match --project ${selected}, but is ${project}`;
+    return [{ code: 'INVALID_INPUT', message, ...locate(['metadata', 'project']) }];
+  });
+  if (problems.length > 0)
+    throw new ManifestError(problems, {
+      message: 'the manifests name a different project than --project, so nothing was changed',
+      hint: `To use project ${selected}, remove metadata.project. To use the projects in the manifests, omit --project.`,
+    });
+};
+
 /** Reads the manifests and returns their plan. Throws `ManifestError` if the plan has problems. */
 const planManifests = async (session: Session, options: PlanOptions) => {
   const { mode = 'apply', set, prune = false, allowDataLoss = false } = options;
@@ -119,6 +136,7 @@ const planManifests = async (session: Session, options: PlanOptions) => {
       hint: 'Add --set NAME with the name that you used when you created the resources.',
     });
   const documents = await readDocuments(session, options);
+  if (session.options.project !== undefined) rejectOtherProjects(documents, session.options.project);
   const input = { documents: documents.map(({ value }) => value), mode, set, prune, allowDataLoss };
   validateInput(PlanManifestInputSchema, input);
   if (Buffer.byteLength(JSON.stringify(input)) > MANIFEST_BODY_MAX_BYTES)
@@ -161,6 +179,10 @@ const applyManifests = async (session: Session, options: ApplyOptions): Promise<
   const { client, input, plan, locate } = await planManifests(session, options);
   const planned = plan.resources;
   if (!session.isJson) session.terminal.out(formatPlan(planned, session.terminal));
+  if (!session.isJson && input.mode === 'delete' && !planned.some(isChanged))
+    session.terminal.err(
+      'Found nothing to delete. If the resources are in another project, select it with --project.\n',
+    );
   const destructive = planned.filter(isDestructive);
   if (destructive.length > 0 && !options.yes) await confirmDestruction(session, destructive, options);
   const confirmed = destructive.map(toKey);

@@ -18,6 +18,7 @@ const OPTION_SYNONYMS: Readonly<Record<string, readonly string[]>> = {
 
 /** Advice for options that belong to a different command, by command and option. */
 const OPTION_ADVICE: readonly (readonly [command: string, options: readonly string[], advice: string])[] = [
+  ['apply', ['--dry-run'], 'To preview the changes, run "quorate diff -f FILE".'],
   ['vm create', ['--name'], 'Pass the name as the first argument: "quorate vm create NAME".'],
   ['vm create', ['--start'], 'A new VM starts automatically, unless you pass --no-start.'],
   ['vm migrate', ['--live', '--online'], 'Omit this option. A running VM is live-migrated whenever possible.'],
@@ -92,6 +93,7 @@ const optionHint = (command: Command, flag: string): string | undefined => {
   const path = commandPath(command).slice(1).join(' ');
   const advice = OPTION_ADVICE.find(([name, flags]) => name === path && flags.includes(flag));
   if (advice !== undefined) return advice[2];
+  if (flag === '--namespace') return 'Did you mean --project?';
   const synonym = command.options.find(({ long = '', hidden }) => !hidden && OPTION_SYNONYMS[long]?.includes(flag));
   return synonym === undefined ? undefined : `Did you mean ${synonym.long}?`;
 };
