@@ -89,6 +89,13 @@ describe.runIf(installedQemu && installedRestic)('resources in projects', { time
     expect(await getNetwork('default.demo')).toMatchObject({ rules: { allow: [] } });
   });
 
+  it('start a new network with the deny rules of their default network', async () => {
+    const deny = ['192.168.0.0/16'];
+    await mutate('networks.setRules', { name: 'default.shop', allow: ['api'], deny });
+    expect(await mutate('networks.create', { name: 'extra.shop' })).toMatchObject({ rules: { allow: [], deny } });
+    expect(await mutate('networks.create', { name: 'extra.blog' })).toMatchObject({ rules: { deny: [] } });
+  });
+
   it('share the download of a catalog image', async () => {
     const sums = `${createHash('sha256').update(tinyGuestImage()).digest('hex')}  base.img\n`;
     const mirror = createServer(({ url }, response) => response.end(url === '/SUMS' ? sums : tinyGuestImage()));

@@ -18,7 +18,7 @@ import { NO_RULES } from '@quorate/core/compute/network-rules';
 import type { NodeBridges } from '@quorate/core/compute/nic-options';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import { AppError } from '@quorate/core/errors/app-error';
-import { getLocalName, getProjectOf, isSameProject } from '@quorate/core/resources/names';
+import { getLocalName, getProjectOf, isSameProject, toFullName } from '@quorate/core/resources/names';
 import { resolveNetworkName } from '@quorate/core/resources/references';
 import { findMembersWithoutFeature, requireFeature } from '@quorate/core/versions/features';
 import type { Op } from '@quorate/etcd/api';
@@ -189,8 +189,10 @@ const createNetworkMutations = (context: NetworksContext, deps: MutationDeps) =>
           { type: 'network.created', subject: name, detail: describeNetwork(plan) },
           signal,
         );
-        if (await write({ ...inventory, allocationGuard }, [store.put(record), event], signal))
-          return (await describeAll([record], signal))[0] as Network;
+        const rules = await copyDenyRules(rulesStore, record, signal);
+        if (!(await write({ ...inventory, allocationGuard }, [store.put(record), ...rules, event], signal))) continue;
+        if (rules.length > 0) updateFilters();
+        return (await describeAll([record], signal))[0] as Network;
       }
     },
     /**
@@ -249,6 +251,20 @@ const createNetworkMutations = (context: NetworksContext, deps: MutationDeps) =>
       }
     },
   };
+};
+
+/**
+ * Returns the operations that give a new overlay network the deny rules of its project's default network. Otherwise, a
+ * developer could avoid those rules by creating a network.
+ */
+const copyDenyRules = async (
+  rulesStore: MutationDeps['rulesStore'],
+  { name, type }: NetworkRecord,
+  signal: AbortSignal,
+): Promise<Op[]> => {
+  const { byNetwork } = await rulesStore.all({ signal });
+  const { deny } = byNetwork.get(toFullName(DEFAULT_NETWORK.name, getProjectOf(name))) ?? NO_RULES;
+  return type === 'nat' && deny.length > 0 ? [rulesStore.put(name, { allow: [], deny })] : [];
 };
 
 const createBridgeQueries = ({ clock, signal: serviceSignal }: NetworksContext, { links }: FilterSources) => {
