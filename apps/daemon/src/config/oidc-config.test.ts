@@ -45,16 +45,16 @@ describe('OIDC configuration', () => {
     const { config } = await load(OIDC, { QUORATE_ACCESS__OIDC__ROLE_MAP: '{"staff":"viewer"}' });
     expect(config.access.oidc?.role_map).toEqual({ staff: 'viewer' });
     expect(await loadError(OIDC, { QUORATE_ACCESS__OIDC__ROLE_MAP: 'staff=viewer' })).toContain(
-      'QUORATE_ACCESS__OIDC__ROLE_MAP access.oidc.role_map = "staff=viewer": must map each string to one of viewer, operator, admin',
+      'QUORATE_ACCESS__OIDC__ROLE_MAP access.oidc.role_map = "staff=viewer": must map each string to one of member, viewer, operator, admin',
     );
   });
 
   it('rejects an unknown role, and reports its line', async () => {
     expect(await loadError(`${OIDC}    role_map:\n      admins: admin\n      my.staff: root\n`)).toContain(
-      'quorate.yaml:8 access.oidc.role_map.my.staff = "root": must map each string to one of viewer, operator, admin',
+      'quorate.yaml:8 access.oidc.role_map.my.staff = "root": must map each string to one of member, viewer, operator, admin',
     );
     expect(await loadError(`${OIDC}    default_role: root\n`)).toContain(
-      'quorate.yaml:6 access.oidc.default_role = "root": must be one of viewer, operator, admin',
+      'quorate.yaml:6 access.oidc.default_role = "root": must be one of member, viewer, operator, admin',
     );
   });
 
