@@ -51,10 +51,17 @@ const captureAll = async (cluster: Cluster, screenshots: readonly Screenshot[], 
       password: readPassword(cluster.replica(0)),
     });
     await signInPage.heading.waitFor({ state: 'detached' });
+    const openAsDeveloper = async () => {
+      const developer = (await browser.openPage({ timezoneId: 'UTC' })).page;
+      await developer.goto(`${cluster.replica(0).publicUrl}/#token=${demo.developerToken}`);
+      await developer.locator('main h1').waitFor();
+      return developer;
+    };
     for (const screenshot of screenshots) {
       const file = `docs/images/${screenshot.name}.webp`;
       try {
-        writeFileSync(path.join(repoRoot(), file), await capture(page, screenshot, demo));
+        const signedIn = screenshot.isDeveloper ? await openAsDeveloper() : page;
+        writeFileSync(path.join(repoRoot(), file), await capture(signedIn, screenshot, demo));
         log(`Wrote ${file}`);
       } catch (error) {
         failures += 1;

@@ -3,6 +3,7 @@
  * the image in a documentation page.
  */
 import type { Page } from '@playwright/test';
+import { selectAction } from '../pages/action-menu';
 import type { DemoCluster } from './demo-cluster';
 
 export type Screenshot = {
@@ -12,12 +13,14 @@ export type Screenshot = {
   readonly path: string | ((demo: DemoCluster) => string);
   /** The height of the browser window in pixels, if the default does not suit the content. */
   readonly height?: number;
+  /** Shows the page as a developer of a project sees it. The default is the administrator's view. */
+  readonly isDeveloper?: boolean;
   /** Runs after the page has loaded, for example to open a dialog. */
   readonly prepare?: (page: Page, demo: DemoCluster) => Promise<void>;
 };
 
 const SHORT = 600;
-const TALL = 1_600;
+const TALL = 1_800;
 const SLOW = { timeout: 120_000 };
 
 const clickButton = (name: RegExp) => (page: Page) => page.getByRole('button', { name }).first().click();
@@ -34,9 +37,8 @@ const signInToSerialConsole = async (page: Page): Promise<void> => {
 
 const fillInNewVm = async (page: Page): Promise<void> => {
   await clickButton(/^Create VM/)(page);
+  await clickButton(/^Continue/)(page);
   const dialog = page.getByRole('dialog');
-  // The dialog generates a password, which should not appear in the documentation.
-  await dialog.getByLabel('Password', { exact: true }).fill('••••••••••••');
   await dialog.getByLabel('Name', { exact: true }).fill('web-3');
 };
 
@@ -92,6 +94,14 @@ export const SCREENSHOTS: readonly Screenshot[] = [
   { name: 'alerts', path: '/alerts', height: SHORT },
   { name: 'events', path: '/events' },
   { name: 'diagnostics', path: '/diagnostics' },
+  { name: 'projects', path: '/projects', height: SHORT },
+  { name: 'developer-view', path: '/', isDeveloper: true },
+  {
+    name: 'yaml-view',
+    path: '/networks?tab=load-balancers',
+    prepare: (page) => selectAction(page, 'shop', 'View as YAML'),
+    height: TALL,
+  },
   { name: 'vm-console', path: '/vms?name=web-2&tab=console', prepare: signInToSerialConsole },
   { name: 'vm-summary', path: '/vms?name=web-1' },
   { name: 'create-vm', path: '/vms', prepare: fillInNewVm, height: TALL },

@@ -10,6 +10,7 @@ import { expectSuccess } from '../harness/run-command';
 import { waitFor } from '../harness/wait-for';
 import { buildLinux, enableNodes, provisionVmResources, SHARED_POOL } from '../lab/lab-vms';
 
+const GIB = 2 ** 30;
 const COMMAND_TIMEOUT_MS = 180_000;
 
 export type DemoCluster = {
@@ -18,6 +19,8 @@ export type DemoCluster = {
   readonly backupName: string;
   /** The etcd member ID of quorate-2. */
   readonly memberId: string;
+  /** An API token with the developer role in the project `analytics`. */
+  readonly developerToken: string;
 };
 
 /**
@@ -43,6 +46,7 @@ export const startDemoCluster = async (cluster: Cluster, log: (line: string) => 
   log('Creating VMs');
   await createVms(quorate);
   await createWebService(quorate);
+  const developerToken = await createProjects(cluster, quorate);
 
   log('Creating users, jobs and backups');
   await createUsersAndData(quorate, cluster.dir);
@@ -60,7 +64,7 @@ export const startDemoCluster = async (cluster: Cluster, log: (line: string) => 
   const { members } = await cluster.members(replica);
   const member = members.find(({ name }) => name === 'quorate-2');
   if (member === undefined) throw new Error('quorate-2 is not a member of the cluster');
-  return { cluster, backupName, memberId: member.id };
+  return { cluster, backupName, memberId: member.id, developerToken };
 };
 
 const createVms = async (quorate: Quorate): Promise<void> => {
@@ -73,6 +77,24 @@ const createVms = async (quorate: Quorate): Promise<void> => {
     'ci-runner --node quorate-1 --memory 512M --disk 20G --cpus 2 --no-start --label app=ci',
   ];
   for (const vm of vms) await quorate(`vm create ${vm} --image tiny-linux --user demo`);
+};
+
+/** Creates two projects, and returns the API token of a developer. */
+const createProjects = async (cluster: Cluster, quorate: Quorate): Promise<string> => {
+  const replica = cluster.replica(0);
+  const quota = { vms: 5, cpus: 8, memoryBytes: 2 * GIB, diskBytes: 100 * GIB };
+  await replica.mutate('projects.create', {
+    name: 'analytics',
+    description: 'Reports and data pipelines',
+    spec: { quota, pools: ['local', SHARED_POOL], publishedPorts: '22000-22099' },
+  });
+  await replica.mutate('projects.create', { name: 'staging', description: 'Release candidates', spec: { quota } });
+  await quorate('vm create etl.analytics --image tiny --memory 256M --disk 20G --cpus 2 --label app=etl');
+  await quorate('vm create reports.analytics --image tiny --memory 512M --disk 10G --no-start');
+  const roles = { role: 'member', projectRoles: { analytics: 'developer' } };
+  await replica.mutate('access.users.create', { userName: 'developer', ...roles });
+  const created = await replica.mutate('access.tokens.create', { name: 'developer', ...roles });
+  return (created as { readonly plaintext: string }).plaintext;
 };
 
 const createWebService = async (quorate: Quorate): Promise<void> => {
