@@ -3,7 +3,7 @@ import { equal, match, ok } from 'node:assert/strict';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { INSTALL, type SystemdHost } from '../harness/systemd-hosts';
 import { waitFor } from '../harness/wait-for';
-import { expectVersion, firstLine, runInstallCommand, upgradeRuntime, waitForVoters } from './install-steps';
+import { expectVersion, firstLine, upgradeRuntime, waitForVoters } from './install-steps';
 
 type Step = (description: string, action: () => Promise<string>) => Promise<void>;
 /** Three replicas, of which the first is also a node, and a node that is not a replica. */
@@ -20,6 +20,8 @@ const retry = (host: SystemdHost, command: string): Promise<string> =>
     description: command,
   });
 
+const waitForNodes = (host: SystemdHost) => retry(host, `[ "$(quorate node list | grep -c ' ready')" = 2 ]`);
+
 /** The commands in this function are those of the 0.3.2 CLI. */
 const createEarlierCluster = async (hosts: UpgradeHosts): Promise<void> => {
   const [first, second, third, agent] = hosts;
@@ -28,14 +30,17 @@ const createEarlierCluster = async (hosts: UpgradeHosts): Promise<void> => {
       "dpkg -i /packages/former/quorate*.deb && echo 'node: { accel: tcg }' >> /etc/quorate/quorate.yaml",
       WAIT,
     );
-  await first.runOrThrow('systemctl start quorated && quorated node enable', WAIT);
+  await first.runOrThrow("sed -i 's/accel:/enabled: true, accel:/' /etc/quorate/quorate.yaml");
+  await first.runOrThrow('systemctl start quorated', WAIT);
   for (const [index, host] of [second, third].entries()) {
     await host.runOrThrow('dpkg -i /packages/former/quorate*.deb', WAIT);
-    await runInstallCommand(first, host);
+    const { joinCommand } = JSON.parse(await first.runOrThrow('quorate cluster join-token create --json'));
+    await host.runOrThrow(`${joinCommand.replace(/^sudo /, '')} && systemctl start quorated`, WAIT);
     await waitForVoters(first, index + 2);
   }
   const { invitation } = JSON.parse(await first.runOrThrow('quorate node token create --json'));
   await agent.runOrThrow(`quorated agent --invite ${invitation}`, WAIT);
+  await waitForNodes(first);
   for (const command of [
     "ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519",
     'quorate image add tiny-linux --file /tiny-linux.qcow2',
@@ -78,7 +83,7 @@ export const checkUpgradeUnderSystemd = async (hosts: UpgradeHosts, step: Step):
     await agent.runOrThrow(INSTALL, WAIT);
     for (const host of hosts) await expectVersion(host, QUORATE_VERSION);
     for (const host of nodes) await retry(host, 'systemctl is-active quorate-network && command -v haproxy');
-    await retry(first, `[ "$(quorate node list | grep -c ' ready')" = 2 ]`);
+    await waitForNodes(first);
     equal(await identifyGuests(), guests);
     return `the same ${guests}`;
   });
