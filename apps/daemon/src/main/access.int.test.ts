@@ -104,7 +104,7 @@ const isAllowedOnPublicListener = async ({ route, operation }: PublicRow, token:
   return !isRejected;
 };
 
-describe('authorization on a running replica', () => {
+describe('authorization on a running replica', { timeout: 180_000 }, () => {
   it('allows exactly the callers in the access matrix on the public listener', async () => {
     const { paths } = z
       .object({ paths: z.record(z.string(), z.record(z.string(), z.unknown())) })

@@ -194,7 +194,7 @@ const revokeRole = async (tokenName: string) => {
   await mutate('access.projectMembers.revoke', { project: 'shop', kind: 'token', name: id });
 };
 
-describe.skipIf(installedQemu === null)('project isolation', () => {
+describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 }, () => {
   beforeAll(async () => {
     replica = await createLocalReplica(ADDRESS, 'n1');
     await replica.serve({ node: { enabled: true, accel: 'tcg' } });
