@@ -1,7 +1,7 @@
 /** Verifies a VM backup: checks all of its data, and then boots a temporary VM without a network from it. */
 import { createHash, randomUUID } from 'node:crypto';
 import { createReadStream } from 'node:fs';
-import { copyFile, mkdir, readdir, rm } from 'node:fs/promises';
+import { copyFile, mkdir, readdir } from 'node:fs/promises';
 import { freemem } from 'node:os';
 import { join } from 'node:path';
 import {
@@ -18,6 +18,7 @@ import { type BootTestResult, bootTestRunName, runBootTest } from '@quorate/qemu
 import { stopSwtpm } from '@quorate/qemu/firmware/swtpm';
 import type { Qemu } from '@quorate/qemu/probe';
 import { findQemu } from '@quorate/qemu/process';
+import { removeRunDirectory } from '@quorate/qemu/remove-run-directory';
 import type { z } from 'zod';
 import type { CallContext } from '../context';
 import { findStandaloneProblem } from '../pools/streams';
@@ -45,7 +46,7 @@ export const removeBootTests = async ({ bootTestRoot, launcher }: BackupContext)
     const leftover = await findQemu(dir);
     if (leftover !== null) await launcher.kill({ name: bootTestRunName(id), pid: leftover.pid });
     await stopSwtpm({ launcher, id, dir });
-    await rm(dir, { recursive: true, force: true });
+    await removeRunDirectory(dir);
   }
 };
 
@@ -181,6 +182,6 @@ const bootTestVm = async (
       consoleText: consoleText.slice(-MAX_BOOT_TEST_OUTPUT_CHARS),
     };
   } finally {
-    await rm(dir, { recursive: true, force: true });
+    await removeRunDirectory(dir);
   }
 };

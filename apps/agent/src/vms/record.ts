@@ -2,7 +2,7 @@
  * Stores a node's VM records on disk: a directory with a `machine.json` for each VM, and the fencing tokens of deleted
  * VMs in `forgotten.json`.
  */
-import { mkdir, readdir, rm } from 'node:fs/promises';
+import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MigrationMarkSchema } from '@quorate/core/compute/migration-calls';
 import { NetworkBackendSchema } from '@quorate/core/compute/network-backend';
@@ -12,6 +12,7 @@ import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atom
 import type { Logger } from '@quorate/kit/logger';
 import { createMutex } from '@quorate/kit/mutex';
 import { NETWORK_ACCESS_LEVELS } from '@quorate/qemu/launcher';
+import { removeRunDirectory } from '@quorate/qemu/remove-run-directory';
 import { z } from 'zod';
 
 const RECORD_FILE = 'machine.json';
@@ -113,7 +114,7 @@ export const openRecordStore = async (root: string, logger: Logger) => {
         logger.warn({ id, err }, 'failed to save the fencing token of a deleted VM; keeping it in memory'),
       );
       await removeFile(join(vmDir(id), RECORD_FILE));
-      await rm(vmDir(id), { recursive: true, force: true });
+      await removeRunDirectory(vmDir(id));
     },
   };
 };
