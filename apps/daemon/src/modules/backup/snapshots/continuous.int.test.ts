@@ -203,14 +203,14 @@ describe('continuous backup', () => {
     start('n0');
     const after = await waitForBase();
     const before = await write(put('before'));
-    await write({ kind: 'put', key: keys.clusterKey, value: Buffer.from('{}') });
+    const rotation = await write({ kind: 'put', key: keys.clusterKey, value: Buffer.from('{}') });
     await waitForUpload(await write(put('after')));
     const from = { objects, key, folder: LOCATION.segmentFolder, generation: 1, keepsKeys: true };
     const replayed = await replaySegments(from, { etcd: target.client, after: BigInt(after) }, signal);
-    expect(replayed).toMatchObject({
-      upToRevision: String(before),
-      stopped: expect.stringContaining('a newer recovery kit'),
-    });
+    expect(replayed.stopped).toContain('a newer recovery kit');
+    // The uploader can record its progress between the two writes.
+    expect(Number(replayed.upToRevision)).toBeGreaterThanOrEqual(Number(before));
+    expect(Number(replayed.upToRevision)).toBeLessThan(Number(rotation));
     expect(await target.client.get(keys.clusterKey)).toBeNull();
   });
 
