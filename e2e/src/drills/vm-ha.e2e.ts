@@ -148,6 +148,8 @@ describe.runIf(canRun)('HA VMs', { timeout: 120_000 }, () => {
       timeoutMs: 10_000,
       description: 'the agent to kill the VM whose HA lease it lost',
     });
+    // A deletion is rejected until the agent has noticed that its copy of the VM has exited.
+    await expect.poll(() => host.agent().output()).toMatch(/"vm":"control","state":"(crashed|stopped)"/);
     await remove('control');
   });
 
