@@ -152,6 +152,8 @@ const describeDefault = (schema: Schema): string =>
 
 const SNAPSHOT = 'quorate-20260606T031500Z.db';
 const LABELS_BODY = '{"labels":{"env":"prod","canary":null}}';
+const MANIFEST_BODY =
+  '{"documents":[{"apiVersion":"quorate/v1","kind":"Network","metadata":{"name":"backend"},"spec":{}}]}';
 const HEX_ID = '8e9e05c52164694d';
 
 /** Example request bodies by procedure. */
@@ -221,6 +223,14 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'kv.put': '{"value":"10.0.0.5"}',
   'pools.create': '{"name":"fast","path":"/srv/fast","nodes":["n1"]}',
   'pools.edit': '{"nodes":["n1","n2"]}',
+  'projects.create': '{"name":"shop"}',
+  'projects.update': '{"spec":{"quota":{"vms":10}}}',
+  'access.projectMembers.grant': '{"kind":"user","name":"grace","role":"developer"}',
+  'access.projectMembers.revoke': '{"kind":"user","name":"grace"}',
+  'manifests.plan': MANIFEST_BODY,
+  'manifests.applyRound': MANIFEST_BODY,
+  'vms.tunnel': '{"port":22}',
+  'images.update': '{"isPublic":true}',
   'images.copy': '{"node":"n2"}',
   'loadBalancers.create': '{"name":"shop","spec":{"selector":"app=web","port":80}}',
   'loadBalancers.update': '{"spec":{"selector":"app=web","port":80,"published":{"port":30080}}}',
@@ -256,6 +266,7 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
 
 /** Example query strings, by the last two segments of the path. */
 const EXAMPLE_QUERIES: Readonly<Record<string, string>> = {
+  'v1/network-explain': 'from=web1&to=db1&port=5432',
   'ca/successor': 'of=sha256:…',
   'records/value': 'path=schedules/nightly',
   'records/last-seen': 'path=schedules/nightly',
@@ -290,6 +301,12 @@ const EXAMPLE_NAMES: Readonly<Record<string, string>> = {
   snapshots: 'before-upgrade',
   users: 'uk3v7x2m4qd5a7bce',
   vms: 'web1',
+  projects: 'shop',
+  'project-members': 'shop',
+  'load-balancers': 'shop',
+  'security-groups': 'db',
+  'vm-backup-policies': 'nightly',
+  'vm-backup-repositories': HEX_ID.slice(0, 12),
   'vm-backups': '1k2j3h4g5f0a5m9x8c7v6b0001a',
 };
 
