@@ -406,6 +406,33 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
     for (const { route, text } of streams) expect.soft(findLeaks(text), route.procedure).toEqual([]);
   });
 
+  it('gives a new project nothing of a deleted project with the same name', async () => {
+    const { runJob } = createApiHelpers(() => replica);
+    await mutate('projects.create', { name: 'reused', spec: {} });
+    const previous = await createMemberToken(replica, 'previous team', { reused: 'developer' });
+    const name = `${SECRET}.reused`;
+    const { id } = await runJob('vms.create', { ...SMALL_VM, name });
+    await expectJobSucceeds('vms.delete', { name, confirm: name });
+    const readLists = (token: string) =>
+      Promise.all(['jobs.list', 'events.list', 'events.watch'].map((procedure) => call({ token, procedure })));
+    for (const { text } of await readLists(previous)) expect(text).toContain(name);
+    await putFile(previous, 'left.image', createImageContent('left'));
+    await expect(mutate('projects.delete', { name: 'reused' })).rejects.toThrow('uploaded files (left@reused.image)');
+    await mutate('files.delete', { name: 'left@reused.image' });
+    await mutate('projects.delete', { name: 'reused' });
+
+    await mutate('projects.create', { name: 'reused', spec: {} });
+    const token = await createMemberToken(replica, 'next team', { reused: 'developer' });
+    await expectJobSucceeds('vms.create', { ...SMALL_VM, name: 'new.reused' });
+    for (const { text } of await readLists(token)) {
+      expect(text).toContain('new.reused');
+      expect(text).not.toContain(SECRET);
+    }
+    for (const { procedure } of projectRoutes.filter(({ rest }) => rest.path.startsWith('/v1/jobs/{id}')))
+      await check({ token, procedure, input: { id } }, ['NOT_FOUND']);
+    expect((await call({ token, procedure: 'jobs.wait', input: { ids: [id], wait: 0 } })).text).toContain('NOT_FOUND');
+  });
+
   // This is the positive control. Many of these calls fail because the VM is stopped or busy, but none may be denied.
   it('admits a developer to every change in their own project, with the input that was denied for the others', async () => {
     const routes = projectRoutes.filter(

@@ -155,6 +155,7 @@ const KINDS = {
   'compute/images': {
     refusal: 'refers to an image file that backups do not include; use "quorate image create" instead',
   },
+  'compute/project-deletions': { is: 'own' },
   'compute/projects': {
     refusal: 'grants pools, bridges and ports that other projects may use now; use "quorate project create" instead',
   },

@@ -21,6 +21,7 @@ export const fakeProjects = (): ApiServices['projects'] => {
   return {
     list: async () => [...projects.values()],
     get: async (name) => get(name),
+    getDeletionTime: async () => 0,
     create: async (input) => save(input),
     update: async (input) => save({ ...get(input.name), ...input }),
     remove: async (name) => {

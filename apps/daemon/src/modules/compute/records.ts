@@ -8,6 +8,7 @@ import { networkRulesCodec } from './networks/rules-store';
 import { networkCodec } from './networks/store';
 import { nodeCodec } from './nodes/store';
 import { imageCodec, poolCodec } from './pools/store';
+import { projectDeletionCodec } from './projects/deletions';
 import { projectCodec } from './projects/store';
 import { securityGroupCodec } from './security-groups/store';
 import { sshKeysCodec } from './ssh-keys/store';
@@ -24,6 +25,7 @@ export const computeRecords = {
   'compute/images': imageCodec.decode,
   'compute/load-balancers': loadBalancerCodec.decode,
   'compute/nodes': nodeCodec.decode,
+  'compute/project-deletions': projectDeletionCodec.decode,
   'compute/projects': projectCodec.decode,
   'compute/ssh-keys': sshKeysCodec.decode,
   'compute/security-groups': securityGroupCodec.decode,

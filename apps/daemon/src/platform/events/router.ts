@@ -13,6 +13,7 @@ import { lazyPerKey } from '@quorate/kit/lazy';
 import { type TrackedEnvelope, tracked } from '@trpc/server';
 import { t } from '../rpc/init';
 import { viewerProcedure } from '../rpc/procedures';
+import { createOwnerLookup, type ProjectRequest } from '../rpc/project-access';
 import { includesOwner, type ProjectFilter } from '../rpc/project-scope';
 import { streamUntil } from '../rpc/stream';
 import type { EventLog } from './event-log';
@@ -33,8 +34,14 @@ declare module '../rpc/services' {
 }
 
 /** Returns the test for the events that a request may see, or undefined if it may see all events. */
-const createVisibilityTest = (projects: ProjectFilter) =>
-  projects.isAll ? undefined : (event: QuorateEvent) => includesOwner(projects, getEventProject(event));
+const createVisibilityTest = async (
+  ctx: Pick<ProjectRequest, 'actor' | 'services'> & { readonly projects: ProjectFilter },
+  signal: AbortSignal,
+) => {
+  if (ctx.projects.isAll) return undefined;
+  const getOwner = await createOwnerLookup(ctx, signal);
+  return (event: QuorateEvent) => includesOwner(ctx.projects, getOwner(getEventProject(event), Date.parse(event.at)));
+};
 
 const listEvents = viewerProcedure
   .meta({
@@ -49,8 +56,8 @@ const listEvents = viewerProcedure
   })
   .input(ListEventsInputSchema.strict())
   .output(ListEventsOutputSchema)
-  .query(({ ctx, input, signal }) =>
-    ctx.services.events.list({ ...input, isVisible: createVisibilityTest(ctx.projects) }, signal ?? ctx.closing),
+  .query(async ({ ctx, input, signal = ctx.closing }) =>
+    ctx.services.events.list({ ...input, isVisible: await createVisibilityTest(ctx, signal) }, signal),
   );
 
 /** Validates an update and wraps it for tRPC. The result is cached per update, so all subscribers share it. */
@@ -78,7 +85,7 @@ const watchEvents = viewerProcedure
     const updates = streamUntil({ closing: ctx.closing, signal }, (streamSignal) =>
       ctx.services.events.follow(input?.lastEventId ?? null, streamSignal),
     );
-    const isVisible = createVisibilityTest(ctx.projects);
+    const isVisible = await createVisibilityTest(ctx, signal ?? ctx.closing);
     for await (const update of updates) {
       if (isVisible === undefined) {
         yield toEnvelope(update);

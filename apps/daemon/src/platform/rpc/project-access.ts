@@ -2,7 +2,7 @@
  * The project check. It converts the names in a request to full names, and verifies that the caller has the required
  * role in their project. `procedures.ts` runs it for every authenticated call. See DESIGN.md in this folder.
  */
-import { canViewProject, getOnlyProject } from '@quorate/core/access/project-access';
+import { canViewAllProjects, canViewProject, getOnlyProject } from '@quorate/core/access/project-access';
 import type { ProjectRole } from '@quorate/core/access/role';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -80,6 +80,22 @@ export const resolveProjects = async (
       data: { neededRole: meta.access, role: actor.role },
     });
   return { input, projects };
+};
+
+/**
+ * Creates a function that returns the current owner of a job or an event, from its project and its creation time in Unix
+ * milliseconds. The history of a deleted project belongs to the cluster (null), even if a new project has the same name.
+ * Callers who may read all projects can still select that history by the name.
+ */
+export const createOwnerLookup = async (
+  { actor, services }: Pick<ProjectRequest, 'actor' | 'services'>,
+  signal: AbortSignal,
+): Promise<(project: string | null, createdAtMs: number) => string | null> => {
+  if (canViewAllProjects(actor)) return (project) => project;
+  const readEntry = async (name: string) => [name, await services.projects.getDeletionTime(name, signal)] as const;
+  const deletionTimes = new Map(await Promise.all(Object.keys(actor.projectRoles).map(readEntry)));
+  return (project, createdAtMs) =>
+    project !== null && createdAtMs >= (deletionTimes.get(project) ?? 0) ? project : null;
 };
 
 /** Replaces the names in `call.input` with full names. Returns their project, or null if the input names nothing. */

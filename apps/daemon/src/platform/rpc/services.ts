@@ -37,6 +37,7 @@ interface MiddlewareHooks {
   };
   readonly cluster: { readonly status: () => ClusterStatus };
   readonly database: { readonly waitForSpace: (signal: AbortSignal) => Promise<boolean> };
+  readonly projects: { readonly getDeletionTime: (name: string, signal: AbortSignal) => Promise<number> };
   readonly session: { readonly options: () => { readonly needsSetup: boolean } };
 }
 

@@ -1,4 +1,6 @@
 /** Verifies that a project is empty before it is deleted. */
+
+import { imageFileName } from '@quorate/core/api/images';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getProjectOf } from '@quorate/core/resources/names';
 import type { Compare } from '@quorate/etcd/api';
@@ -14,10 +16,12 @@ import { createSecurityGroupsStore } from '../security-groups/store';
 import { createVmsStore } from '../vms/store';
 import { createProjectsStore } from './store';
 
+const FILES = keysForKind('files/names');
+
 /**
- * Checks that a project has no resources and no VM backups.
+ * Checks that a project has no resources, VM backups or image uploads.
  *
- * @returns Comparisons that fail if a resource or a backup was created after the check.
+ * @returns Comparisons that fail if any of these was created after the check.
  * @throws AppError `IN_USE`, with the names of what the project contains.
  */
 export const requireEmpty = async (resources: Resources, project: string, signal: AbortSignal): Promise<Compare[]> => {
@@ -30,8 +34,9 @@ export const requireEmpty = async (resources: Resources, project: string, signal
     { kind: 'vm-backup-policies', noun: 'VM backup policies', store: createPoliciesStore(resources) },
   ] as const;
   const revision = (await createProjectsStore(resources).read(signal)).revision();
-  const [backups] = await Promise.all([
+  const [backups, files] = await Promise.all([
     getVmBackupIndex(resources).list(signal),
+    resources.etcd.range({ prefix: FILES.prefix, keysOnly: true }, { signal }),
     ...kinds.map(({ store }) => store.read(signal)),
   ]);
   const contents = [
@@ -43,12 +48,18 @@ export const requireEmpty = async (resources: Resources, project: string, signal
       noun: 'VM backups',
       names: backups.filter(({ vmName }) => getProjectOf(vmName) === project).map(({ name }) => name),
     },
+    {
+      noun: 'uploaded files',
+      names: files.kvs
+        .map(({ key }) => key.slice(FILES.prefix.length))
+        .filter((name) => name.endsWith(imageFileName(`@${project}`))),
+    },
   ].filter(({ names }) => names.length > 0);
   if (contents.length > 0)
     throw new AppError('IN_USE', {
       message: `project ${project} still contains ${contents.map(({ noun, names }) => `${noun} (${formatNames(names)})`).join(', ')}`,
       hint: 'Delete these resources first. Only an empty project can be deleted.',
     });
-  const keys = [...kinds.map(({ kind }) => keysForResource(kind)), keysForKind('compute/vm-backups')];
+  const keys = [...kinds.map(({ kind }) => keysForResource(kind)), keysForKind('compute/vm-backups'), FILES];
   return keys.map(({ prefix }) => ({ kind: 'none-created-after', prefix, revision }));
 };

@@ -16,6 +16,7 @@ import { type AuditedMutationContext, commit } from '../../../platform/store/txn
 import { createNetworkRulesStore } from '../networks/rules-store';
 import { createVmsStore } from '../vms/store';
 import { requireEmpty } from './contents';
+import { putDeletion, readDeletionTime } from './deletions';
 import { createProjectsStore, type ProjectRecord, projectNotFoundError } from './store';
 import { readUsage } from './usage';
 
@@ -35,6 +36,7 @@ export const createProjectsService = (context: ProjectsContext) => {
   };
   return {
     get,
+    getDeletionTime: (name: string, signal: AbortSignal) => readDeletionTime(context.etcd, name, signal),
     /** Returns `default`, followed by the other projects sorted by name. */
     list: async (signal: AbortSignal): Promise<Project[]> => {
       const [cache, getUsage] = await Promise.all([store.read(signal), readUsage(resources, signal)]);
@@ -145,7 +147,7 @@ const deleteProject = async (
     const removeRules = createNetworkRulesStore(context.etcd).remove(getDefaultNetwork(name).name);
     // The allocation guard stops a concurrent change of those rules.
     const guard = createVmsStore(context.resources).allocationGuardAt(0n).then;
-    const then = [event, ...store.remove(name), removeRules, ...guard];
+    const then = [event, ...store.remove(name), putDeletion(name, context.clock.now()), removeRules, ...guard];
     if ((await commit(context, { compares, then }, { signal })).ok) return;
   }
 };

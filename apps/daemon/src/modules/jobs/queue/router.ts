@@ -33,7 +33,7 @@ import { getReadAge, operatorProcedure, viewerProcedure } from '../../../platfor
 import { includesOwner } from '../../../platform/rpc/project-scope';
 import { streamUntil } from '../../../platform/rpc/stream';
 import { enqueueBatch, enqueueJob, enqueueJobs } from './enqueue-router';
-import { type JobContext, requireReadJobs } from './job-permissions';
+import { createJobOwnerLookup, type JobContext, requireReadJobs } from './job-permissions';
 import type { JobsService } from './jobs-service';
 
 declare module '../../../platform/rpc/services' {
@@ -66,7 +66,8 @@ const cancelJob = operatorProcedure
   .output(JobSchema)
   .mutation(async ({ ctx, input, signal }) => {
     const job = await ctx.services.jobs.show(input.id, signal ?? ctx.closing);
-    requireCancelJob(ctx.actor, getJobOwnership(job.id, job));
+    const withOwner = await createJobOwnerLookup(ctx, signal);
+    requireCancelJob(ctx.actor, withOwner(getJobOwnership(job.id, job)));
     return ctx.services.jobs.cancel(input.id, signal ?? ctx.closing);
   });
 
@@ -161,7 +162,8 @@ const showJob = viewerProcedure
   .output(JobSchema)
   .query(async ({ ctx, input, signal }) => {
     const job = await ctx.services.jobs.show(input.id, signal ?? ctx.closing);
-    requireReadJob(ctx.actor, getJobOwnership(job.id, job));
+    const withOwner = await createJobOwnerLookup(ctx, signal);
+    requireReadJob(ctx.actor, withOwner(getJobOwnership(job.id, job)));
     return job;
   });
 
@@ -181,8 +183,9 @@ const listJobs = viewerProcedure
   .input(ListJobsInputSchema.strict())
   .output(ListJobsOutputSchema)
   .query(async ({ ctx, input, signal }) => {
+    const withOwner = await createJobOwnerLookup(ctx, signal);
     const isVisible = (job: Job) =>
-      canReadKind(ctx.actor, job.kind) && includesOwner(ctx.projects, getJobOwnership(job.id, job).project);
+      canReadKind(ctx.actor, job.kind) && includesOwner(ctx.projects, withOwner(getJobOwnership(job.id, job)).project);
     return {
       ...getReadAge(ctx, input),
       ...(await ctx.services.jobs.list(
@@ -232,10 +235,11 @@ const watchJob = viewerProcedure
   })
   .input(WatchJobInputSchema.strict())
   .subscription(async function* ({ ctx, input, signal }): AsyncGenerator<TrackedEnvelope<Job>, void, unknown> {
+    const withOwner = await createJobOwnerLookup(ctx, signal);
     let count = 0;
     const jobs = streamUntil({ closing: ctx.closing, signal }, (until) => ctx.services.jobs.watch(input.id, until));
     for await (const job of jobs) {
-      requireReadJob(ctx.actor, getJobOwnership(job.id, job));
+      requireReadJob(ctx.actor, withOwner(getJobOwnership(job.id, job)));
       count += 1;
       yield tracked(String(count), JobSchema.parse(job));
     }
@@ -259,7 +263,8 @@ const waitForJobs = viewerProcedure
   .output(WaitForJobsOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
     const { actor, closing } = ctx;
-    const requireRead = (job: JobOwnership): void => requireReadJob(actor, job);
+    const withOwner = await createJobOwnerLookup(ctx, signal);
+    const requireRead = (job: JobOwnership): void => requireReadJob(actor, withOwner(job));
     const output = await ctx.services.jobs.wait(input, { requireRead, signal: signal ?? closing, closing });
     // The caller's token may have been revoked during the wait.
     const rejection = ctx.recheck();
