@@ -4,7 +4,7 @@
 import { once } from 'node:events';
 import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import { roleAllows } from '@quorate/core/access/role-allows';
-import { ListApiTokensOutputSchema } from '@quorate/core/api/access';
+import { CreateApiTokenOutputSchema, ListApiTokensOutputSchema } from '@quorate/core/api/access';
 import { ListAuditOutputSchema } from '@quorate/core/api/audit';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -404,6 +404,14 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
     await revokeRole('watcher');
     await expect.poll(() => streams.every(({ response }) => response.complete)).toBe(true);
     for (const { route, text } of streams) expect.soft(findLeaks(text), route.procedure).toEqual([]);
+  });
+
+  it('reports a misspelled project instead of an empty list or export', async () => {
+    const created = await replica.call('mutation', 'access.tokens.create', { name: 'typist', role: 'admin' });
+    const request = { token: CreateApiTokenOutputSchema.parse(created).plaintext, project: 'shpo' };
+    for (const procedure of ['vms.list', 'images.list', 'networks.list', 'resources.vms.list', 'manifests.export'])
+      expect((await call({ ...request, procedure })).text).toContain('project shpo does not exist');
+    expect(await call({ ...request, procedure: 'projects.list' })).toMatchObject({ code: 'OK' });
   });
 
   it('gives a new project nothing of a deleted project with the same name', async () => {

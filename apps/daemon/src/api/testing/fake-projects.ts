@@ -22,6 +22,7 @@ export const fakeProjects = (): ApiServices['projects'] => {
     list: async () => [...projects.values()],
     get: async (name) => get(name),
     getDeletionTime: async () => 0,
+    requireExisting: async (name) => void get(name),
     create: async (input) => save(input),
     update: async (input) => save({ ...get(input.name), ...input }),
     remove: async (name) => {

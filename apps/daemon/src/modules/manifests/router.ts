@@ -69,7 +69,7 @@ export const manifestsRouter = t.router({
 
   export: viewerProcedure
     .meta({
-      project: {},
+      project: { requiresProject: true },
       rest: {
         method: 'POST',
         status: 200,

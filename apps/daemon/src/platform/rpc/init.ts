@@ -131,6 +131,8 @@ export type ProjectRule = {
   readonly names?: readonly string[];
   /** Set if the field `name` is the name of an image, whose full name has a different syntax. */
   readonly kind?: 'images';
+  /** If true, the selected project must exist. Otherwise, a misspelled project would look like an empty one. */
+  readonly requiresProject?: boolean;
   /** Text that follows each name, such as a file extension. */
   readonly suffix?: string;
   /** Returns true if a value in `names` belongs to no project. The value is then neither changed nor authorized. */

@@ -64,6 +64,7 @@ export const resolveProjects = async (
     if (error !== null) throw error;
   };
   if (scope.selected !== null) requireRole(scope.selected);
+  if (scope.selected !== null && rule.requiresProject) await services.projects.requireExisting(scope.selected, signal);
   if (typeof rawInput !== 'object' || rawInput === null || Array.isArray(rawInput))
     return { input: rawInput, projects: scope };
 

@@ -37,7 +37,10 @@ interface MiddlewareHooks {
   };
   readonly cluster: { readonly status: () => ClusterStatus };
   readonly database: { readonly waitForSpace: (signal: AbortSignal) => Promise<boolean> };
-  readonly projects: { readonly getDeletionTime: (name: string, signal: AbortSignal) => Promise<number> };
+  readonly projects: {
+    readonly getDeletionTime: (name: string, signal: AbortSignal) => Promise<number>;
+    readonly requireExisting: (name: string, signal: AbortSignal) => Promise<void>;
+  };
   readonly session: { readonly options: () => { readonly needsSetup: boolean } };
 }
 

@@ -58,7 +58,7 @@ const redactForRole = (actor: Actor, backup: VmBackup): VmBackup =>
 
 export const vmBackupsRouter = t.router({
   list: readProcedure(BACKUPS_PATH, 'List VM backups, newest first')
-    .meta({ project: BY_VM })
+    .meta({ project: { ...BY_VM, requiresProject: true } })
     .input(ListVmBackupsInputSchema.strict())
     .output(ListVmBackupsOutputSchema)
     .query(async ({ ctx, input, signal }) => {

@@ -15,7 +15,7 @@ import {
   toMutationContext,
   viewerProcedure,
 } from '../../../platform/rpc/procedures';
-import { FILTERED } from '../projects/route-rules';
+import { IN_ANY_PROJECT } from '../projects/route-rules';
 import type { CatalogsService } from './service';
 
 declare module '../../../platform/rpc/services' {
@@ -30,7 +30,7 @@ const itemRest = { ...collectionRest, path: '/v1/image-catalogs/{name}' } as con
 export const imageCatalogsRouter = t.router({
   list: viewerProcedure
     .meta({
-      project: FILTERED,
+      project: IN_ANY_PROJECT,
       rest: { ...collectionRest, method: 'GET', summary: 'List the image catalogs and their images' },
     })
     .output(ListCatalogsOutputSchema)

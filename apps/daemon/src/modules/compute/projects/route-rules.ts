@@ -10,7 +10,9 @@ import { getLocalName, getProjectOf, toFullName } from '@quorate/core/resources/
 import type { ProjectCall, ProjectRule } from '../../../platform/rpc/init';
 
 /** The rule of a route that names no resource. The route must filter its response with `ctx.projects`. */
-export const FILTERED: ProjectRule = {};
+export const FILTERED: ProjectRule = { requiresProject: true };
+/** The rule of a route whose response does not depend on the selected project. */
+export const IN_ANY_PROJECT: ProjectRule = {};
 /** The rule of a route whose field `name` is a VM, a security group, a load balancer or a backup policy. */
 export const BY_NAME: ProjectRule = { names: ['name'] };
 /** The rule of a route whose field `vm` is a VM. */

@@ -11,7 +11,7 @@ import {
 import { filterBySelector, SelectorInputSchema } from '@quorate/core/api/resources';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
-import { FILTERED } from './route-rules';
+import { IN_ANY_PROJECT } from './route-rules';
 import type { ProjectsService } from './service';
 
 declare module '../../../platform/rpc/services' {
@@ -25,7 +25,7 @@ const PROJECT = { ...PROJECTS, path: '/v1/projects/{name}' } as const;
 
 export const projectsRouter = t.router({
   list: viewerProcedure
-    .meta({ project: FILTERED, rest: { ...PROJECTS, summary: 'List projects with their limits and usage' } })
+    .meta({ project: IN_ANY_PROJECT, rest: { ...PROJECTS, summary: 'List projects with their limits and usage' } })
     .input(SelectorInputSchema)
     .output(ListProjectsOutputSchema)
     .query(async ({ ctx, input, signal }) => {

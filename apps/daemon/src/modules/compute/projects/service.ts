@@ -12,12 +12,13 @@ import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadat
 import { requireFeature } from '@quorate/core/versions/features';
 import type { ServiceContext } from '../../../platform/context';
 import type { Resource } from '../../../platform/resources/resource-store';
+import { keysForResource } from '../../../platform/store/keys';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
 import { createNetworkRulesStore } from '../networks/rules-store';
 import { createVmsStore } from '../vms/store';
 import { requireEmpty } from './contents';
 import { putDeletion, readDeletionTime } from './deletions';
-import { createProjectsStore, type ProjectRecord, projectNotFoundError } from './store';
+import { createProjectsStore, type ProjectRecord, projectNotFoundError, requireProject } from './store';
 import { readUsage } from './usage';
 
 type ProjectsContext = Pick<ServiceContext, 'clock' | 'etcd' | 'events' | 'observer' | 'resources'>;
@@ -36,6 +37,13 @@ export const createProjectsService = (context: ProjectsContext) => {
   };
   return {
     get,
+    /** Asks the local etcd member first, so that a read of an existing project does not need a quorum. */
+    requireExisting: async (name: string, signal: AbortSignal): Promise<void> => {
+      if (name === DEFAULT_PROJECT) return;
+      const key = keysForResource('projects').getKey(name);
+      const local = await context.etcd.get(key, { signal, serializable: true });
+      if (local === null) await requireProject(resources, name, signal);
+    },
     getDeletionTime: (name: string, signal: AbortSignal) => readDeletionTime(context.etcd, name, signal),
     /** Returns `default`, followed by the other projects sorted by name. */
     list: async (signal: AbortSignal): Promise<Project[]> => {

@@ -8,7 +8,7 @@ import {
 } from '@quorate/core/api/cloud-init';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
-import { FILTERED } from '../projects/route-rules';
+import { IN_ANY_PROJECT } from '../projects/route-rules';
 import type { SshKeysService } from './service';
 
 declare module '../../../platform/rpc/services' {
@@ -21,13 +21,13 @@ const rest = { status: 200, tag: 'SSH keys', path: '/v1/ssh-keys' } as const;
 
 export const sshKeysRouter = t.router({
   list: viewerProcedure
-    .meta({ project: FILTERED, rest: { ...rest, method: 'GET', summary: 'List your saved SSH keys' } })
+    .meta({ project: IN_ANY_PROJECT, rest: { ...rest, method: 'GET', summary: 'List your saved SSH keys' } })
     .output(ListSshKeysOutputSchema)
     .query(async ({ ctx, signal }) => ({ keys: await ctx.services.sshKeys.list(ctx.actor, signal ?? ctx.closing) })),
 
   create: operatorProcedure
     .meta({
-      project: FILTERED,
+      project: IN_ANY_PROJECT,
       rest: { ...rest, method: 'POST', status: 201, summary: 'Save an SSH public key for your new VMs' },
     })
     .input(CreateSshKeyInputSchema.strict())
@@ -36,7 +36,7 @@ export const sshKeysRouter = t.router({
 
   delete: operatorProcedure
     .meta({
-      project: FILTERED,
+      project: IN_ANY_PROJECT,
       rest: { ...rest, method: 'DELETE', path: '/v1/ssh-keys/{name}', summary: 'Delete a saved SSH key' },
     })
     .input(NamedSshKeySchema.strict())
