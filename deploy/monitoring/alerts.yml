@@ -117,6 +117,13 @@ groups:
         annotations:
           summary: "The latest backup of a VM has failed"
           description: 'Run "quorate status" to see the VMs and the errors. Fix the cause, and run "quorate vm backup create NAME".'
+      - alert: QuorateProjectOverQuota
+        expr: max(quorate_health_check_status{code="PROJECT_OVER_QUOTA"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A project uses more than its quota"
+          description: 'Run "quorate project list" to see the usage. Delete or downsize VMs, or raise the quota.'
       - alert: QuorateSiteBackupIncomplete
         expr: max(quorate_health_check_status{code="SITE_BACKUP_INCOMPLETE"}) == 1
         for: 5m

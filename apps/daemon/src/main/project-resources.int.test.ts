@@ -70,6 +70,17 @@ describe.runIf(installedQemu && installedRestic)('resources in projects', { time
     expect((await getVm('db.blog')).nics).toMatchObject([{ network: 'default.blog' }, { network: 'backend.blog' }]);
   });
 
+  it('fail a health check while they exceed the quota, but not while they use all of it', async () => {
+    const setQuota = (vms: number | null) =>
+      mutate('projects.update', { name: 'shop', spec: { pools: ['*'], quota: { vms } } });
+    const readStatus = async () => JSON.stringify(await replica.call('query', 'cluster.status', undefined));
+    await setQuota(0);
+    await expect.poll(readStatus, { timeout: 40_000 }).toContain('shop (VM count: 1 of 0)');
+    await setQuota(1);
+    await expect.poll(readStatus, { timeout: 40_000 }).not.toContain('PROJECT_OVER_QUOTA');
+    await setQuota(null);
+  });
+
   it('cannot have the name of a bridge network', async () => {
     const bridge = { type: 'bridge', bridge: 'br0' };
     await mutate('networks.create', { name: 'lan', ...bridge });

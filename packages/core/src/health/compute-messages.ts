@@ -51,6 +51,8 @@ export type ComputeFacts = NetworkFacts & {
   POOL_UNUSABLE: readonly { readonly pool: string; readonly node: string; readonly reason: string }[];
   VM_BACKUP_REPOSITORY_CORRUPT: readonly { readonly id: string; readonly location: string }[];
   SITE_BACKUP_INCOMPLETE: readonly { readonly kind: 'file' | 'image'; readonly name: string }[];
+  /** `used` and `limit` are formatted amounts, such as "64 GiB". */
+  PROJECT_OVER_QUOTA: readonly Readonly<Record<'project' | 'quota' | 'used' | 'limit', string>>[];
   LOAD_BALANCER_UNHEALTHY: readonly { readonly name: string; readonly reason: string }[];
   VM_BACKUP_FAILED: readonly { readonly vm: string; readonly reason: string }[];
   /** `dueAtMs` is the first time of the schedule since which the VM has not been backed up. */
@@ -160,6 +162,14 @@ export const computeMessages = {
     evidence: describeFirst(repositories, ({ id, location }) => `repository ${id} in ${location}`),
     remedy:
       'Back up the VMs to another destination. Repair the repository with restic, and then run "quorate vm backup repository check ID".',
+    subject: null,
+  }),
+  PROJECT_OVER_QUOTA: (quotas) => ({
+    severity: 'warning',
+    title: 'A project uses more than its quota.',
+    why: "The project's VMs keep running, but every request that needs more of the resource fails.",
+    evidence: describeFirst(quotas, ({ project, quota, used, limit }) => `${project} (${quota}: ${used} of ${limit})`),
+    remedy: 'Delete or downsize VMs of the project, or raise the quota with "quorate project set NAME".',
     subject: null,
   }),
   SITE_BACKUP_INCOMPLETE: (missing) => ({

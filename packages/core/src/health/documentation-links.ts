@@ -55,6 +55,7 @@ export const healthCheckDocumentationLinks = {
   LOAD_BALANCER_UNHEALTHY: 'guides/vm-load-balancers#health-checks',
   VM_BACKUP_FAILED: 'guides/vm-backups#health-checks',
   VM_BACKUP_OVERDUE: 'guides/vm-backups#health-checks',
+  PROJECT_OVER_QUOTA: 'guides/projects#quotas',
   FILES_UNDER_REPLICATED: 'guides/replicated-files#troubleshooting',
   CA_KEY_MISSING: 'guides/tls-certificates',
   CLUSTER_KEY_MISSING: 'guides/tls-certificates',

@@ -120,6 +120,7 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   LOAD_BALANCER_UNHEALTHY: [{ name: 'shop', reason: 'All backends are down.' }],
   VM_BACKUP_FAILED: [{ vm: 'web1', reason: 'storage pool local is full' }],
   VM_BACKUP_OVERDUE: [{ vm: 'web1', schedule: 'web1-nightly', dueAtMs: Date.UTC(2026, 5, 6, 3) }],
+  PROJECT_OVER_QUOTA: [{ project: 'shop', quota: 'memory', used: '80 GiB', limit: '64 GiB' }],
   FILES_UNDER_REPLICATED: { name: 'quorate-1', files: [{ file: 'debian.iso', reason: 'w' }] },
   CA_KEY_MISSING: { name: 'quorate-1' },
   CLUSTER_KEY_MISSING: { name: 'quorate-1' },

@@ -33,6 +33,7 @@ const FIX_LINKS: Partial<Record<HealthCheckCode, { readonly label: string; reado
   VM_NETWORK_RESTART_NEEDED: { label: 'View networks', href: '/networks' },
   POOL_NEARLY_FULL: { label: 'View storage', href: '/storage' },
   POOL_UNUSABLE: { label: 'View storage', href: '/storage' },
+  PROJECT_OVER_QUOTA: { label: 'View projects', href: '/projects' },
   SITE_BACKUP_INCOMPLETE: { label: 'View site recovery', href: '/vm-backups?tab=site' },
   VM_BACKUP_FAILED: { label: 'View VM backups', href: '/vm-backups' },
   VM_BACKUP_OVERDUE: { label: 'View VM backups', href: '/vm-backups?tab=coverage' },

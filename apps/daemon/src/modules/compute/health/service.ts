@@ -17,6 +17,7 @@ import { getVmBackupIndex } from '../backups/backup-index';
 import { describeLocation } from '../backups/locations';
 import { createRepositoriesStore } from '../backups/store';
 import type { KnownPool } from '../pools/deps';
+import { findExceededQuotas } from '../projects/usage';
 import { findUnenforcedVms } from '../security-groups/enforcement';
 import { createSecurityGroupsStore } from '../security-groups/store';
 import { createVmsStore, type VmsStore } from '../vms/store';
@@ -102,6 +103,7 @@ export const startComputeHealth = (context: HealthContext, { links, listNodes, l
       publish({ VM_HA_CAPACITY_LOW: await findCapacityProblems(cluster) });
     }
     publish({ VM_BACKUP_REPOSITORY_CORRUPT: await findCorruptRepositories(context, runSignal) });
+    publish({ PROJECT_OVER_QUOTA: await findExceededQuotas(context.resources, runSignal) });
     if (clock.monotonic() < overdueDueAtMs) return;
     publish({ VM_BACKUP_OVERDUE: await findOverdue(runSignal) });
     overdueDueAtMs = clock.monotonic() + OVERDUE_INTERVAL_MS;

@@ -1,13 +1,20 @@
 /** Computes what each project counts toward its quota. No total is stored, so the totals cannot drift. */
 
 import type { ProjectUsage } from '@quorate/core/api/projects';
-import { addUsage, NO_USAGE } from '@quorate/core/compute/project-limits';
+import {
+  addUsage,
+  formatQuotaAmount,
+  NO_USAGE,
+  QUOTA_FIELDS,
+  QUOTA_LABELS,
+} from '@quorate/core/compute/project-limits';
 import { hasProcess } from '@quorate/core/compute/vm';
 import { isPublicImage } from '@quorate/core/resources/references';
 import type { Resources } from '../../../platform/resources/resource-store';
 import { createPoolsStore, type ImageRecord } from '../pools/store';
 import { getRecordedUsage } from '../vms/quota';
 import { createVmsStore, type VmRecord, type VmsStore } from '../vms/store';
+import { createProjectsStore } from './store';
 
 type Statuses = Pick<VmsStore['cache'], 'status'>;
 
@@ -52,4 +59,24 @@ export const readUsage = async (resources: Resources, signal: AbortSignal, exclu
     if (name !== excludedVm && value.isAdopted !== true) add(metadata.project, getCountedUsage(value, vms));
   for (const { metadata, value } of images.all()) add(metadata.project, getImageUsage(value));
   return getUsage;
+};
+
+/** Returns the facts of the health check `PROJECT_OVER_QUOTA`. A quota that is exactly used up is not a problem. */
+export const findExceededQuotas = async (resources: Resources, signal: AbortSignal) => {
+  const projects = (await createProjectsStore(resources).read(signal)).all();
+  if (projects.length === 0) return [];
+  const getUsage = await readUsage(resources, signal);
+  return projects.flatMap(({ name, value }) =>
+    QUOTA_FIELDS.flatMap((field) => {
+      const used = getUsage(name)[field];
+      const limit = value.spec.quota[field];
+      if (limit === null || used <= limit) return [];
+      return {
+        project: name,
+        quota: QUOTA_LABELS[field],
+        used: formatQuotaAmount(field, used),
+        limit: formatQuotaAmount(field, limit),
+      };
+    }),
+  );
 };
