@@ -22,6 +22,7 @@ import {
 } from '../guests/live-operations';
 import { connectToVm, createSshGuest, expectCopyOf, type Identity } from '../guests/ssh-guest';
 import { hasNamespaces } from '../harness/namespaces';
+import { canRunOverlay } from '../harness/overlay-requirements';
 import { hasQemu } from '../harness/vm-processes';
 
 const STATIC_ADDRESS = `${OFFICE_PREFIX}.50`;
@@ -34,7 +35,7 @@ runcmd:
 `;
 const LIST_DRIVERS = 'for device in /sys/class/net/e*/device; do basename "$(readlink $device/driver)"; done';
 
-const canRun = hasQemu() && existsSync(DEBIAN_IMAGE) && (await hasNamespaces());
+const canRun = hasQemu() && existsSync(DEBIAN_IMAGE) && canRunOverlay() && (await hasNamespaces());
 if (!canRun)
   process.stderr.write(
     'skipped: real-guests needs root, network namespaces, QEMU and the Debian guest that "npm run test:all" builds\n',

@@ -1,6 +1,6 @@
 /**
- * A cluster for drills with the Debian guest: two nodes, two bridges that span both nodes, a DHCP server, and a mirror
- * that serves the guest as the catalog image `debian/12`.
+ * A cluster for drills with the Debian guest: two nodes with network services, two bridges that span both nodes, a DHCP
+ * server, and a mirror that serves the guest as the catalog image `debian/12`.
  */
 import { createHash } from 'node:crypto';
 import { createReadStream, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -9,8 +9,9 @@ import { pipeline } from 'node:stream/promises';
 import { VmSchema } from '@quorate/core/api/vms';
 import { afterAll, afterEach, beforeAll } from 'vitest';
 import { type Cluster, createCluster } from '../harness/cluster';
-import { childEnv, repoRoot, testDir } from '../harness/paths';
-import { createProcessGroup } from '../harness/processes';
+import { networkEnv } from '../harness/overlay-requirements';
+import { childEnv, executable, repoRoot, testDir } from '../harness/paths';
+import { createProcessGroup, type ProcessGroup } from '../harness/processes';
 import { expectSuccess, runCommand } from '../harness/run-command';
 import { waitFor } from '../harness/wait-for';
 
@@ -35,11 +36,29 @@ require('node:http').createServer((request, response) => {
 }).listen(80);
 `;
 
-const config = { node: { enabled: true, accel: 'tcg' }, workers: { backup: { enabled: false, copies: false } } };
+const config = {
+  node: { enabled: true, accel: 'tcg', network: { allow_fallback: true } },
+  workers: { backup: { enabled: false, copies: false } },
+};
 
 const enterNode = (cluster: Cluster, index: number) => cluster.namespaces?.getNetwork(index).enter ?? [];
 const runOnNode = (cluster: Cluster, index: number, command: readonly string[]) =>
   runCommand([...enterNode(cluster, index), ...command], { env: childEnv(), timeoutMs: STEP_MS });
+
+const getServiceDir = (clusterDir: string, index: number): string => path.join(clusterDir, `network-${index}`);
+
+/** Starts each node's network service in the node's own network namespace, with a private /run and private PIDs. */
+const startNetworkServices = (cluster: Cluster, group: ProcessGroup): void => {
+  const script = 'mount -n -t tmpfs -o mode=755 tmpfs /run; mkdir /run/netns; "$@" & wait';
+  const isolate = ['unshare', '--pid', '--mount-proc', '--kill-child', 'sh', '-ec', script, 'sh'];
+  for (const index of cluster.replicas.keys()) {
+    const dir = getServiceDir(cluster.dir, index);
+    mkdirSync(dir);
+    const service = [executable('quorated'), 'network-service', '--state-dir', `${dir}-state`, '--run-dir', dir];
+    const command = [...enterNode(cluster, index), ...isolate, process.execPath, ...service];
+    group.start({ command, env: networkEnv(), logFile: `${dir}.log`, deathSignal: 'SIGKILL' });
+  }
+};
 
 /** Creates br0 and br1 on both nodes, and links them. The first node has address 1 in each subnet. */
 const createBridges = async (cluster: Cluster): Promise<void> => {
@@ -95,7 +114,10 @@ export const useGuestCluster = (name: string) => {
 
   beforeAll(async () => {
     const layout = { count: 2, founders: 2, block: BLOCK, isolated: true, wholeLoopback: true };
-    cluster = await createCluster({ ...layout, dir: testDir(name), config });
+    const dir = testDir(name);
+    const getDaemonEnv = (index: number) => ({ QUORATE_NODE__NETWORK__SERVICE_DIR: getServiceDir(dir, index) });
+    cluster = await createCluster({ ...layout, dir, config, getDaemonEnv });
+    startNetworkServices(cluster, helpers);
     await Promise.all([cluster.bootstrap(), createBridges(cluster), writeMirror(file('mirror'))]);
     startServers();
     for (const key of ['key', 'new-key'])

@@ -38,6 +38,8 @@ export type ClusterOptions = {
   readonly deathSignal?: 'SIGTERM' | 'SIGKILL';
   readonly config?: ReplicaSpec['config'];
   readonly binaries?: Binaries;
+  /** Returns additional environment variables for the daemon of one replica. */
+  readonly getDaemonEnv?: (index: number) => Readonly<Record<string, string>>;
 };
 
 export type Cluster = Operator & {
@@ -87,7 +89,7 @@ export const createCluster = async (options: ClusterOptions): Promise<Cluster> =
       ...(namespaces ? { network: namespaces.getNetwork(index) } : {}),
       ...(options.config ? { config: options.config } : {}),
       binaries: options.binaries,
-      daemonEnv: hosts[index]?.env,
+      daemonEnv: { ...hosts[index]?.env, ...options.getDaemonEnv?.(index) },
     }),
   );
   const replica = (index: number): Replica => {
