@@ -7,12 +7,14 @@ import { MAX_FORWARD_PORTS_LENGTH } from '@quorate/core/compute/node';
 import type { Forward } from '@quorate/core/compute/vm';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
+import { locateNetworkService } from './service-location';
 
 /** An address that is reserved for documentation (RFC 5737), so that only the default route leads to it. */
 const UNROUTED_ADDRESS = '192.0.2.1';
 
 /** The address on which forwarded ports listen, and the port ranges that may be forwarded. */
 export type Forwarding = Pick<Config['node'], 'forward_address' | 'forward_ports'>;
+type NodeNetworking = Forwarding & Pick<Config['node'], 'network'>;
 
 /**
  * Checks that a host port is allowed and free.
@@ -62,7 +64,7 @@ export const findFreePort = async (ports: readonly number[], forwarding: Forward
 };
 
 /** Returns the facts about port forwarding that a node reports. A list of ports that is too long is left out. */
-export const getForwardingFacts = async (forwarding: Forwarding) => ({
+export const getForwardingFacts = async (forwarding: NodeNetworking) => ({
   forwardHost: await findForwardHost(forwarding),
   ...(forwarding.forward_ports.length > MAX_FORWARD_PORTS_LENGTH ? {} : { forwardPorts: forwarding.forward_ports }),
 });
@@ -71,8 +73,11 @@ export const getForwardingFacts = async (forwarding: Forwarding) => ({
  * Returns the address at which users most likely reach forwarded ports: `node.forward_address` if it is set, otherwise
  * the source address of the default route, and otherwise the first address of the host.
  */
-const findForwardHost = async ({ forward_address: configured }: Forwarding): Promise<string> => {
+const findForwardHost = async ({ forward_address: configured, network }: NodeNetworking): Promise<string> => {
   if (configured !== '0.0.0.0') return configured;
+  // QEMU's restricted user networking announces no default route (observed with libslirp 4.7.0). A guest can therefore
+  // answer only loopback clients, whose connections come from the gateway's address.
+  if ((await locateNetworkService({ network })).socketPath === null) return '127.0.0.1';
   // Connecting a UDP socket sends no packet, but makes the kernel choose the source address.
   const socket = createSocket('udp4');
   try {
