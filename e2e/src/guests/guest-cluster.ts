@@ -3,7 +3,7 @@
  * server, and a mirror that serves the guest as the catalog image `debian/12`.
  */
 import { createHash } from 'node:crypto';
-import { createReadStream, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { createReadStream, mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { VmSchema } from '@quorate/core/api/vms';
@@ -113,6 +113,8 @@ export const useGuestCluster = (name: string) => {
   };
 
   beforeAll(async () => {
+    if ((statSync('/dev/net/tun').mode & 0o006) !== 0o006)
+      throw new Error('NIC hot-plug requires the mode that udev normally sets. Run "sudo chmod 666 /dev/net/tun".');
     const layout = { count: 2, founders: 2, block: BLOCK, isolated: true, wholeLoopback: true };
     const dir = testDir(name);
     const getDaemonEnv = (index: number) => ({ QUORATE_NODE__NETWORK__SERVICE_DIR: getServiceDir(dir, index) });
