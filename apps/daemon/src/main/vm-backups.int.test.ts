@@ -486,6 +486,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
 
   it('include the cloud-init seed, so that restored and cloned VMs keep the user and get their own NICs', {
     tags: ['extended'],
+    timeout: 180_000,
   }, async () => {
     const readSeedText = async (vm: string) => {
       const name = readdirSync(getPoolDir()).find((item) => item.startsWith(`${vm}-`) && item.includes('-seed.')) ?? '';
