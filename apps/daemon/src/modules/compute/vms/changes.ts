@@ -37,7 +37,8 @@ export const createChangeFactory =
   <Input extends Named>(kind: TaskKindName, plan: Planner<Input>) => {
     const startJob = createOperationFactory(deps)(kind, plan);
     return async (input: Input, context: RequestContext): Promise<VmChange> => {
-      const write = () => writeChange(deps, { kind, input, plan }, context);
+      const id = getRequestId(input.name, context) || randomBytes(8).toString('hex');
+      const write = () => writeChange(deps, { id, kind, input, plan }, context);
       const change = await takeTurn(deps, { kind, write }, context);
       if (change !== null) {
         sendNow(change.node);
@@ -49,43 +50,45 @@ export const createChangeFactory =
     };
   };
 
-type ChangeRequest<Input> = { readonly kind: TaskKindName; readonly input: Input; readonly plan: Planner<Input> };
+type ChangeRequest<Input> = {
+  readonly id: string;
+  readonly kind: TaskKindName;
+  readonly input: Input;
+  readonly plan: Planner<Input>;
+};
 
 /** Writes the change, unless the record already has it. Returns null if the request needs a job. */
 const writeChange = async <Input extends Named>(
   deps: VmsDeps,
-  { kind, input, plan }: ChangeRequest<Input>,
+  { id, kind, input, plan }: ChangeRequest<Input>,
   context: RequestContext,
-): Promise<VmChange | null> => {
+): Promise<VmChange | 'retry' | null> => {
   const { store } = deps;
   const { name } = input;
   const { signal } = context;
-  const id = getRequestId(name, context) || randomBytes(8).toString('hex');
-  for (;;) {
-    const found = await findVm(deps, name, signal);
-    const { value: current, metadata, modRevision } = found;
-    if (current.change?.id === id)
-      return { name, node: current.node, generation: current.change.generation, jobId: null };
-    if (current.task?.asked === id || !(await canConverge(deps, current.node, signal))) return null;
-    if (!isConfirmed(deps, current)) {
-      await confirmRecord(deps, found, signal);
-      continue;
-    }
-    await requireAvailable(deps, { record: current, input, replacesChange: true }, signal);
-    const { record: after = current, power, needsJob, warnings, allocationGuard } = await plan(current, input, signal);
-    if (needsJob || (after.node !== current.node && !(await canConverge(deps, after.node, signal)))) return null;
-    const { record, guard } = await admitVm(deps, { before: current, after, allocationGuard }, signal);
-
-    const generation = metadata.generation + 1;
-    const desiredPower = power ?? getOpenChange(current)?.power ?? null;
-    const change: SpecChange = { id, generation, power: desiredPower, state: 'pending', error: null };
-    const accepted = hasTaskTrait(kind, 'acceptsAdoptedVm') ? { isAdopted: undefined } : {};
-    // Removing the task also ends a job that a forced stop takes over.
-    const put = store.put({ ...record, ...accepted, change, task: null });
-    const compares = [store.unchanged(name, modRevision), ...guard.compares];
-    if ((await commit(deps, { compares, then: [put, ...guard.then] }, { signal })).ok)
-      return { name, node: record.node, generation, jobId: null, ...(warnings?.length ? { warnings } : {}) };
+  const found = await findVm(deps, name, signal);
+  const { value: current, metadata, modRevision } = found;
+  if (current.change?.id === id)
+    return { name, node: current.node, generation: current.change.generation, jobId: null };
+  if (current.task?.asked === id || !(await canConverge(deps, current.node, signal))) return null;
+  if (!isConfirmed(deps, current)) {
+    await confirmRecord(deps, found, signal);
+    return 'retry';
   }
+  await requireAvailable(deps, { record: current, input, replacesChange: true }, signal);
+  const { record: after = current, power, needsJob, warnings, allocationGuard } = await plan(current, input, signal);
+  if (needsJob || (after.node !== current.node && !(await canConverge(deps, after.node, signal)))) return null;
+  const { record, guard } = await admitVm(deps, { before: current, after, allocationGuard }, signal);
+
+  const generation = metadata.generation + 1;
+  const desiredPower = power ?? getOpenChange(current)?.power ?? null;
+  const change: SpecChange = { id, generation, power: desiredPower, state: 'pending', error: null };
+  const accepted = hasTaskTrait(kind, 'acceptsAdoptedVm') ? { isAdopted: undefined } : {};
+  // Removing the task also ends a job that a forced stop takes over.
+  const put = store.put({ ...record, ...accepted, change, task: null });
+  const compares = [store.unchanged(name, modRevision), ...guard.compares];
+  if (!(await commit(deps, { compares, then: [put, ...guard.then] }, { signal })).ok) return 'retry';
+  return { name, node: record.node, generation, jobId: null, ...(warnings?.length ? { warnings } : {}) };
 };
 
 /**

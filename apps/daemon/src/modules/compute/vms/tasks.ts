@@ -139,58 +139,62 @@ export const startTask = (deps: VmsDeps, request: TaskRequest, context: RequestC
 export const getRequestId = (name: string, { idempotency }: RequestContext): string =>
   idempotency?.seed(`task of ${name}`).toString('hex', 0, 8) ?? '';
 
-/** Runs `write`, which plans and commits a request. A request that uses the allocation guard waits for its turn. */
-export const takeTurn = <T>(
-  deps: VmsDeps,
-  { kind, write }: { readonly kind: TaskKindName; readonly write: () => Promise<T> },
-  context: RequestContext,
+/**
+ * Runs `write`, which plans and commits a request once, until it no longer returns `retry`. A request that uses the
+ * allocation guard waits for its turn before each attempt. Retries outside the queue would cause further conflicts.
+ */
+export const takeTurn = async <T>(
+  { allocations }: Pick<VmsDeps, 'allocations'>,
+  { kind, write }: { readonly kind: TaskKindName; readonly write: () => Promise<T | 'retry'> },
+  { idempotency, signal }: Pick<RequestContext, 'idempotency' | 'signal'>,
 ): Promise<T> => {
-  if (!GUARDED_KINDS.includes(kind)) return write();
   // Quorate's own requests do not wait for those of users.
-  return deps.allocations.enqueue(write, { isUrgent: context.idempotency === undefined, signal: context.signal });
+  const isUrgent = idempotency === undefined;
+  for (;;) {
+    const result = await (GUARDED_KINDS.includes(kind) ? allocations.enqueue(write, { isUrgent, signal }) : write());
+    if (result !== 'retry') return result;
+  }
 };
 
 const writeTask = async (
   deps: VmsDeps,
   { name, kind, plan }: TaskRequest,
   context: RequestContext,
-): Promise<VmTask> => {
+): Promise<VmTask | 'retry'> => {
   const { actor, idempotency, signal } = context;
   const { generation, store } = deps;
   const requestId = getRequestId(name, context);
-  for (;;) {
-    const found = await store.get(name, signal);
-    if (requestId !== '' && found?.value.task?.asked === requestId)
-      return { name, node: found.value.node, jobId: found.value.task.jobId };
-    if (found !== null && !isConfirmed(deps, found.value)) {
-      await confirmRecord(deps, found, signal);
-      continue;
-    }
-    const { records, payload, secrets, warnings, allocationGuard, plannedSpec } = await plan(found);
-    const [{ value: after }, ...locked] = records;
-    // A site restore recreates a VM that the project already has, in whichever pool is left.
-    const before = kind === 'vm.recover' ? after : found?.value;
-    const { record, guard } = await admitVm(deps, { before, after, plannedSpec, allocationGuard }, signal);
-    const reservedDiskBytes = plannedSpec && getVmUsage(plannedSpec).diskBytes;
-    const job = { ...buildVmJob(kind, { ...payload, name }), secrets };
-    const { enqueue } = await deps.queue.jobFactory.prepare(job, actor.name);
-    const unchanged = records.map(({ value, modRevision }) => store.unchanged(value.spec.name, modRevision));
-    // Failover and cleanup have no idempotency context. A node can trigger them, so they must not make an adopted VM
-    // count toward the quota.
-    const accepted =
-      idempotency !== undefined && hasTaskTrait(kind, 'acceptsAdoptedVm') ? { isAdopted: undefined } : {};
-    const jobId = await enqueue({
-      compares: [...unchanged, ...guard.compares],
-      ops: (id) => {
-        const task = { jobId: id, kind, isDone: false, asked: requestId, generation, reservedDiskBytes };
-        const puts = [record, ...locked.map(({ value }) => value)]
-          .map((value) => (hasTaskTrait(kind, 'setsPowerState') ? withoutOpenChange(value) : value))
-          .map((value) => store.put({ ...value, ...accepted, generation, task }));
-        return [...puts, ...guard.then];
-      },
-    });
-    if (jobId !== null) return { name, node: records[0].value.node, jobId, ...(warnings?.length ? { warnings } : {}) };
+  const found = await store.get(name, signal);
+  if (requestId !== '' && found?.value.task?.asked === requestId)
+    return { name, node: found.value.node, jobId: found.value.task.jobId };
+  if (found !== null && !isConfirmed(deps, found.value)) {
+    await confirmRecord(deps, found, signal);
+    return 'retry';
   }
+  const { records, payload, secrets, warnings, allocationGuard, plannedSpec } = await plan(found);
+  const [{ value: after }, ...locked] = records;
+  // A site restore recreates a VM that the project already has, in whichever pool is left.
+  const before = kind === 'vm.recover' ? after : found?.value;
+  const { record, guard } = await admitVm(deps, { before, after, plannedSpec, allocationGuard }, signal);
+  const reservedDiskBytes = plannedSpec && getVmUsage(plannedSpec).diskBytes;
+  const job = { ...buildVmJob(kind, { ...payload, name }), secrets };
+  const { enqueue } = await deps.queue.jobFactory.prepare(job, actor.name);
+  const unchanged = records.map(({ value, modRevision }) => store.unchanged(value.spec.name, modRevision));
+  // Failover and cleanup have no idempotency context. A node can trigger them, so they must not make an adopted VM
+  // count toward the quota.
+  const accepted = idempotency !== undefined && hasTaskTrait(kind, 'acceptsAdoptedVm') ? { isAdopted: undefined } : {};
+  const jobId = await enqueue({
+    compares: [...unchanged, ...guard.compares],
+    ops: (id) => {
+      const task = { jobId: id, kind, isDone: false, asked: requestId, generation, reservedDiskBytes };
+      const puts = [record, ...locked.map(({ value }) => value)]
+        .map((value) => (hasTaskTrait(kind, 'setsPowerState') ? withoutOpenChange(value) : value))
+        .map((value) => store.put({ ...value, ...accepted, generation, task }));
+      return [...puts, ...guard.then];
+    },
+  });
+  if (jobId === null) return 'retry';
+  return { name, node: records[0].value.node, jobId, ...(warnings?.length ? { warnings } : {}) };
 };
 
 /** The context that a task's handler receives. */
