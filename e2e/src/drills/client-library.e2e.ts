@@ -262,6 +262,8 @@ const interruptReplica = async (victim: Replica, { inject, repair }: Fault): Pro
   const producer = clients.start('producer', victim);
   const workers = [clients.start('worker', victim), clients.start('worker', victim)];
   await stopGracefully(replaced);
+  // On a busy host, a slow response can make a client fail over before the fault.
+  proxy.restrictTo(victim);
   const holdAtVictim = (stage: 'request' | 'response', matches: (exchange: Exchange) => boolean) =>
     proxy.hold(stage, (item) => item.replica === victim && matches(item));
   const report = await holdAtVictim('response', hasStoredResults);
@@ -269,6 +271,7 @@ const interruptReplica = async (victim: Replica, { inject, repair }: Fault): Pro
   const stored = await holdAtVictim('response', (item) => enqueuedBy(item).length > 1);
   // The fault follows this request immediately, so the replica may have stored all, some or none of its jobs.
   const arriving = await holdAtVictim('request', isBatch);
+  proxy.restrictTo(null);
   arriving.dropResponse();
   await nextTurn();
   await inject(victim);

@@ -41,6 +41,8 @@ export type FaultProxy = {
   readonly hold: (stage: Stage, matches: (exchange: Exchange) => boolean) => Promise<HeldExchange>;
   /** Delays all requests and responses of a client, including its health probes. Returns the function that heals it. */
   readonly partition: (client: string) => () => void;
+  /** Resets the requests to every other replica, so that all clients use this one. Null lifts the restriction. */
+  readonly restrictTo: (replica: Replica | null) => void;
   readonly close: () => void;
 };
 
@@ -51,6 +53,7 @@ type ProxyState = {
   readonly traps: Set<Trap>;
   /** The partitioned clients. Each promise resolves when the partition heals. */
   readonly partitions: Map<string, Promise<void>>;
+  onlyReplica: Replica | null;
 };
 
 /** This is longer than the client library's own timeout, so the proxy never ends a request first. */
@@ -58,7 +61,7 @@ const TIMEOUT_MS = 90_000;
 
 /** Starts the proxy on a free loopback port. The path prefix of a request names its client and its replica. */
 export const startFaultProxy = async (replicas: readonly Replica[]): Promise<FaultProxy> => {
-  const state: ProxyState = { replicas, exchanges: [], traps: new Set(), partitions: new Map() };
+  const state: ProxyState = { replicas, exchanges: [], traps: new Set(), partitions: new Map(), onlyReplica: null };
   const server = createServer({ keepAliveTimeout: TIMEOUT_MS }, (request, reply) => {
     forward(state, request, reply).catch(() => reply.destroy());
   });
@@ -83,6 +86,9 @@ export const startFaultProxy = async (replicas: readonly Replica[]): Promise<Fau
       );
       return () => heal();
     },
+    restrictTo: (replica) => {
+      state.onlyReplica = replica;
+    },
     close: () => {
       server.close();
       server.closeAllConnections();
@@ -98,6 +104,7 @@ const forward = async (state: ProxyState, request: IncomingMessage, reply: Serve
   const [, client = '', replicaName, ...segments] = (request.url ?? '').split('/');
   const replica = state.replicas.find(({ name }) => name === replicaName);
   if (replica === undefined) throw new Error(`${request.url} names no replica`);
+  if (state.onlyReplica !== null && replica !== state.onlyReplica) throw new Error(`${replica.name} is blocked`);
   const isMutation = request.method === 'POST';
   const idempotencyKey = request.headers['idempotency-key']?.toString() ?? null;
   const input = isMutation ? await json(request) : undefined;
