@@ -86,7 +86,7 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('overlay netwo
   it('reconnect a VM whose network is newer than a restored backup, and keep a removed node out', async () => {
     await runCli(`image create tiny-linux --file ${IMAGE}`);
     await runCli('backup create --replica quorate-0 --wait');
-    // The restore removes both networks, so the second one returns with the VNI of the first one.
+    // The restore removes both networks, and the second one returns with a VNI of the new cluster generation.
     for (const name of ['first', 'second']) await runCli(`network create ${name}`);
     await runCli(`vm create late --image tiny-linux --memory 128M --node a --network second --forward ${SSH_PORT}:22`);
     await runCli('vm delete on-c --yes');
@@ -97,7 +97,7 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('overlay netwo
 
     await runCli(`restore apply ${JSON.parse(await runCli('backup list --json')).snapshots[0].name} --yes`);
     await expect.poll(() => vms().vm('late'), POLL).toMatchObject({ pid, state: 'running' });
-    await expect.poll(() => host('a')?.run(`ls ${host('a')?.runDir}`), POLL).toContain('network-2');
+    await expect.poll(() => host('a')?.run(`ls ${host('a')?.runDir}`), POLL).toContain('network-514');
     await expect.poll(() => readGreeting(forwardHost), POLL).toContain('SSH-2.0');
     expect(await vms().vm('on-c')).toMatchObject({ node: 'c' });
     await expect.poll(readPeers, POLL).toBe(`Endpoint = ${host('b')?.address}:61820`);

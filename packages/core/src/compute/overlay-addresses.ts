@@ -6,12 +6,13 @@ import { numberToIpv4, parseCidr } from './network';
 
 /** All proxy addresses. RFC 2544 reserves this block, so it is not routed on the internet. */
 export const PROXY_CIDR = '198.18.0.0/15';
-const BLOCK_COUNT = 128;
+/** The number of blocks in `PROXY_CIDR`. VNIs that differ by a multiple of this number share a block. */
+export const PROXY_BLOCK_COUNT = 128;
 const BLOCK_SIZE = 1_024;
 
 /** Returns a node's proxy address in a network. */
 export const getProxyAddress = (vni: number, nodeIndex: number): string =>
-  numberToIpv4(parseCidr(PROXY_CIDR).base + (vni % BLOCK_COUNT) * BLOCK_SIZE + nodeIndex);
+  numberToIpv4(parseCidr(PROXY_CIDR).base + (vni % PROXY_BLOCK_COUNT) * BLOCK_SIZE + nodeIndex);
 
 /** Returns the block of a network's proxy addresses. Separate blocks let a guest with two NICs reply on the right one. */
 export const getProxyCidr = (vni: number): string => `${getProxyAddress(vni, 0)}/22`;

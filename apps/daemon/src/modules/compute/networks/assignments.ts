@@ -6,6 +6,8 @@ import { isDeepStrictEqual } from 'node:util';
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import type { NetworkReport } from '@quorate/core/compute/network-report';
 import { NodeIndexSchema, VniSchema } from '@quorate/core/compute/network-state';
+import { getProxyCidr, PROXY_BLOCK_COUNT } from '@quorate/core/compute/overlay-addresses';
+import { getProjectOf } from '@quorate/core/resources/names';
 import { z } from 'zod';
 import { createIndexedCopy } from '../../../platform/resources/indexed-copy';
 import type { Resources } from '../../../platform/resources/resource-store';
@@ -19,6 +21,10 @@ type Registration = NonNullable<NodeRecord['overlay']>;
 
 const VNIS = keysForKind('compute/vnis');
 const RECORD_NAME = 'all';
+/** This is more than the cluster's 200 networks and the default networks of its 256 projects. */
+const VNIS_PER_GENERATION = 512;
+/** The ranges repeat, because a network's uplink address (169.254.128.0 + VNI) must stay below 169.254.169.254. */
+const VNI_RANGE_COUNT = 16;
 
 export const vnisCodec = createCodec(
   z.object({ v: z.literal(1), networks: z.array(z.tuple([z.string(), VniSchema])) }),
@@ -45,13 +51,28 @@ export const createVniStore = (resources: Resources, onChange: () => void) => {
 };
 
 /**
- * Returns a VNI for each network. Networks keep their VNIs, and a new network gets the lowest free one. A VNI is not
- * released and reused in the same step.
+ * Returns a VNI for each network. Networks keep their VNIs, and a VNI is not released and reused in the same step.
+ *
+ * Each cluster generation assigns VNIs from its own range. A restore loses the assignments that are newer than its
+ * snapshot, but a node whose agent is down still uses them.
  */
-export const planVnis = (current: Vnis, networks: Iterable<string>): Vnis => {
-  const taken = new Set(current.values());
+export const planVnis = (current: Vnis, networks: Iterable<string>, generation: number): Vnis => {
+  const firstVni = ((generation - 1) % VNI_RANGE_COUNT) * VNIS_PER_GENERATION + 1;
   const names = new Set([DEFAULT_NETWORK.name, ...networks]);
-  return new Map([...names].map((name) => [name, current.get(name) ?? takeLowestFree(taken)]));
+  const assigned = new Map(current);
+  for (const name of names) if (!assigned.has(name)) assigned.set(name, findFreeVni(assigned, name, firstVni));
+  return new Map([...assigned].filter(([name]) => names.has(name)));
+};
+
+/** A VM can have NICs in several networks of its project, so those networks need different proxy address blocks. */
+const findFreeVni = (assigned: Vnis, network: string, firstVni: number): number => {
+  const taken = new Set(assigned.values());
+  const inProject = [...assigned].filter(([name]) => getProjectOf(name) === getProjectOf(network));
+  const usedBlocks = new Set(inProject.map(([, vni]) => getProxyCidr(vni)));
+  const hasFreeBlock = usedBlocks.size < PROXY_BLOCK_COUNT;
+  let vni = firstVni;
+  while (taken.has(vni) || (hasFreeBlock && usedBlocks.has(getProxyCidr(vni)))) vni += 1;
+  return vni;
 };
 
 /**
