@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { killQemusUnder } from '@quorate/agent/testing/test-node';
+import type { AuditEntry } from '@quorate/core/api/audit';
 import { VmSchema } from '@quorate/core/api/vms';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -30,12 +31,10 @@ const vm = (metadata: string | object, spec: object = {}) =>
 const group = (metadata: string | object) => toDocument('SecurityGroup', metadata, { selector: 'app=none' });
 const readKeys = async (prefix: string, ...options: string[]) =>
   (await runEtcdctl(replica, 'get', '--prefix', `/quorate/v1/${prefix}`, ...options)).stdout;
-const countAuditEntries = async (action: string, target: string) => {
-  const { entries } = (await replica.call('query', 'audit.list', { limit: 200 })) as {
-    entries: Record<string, unknown>[];
-  };
-  return entries.filter((entry) => entry.action === action && entry.target === target).length;
-};
+const listAuditEntries = async () =>
+  ((await replica.call('query', 'audit.list', { limit: 200 })) as { entries: AuditEntry[] }).entries;
+const countAuditEntries = async (action: string, target: string) =>
+  (await listAuditEntries()).filter((entry) => entry.action === action && entry.target === target).length;
 
 describe.skipIf(installedQemu === null)('manifests', () => {
   beforeAll(async () => {
@@ -134,6 +133,21 @@ describe.skipIf(installedQemu === null)('manifests', () => {
     ).toEqual(['0  FORBIDDEN', '1 metadata FORBIDDEN', '2 spec.nics.0.network NOT_FOUND', '3 metadata FORBIDDEN']);
     expect(await scoped.listProblems([hidden])).toEqual(['0 metadata FORBIDDEN']);
     expect(await scoped.export({ kinds: ['SecurityGroup', 'Project'] })).toEqual([]);
+  });
+
+  it('audits a denied manifest without its documents, but not an invalid manifest', async () => {
+    const operator = await createManifestClient(replica, { name: 'audited', role: 'operator' });
+    const denied = [toDocument('Project', 'green'), vm('allowed', { cloudInit: { password: 'not for the log' } })];
+    await operator.listProblems([vm('invalid', { cpus: 0 })]);
+    await operator.plan(denied);
+    await operator.listProblems(denied);
+    const entries = (await listAuditEntries()).filter(({ actor }) => actor.name === 'audited');
+    const denial = { code: 'FORBIDDEN', input: expect.stringContaining('requires the admin role') };
+    expect(entries).toMatchObject([
+      { action: 'manifests.applyRound', ...denial },
+      { action: 'manifests.plan', ...denial },
+    ]);
+    expect(JSON.stringify(entries)).not.toContain('not for the log');
   });
 
   it(

@@ -15,10 +15,12 @@ import {
   type PlanManifestInput,
   PlanManifestInputSchema,
 } from '@quorate/core/api/manifests';
+import { AppError } from '@quorate/core/errors/app-error';
 import { createManifestJsonSchema } from '@quorate/core/manifests/json-schema';
 import { lazy } from '@quorate/kit/lazy';
 import { z } from 'zod';
-import { t } from '../../platform/rpc/init';
+import { type ApiContext, t } from '../../platform/rpc/init';
+import { auditAccessDenied } from '../../platform/rpc/mutation-middleware';
 import { operatorProcedure, publicProcedure, viewerProcedure } from '../../platform/rpc/procedures';
 import type { ManifestRequest } from './caller';
 
@@ -39,19 +41,38 @@ const POST = { method: 'POST', status: 200, tag: 'manifests', bodyLimitBytes: MA
 const documentsProcedure = operatorProcedure.meta({ project: {}, record: 'never', writes: () => 0 });
 const getJsonSchema = lazy(createManifestJsonSchema);
 
+const MAX_AUDITED_REASONS = 5;
+
+/** Validation reports a denied document as a problem instead of an error, so the access middleware does not audit it. */
+const auditDenials = async (ctx: ApiContext, path: string, { problems }: ManifestPlan): Promise<void> => {
+  const denials = problems.filter(({ code }) => code === 'FORBIDDEN');
+  const reasons = [...new Set(denials.map(({ message }) => message))].slice(0, MAX_AUDITED_REASONS);
+  if (reasons.length === 0) return;
+  const error = new AppError('FORBIDDEN', { message: 'the manifest was denied' });
+  await auditAccessDenied(ctx, { path, rawInput: async () => ({ reasons }), error });
+};
+
 export const manifestsRouter = t.router({
   plan: documentsProcedure
     .meta({ rest: { ...POST, path: '/v1/manifests/plan', summary: 'Validate a manifest and list its changes' } })
     .input(PlanManifestInputSchema)
     .output(ManifestPlanSchema)
-    .mutation(({ ctx, input, signal = ctx.closing }) => ctx.services.manifests.plan(input, { ...ctx, signal })),
+    .mutation(async ({ ctx, input, path, signal = ctx.closing }) => {
+      const plan = await ctx.services.manifests.plan(input, { ...ctx, signal });
+      await auditDenials(ctx, path, plan);
+      return plan;
+    }),
 
   // tRPC reserves the name `apply`.
   applyRound: documentsProcedure
     .meta({ rest: { ...POST, path: '/v1/manifests/apply', summary: 'Run one round of applying a manifest' } })
     .input(ApplyManifestInputSchema)
     .output(ManifestRoundSchema)
-    .mutation(({ ctx, input, signal = ctx.closing }) => ctx.services.manifests.apply(input, { ...ctx, signal })),
+    .mutation(async ({ ctx, input, path, signal = ctx.closing }) => {
+      const round = await ctx.services.manifests.apply(input, { ...ctx, signal });
+      if (round.state === 'rejected') await auditDenials(ctx, path, round);
+      return round;
+    }),
 
   // Editors cannot sign in, and the schema contains no data of the cluster.
   schema: publicProcedure
