@@ -153,6 +153,18 @@ describe('manifest commands', () => {
     expect(await response.json()).toEqual(JSON.parse(await outputOf('schema')));
   });
 
+  it.skipIf(installedQemu === null)('asks before an older export removes deletion protection', EXTENDED, async () => {
+    await vi.waitFor(async () => expect(await outputOf('node ls')).toMatch(/n1 +ready/), { timeout: 30_000 });
+    await outputOf('apply -f - --wait', document('VM', 'db', 'image: tiny, memory: 16MiB, powerState: stopped'));
+    const exported = await outputOf('vm get db -o yaml');
+    const file = await save('db.yaml', exported);
+    await outputOf('apply -f - --wait', exported.replace('deletionProtection: false', 'deletionProtection: true'));
+    expect((await quorate(`apply -f ${file}`)).err).toContain('removing the deletion protection of 1 VM requires');
+    expect((await quorate('vm delete db --yes')).err).toContain('VM_PROTECTED');
+    expect((await quorate(`apply -f ${file} --wait`, { answer: 'yes' })).out).toContain('Done: 1 updated.');
+    await outputOf(`delete -f ${file} --yes --wait`);
+  });
+
   it.skipIf(installedQemu === null)('manages storage pools and the labels of nodes', EXTENDED, async () => {
     await vi.waitFor(async () => expect(await outputOf('node ls')).toMatch(/n1 +ready/), { timeout: 30_000 });
     const path = join(quorated.directory, 'pool');

@@ -99,6 +99,9 @@ const toKey = ({ kind, name }: Pick<PlannedResource, 'kind' | 'name'>): string =
 const isChanged = ({ action }: PlannedResource): boolean => action !== 'none';
 const isDestructive = ({ action, destroysData }: PlannedResource): boolean =>
   destroysData || action === 'delete' || action === 'replace';
+/** Every export of a VM has this field, so an older export can remove the protection unintentionally. */
+const removesProtection = ({ changes }: PlannedResource): boolean =>
+  changes.some(({ path, from }) => path.join('.') === 'spec.deletionProtection' && from === true);
 
 const readDocuments = async (session: Session, { filename, secretFile = [], mode }: PlanOptions) => {
   const secrets = await readSecrets(session, secretFile);
@@ -183,9 +186,8 @@ const applyManifests = async (session: Session, options: ApplyOptions): Promise<
     session.terminal.err(
       'Found nothing to delete. If the resources are in another project, select it with --project.\n',
     );
-  const destructive = planned.filter(isDestructive);
-  if (destructive.length > 0 && !options.yes) await confirmDestruction(session, destructive, options);
-  const confirmed = destructive.map(toKey);
+  if (!options.yes) await confirmChanges(session, planned, options);
+  const confirmed = planned.filter(isDestructive).map(toKey);
   const result: ApplyResult =
     wait || planned.some(isChanged)
       ? await runRounds(session, client, { input: { ...input, confirmed }, planned, wait, timeoutMs })
@@ -198,24 +200,28 @@ const applyManifests = async (session: Session, options: ApplyOptions): Promise<
     });
 };
 
-const confirmDestruction = (
+/** Asks before destructive changes, and before a VM loses its deletion protection. Throws `CONFIRMATION_REQUIRED`. */
+const confirmChanges = async (
   session: Session,
-  resources: readonly PlannedResource[],
+  planned: readonly PlannedResource[],
   { filename, set }: PlanOptions,
 ) => {
   // Standard input cannot answer a prompt after it has supplied a manifest.
   const terminal = { ...session.terminal, isInteractive: session.terminal.isInteractive && !filename.includes('-') };
-  if (session.isJson && terminal.isInteractive) terminal.err(formatPlan(resources, terminal));
-  const changes = count(resources.length, 'destructive change');
-  return confirm(
-    { ...session, terminal },
-    {
-      expected: set ?? 'delete',
-      operation: `applying ${changes}`,
-      action: `apply ${changes}`,
-      pastParticiple: 'changed',
-    },
-  );
+  const ask = (resources: readonly PlannedResource[], words: Record<'expected' | 'operation' | 'action', string>) => {
+    if (session.isJson && terminal.isInteractive) terminal.err(formatPlan(resources, terminal));
+    return confirm({ ...session, terminal }, { ...words, pastParticiple: 'changed' });
+  };
+  const unprotected = planned.filter(removesProtection);
+  if (unprotected.length > 0) {
+    const protection = `the deletion protection of ${count(unprotected.length, 'VM')}`;
+    await ask(unprotected, { expected: 'yes', operation: `removing ${protection}`, action: `remove ${protection}` });
+  }
+  const destructive = planned.filter(isDestructive);
+  if (destructive.length > 0) {
+    const changes = count(destructive.length, 'destructive change');
+    await ask(destructive, { expected: set ?? 'delete', operation: `applying ${changes}`, action: `apply ${changes}` });
+  }
 };
 
 const formatResult = ({ state, resources }: ApplyResult): string => {
