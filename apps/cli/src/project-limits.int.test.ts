@@ -74,6 +74,14 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
     await expectRejected('already exists', ['project create shop', 'project create default']);
   });
 
+  it('warns about pools and bridge networks that do not exist', async () => {
+    expect((await quorate('project set shop --pools local,team,taem --bridges default')).err).toBe(
+      'Warning: The project may use storage pool taem, which does not exist yet.\n' +
+        'Warning: The project may use bridge network default, which does not exist yet.\n',
+    );
+    expect(await quorate('project set shop --pools all --bridges none')).toMatchObject({ status: 0, err: '' });
+  });
+
   it('uses only its pools, and defaults to the first of them', async () => {
     await run('project set shop --pools team');
     await run(`vm create web.shop ${TINY} --data-disk 2M --network none`);
@@ -94,7 +102,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
   it('uses only its bridges and VLAN tags', async () => {
     await run('network create lan --bridge br-test');
     await expectRejected('not allowed to use bridge network lan', ['vm set web.shop --network lan']);
-    await run('project set shop --bridges lan --vlans 10');
+    expect(await quorate('project set shop --bridges lan --vlans 10')).toMatchObject({ status: 0, err: '' });
     await expectRejected('not allowed to use VLAN tag 11', ['vm set web.shop --network lan,vlan=11']);
   });
 

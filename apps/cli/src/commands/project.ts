@@ -8,6 +8,7 @@ import {
   ProjectSchema,
   type ProjectSpec,
   ProjectSpecSchema,
+  SavedProjectSchema,
   UNRESTRICTED_PROJECT_SPEC,
   UpdateProjectInputSchema,
 } from '@quorate/core/api/projects';
@@ -27,7 +28,7 @@ import {
 } from './command';
 import { parseLabelChange, SELECTOR_OPTION, type SelectorOptions } from './labels';
 import { projectGrantCommand, projectMembersCommand, projectRevokeCommand, projectUseCommand } from './project-access';
-import { parseSize, YES_OPTION } from './vm-task';
+import { parseSize, printWarnings, YES_OPTION } from './vm-task';
 
 const TEXT_OPTIONS = [
   'vms',
@@ -144,9 +145,10 @@ const createCommand: CommandFactory = (run) =>
     run(async (session, options: ProjectOptions, [name = '']) => {
       const request = { name, ...applyOptions({ spec: ProjectSpecSchema.parse({}), labels: {} }, options) };
       const input = validateInput(CreateProjectInputSchema, request, 'project create');
-      const project = await (await session.connect()).request(ProjectSchema, (api, callOptions) =>
+      const project = await (await session.connect()).request(SavedProjectSchema, (api, callOptions) =>
         api.projects.create.mutate(input, callOptions),
       );
+      printWarnings(session, project);
       printResult(session, project, () => formatProject(project));
     }),
   );
@@ -168,9 +170,10 @@ const setCommand: CommandFactory = (run) =>
       const current = await getProject(session, name);
       const request = { name, resourceVersion: current.resourceVersion, ...applyOptions(current, options) };
       const input = validateInput(UpdateProjectInputSchema, request, 'project set');
-      const project = await (await session.connect()).request(ProjectSchema, (api, callOptions) =>
+      const project = await (await session.connect()).request(SavedProjectSchema, (api, callOptions) =>
         api.projects.update.mutate(input, callOptions),
       );
+      printWarnings(session, project);
       printResult(session, project, () => formatProject(project));
     }),
   );

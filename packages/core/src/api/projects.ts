@@ -5,6 +5,7 @@ import { DescriptionSchema, LABEL_FIELDS, LabelsSchema } from '../resources/meta
 import { ProjectNameSchema } from '../resources/names';
 import { LOCAL_POOL } from './pools';
 import { UpdateResourceInputSchema } from './resources';
+import { WarningsSchema } from './warnings';
 
 /** The entry in a list of pools or bridge networks that allows all of them. */
 export const ALLOW_ALL = '*';
@@ -105,6 +106,8 @@ export const ProjectSchema = z.object({
   createdBy: z.string().nullable(),
 });
 export type Project = z.infer<typeof ProjectSchema>;
+export const SavedProjectSchema = ProjectSchema.extend({ warnings: WarningsSchema });
+export type SavedProject = z.infer<typeof SavedProjectSchema>;
 
 export const ListProjectsOutputSchema = z.object({ projects: z.array(ProjectSchema) });
 export const NamedProjectSchema = z.object({ name: ProjectNameSchema });

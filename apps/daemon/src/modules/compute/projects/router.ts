@@ -6,6 +6,7 @@ import {
   ListProjectsOutputSchema,
   NamedProjectSchema,
   ProjectSchema,
+  SavedProjectSchema,
   UpdateProjectInputSchema,
 } from '@quorate/core/api/projects';
 import { filterBySelector, SelectorInputSchema } from '@quorate/core/api/resources';
@@ -47,7 +48,7 @@ export const projectsRouter = t.router({
   create: adminProcedure
     .meta({ project: 'cluster-only', rest: { ...PROJECTS, method: 'POST', status: 201, summary: 'Create a project' } })
     .input(CreateProjectInputSchema.strict())
-    .output(ProjectSchema)
+    .output(SavedProjectSchema)
     .mutation(async ({ ctx, input, signal }) => {
       const mutation = toMutationContext(ctx, signal);
       await ctx.services.projectMembers.revokeOrphanedRoles(input.name, mutation.signal);
@@ -57,7 +58,7 @@ export const projectsRouter = t.router({
   update: adminProcedure
     .meta({ project: 'cluster-only', rest: { ...PROJECT, method: 'PUT', summary: 'Replace the limits of a project' } })
     .input(UpdateProjectInputSchema.strict())
-    .output(ProjectSchema)
+    .output(SavedProjectSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.projects.update(input, toMutationContext(ctx, signal))),
 
   delete: adminProcedure

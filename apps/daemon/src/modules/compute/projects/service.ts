@@ -3,6 +3,7 @@ import {
   type CreateProjectInput,
   type Project,
   type ProjectUsage,
+  type SavedProject,
   UNRESTRICTED_PROJECT_SPEC,
   type UpdateProjectInput,
 } from '@quorate/core/api/projects';
@@ -19,6 +20,7 @@ import { createVmsStore } from '../vms/store';
 import { requireEmpty } from './contents';
 import { putDeletion, readDeletionTime } from './deletions';
 import { createProjectsStore, type ProjectRecord, projectNotFoundError, requireProject } from './store';
+import { warnAboutUnknownNames } from './unknown-names';
 import { readUsage } from './usage';
 
 type ProjectsContext = Pick<ServiceContext, 'clock' | 'etcd' | 'events' | 'observer' | 'resources'>;
@@ -34,6 +36,11 @@ export const createProjectsService = (context: ProjectsContext) => {
     const [found, getUsage] = await Promise.all([store.get(name, signal), readUsage(resources, signal)]);
     if (found === null && name !== DEFAULT_PROJECT) throw projectNotFoundError(name);
     return toApiProject(name, found ?? undefined, getUsage(name));
+  };
+  const getSaved = async (name: string, signal: AbortSignal): Promise<SavedProject> => {
+    const project = await get(name, signal);
+    const warnings = await warnAboutUnknownNames(resources, project.spec, signal);
+    return warnings.length === 0 ? project : { ...project, warnings };
   };
   return {
     get,
@@ -52,14 +59,14 @@ export const createProjectsService = (context: ProjectsContext) => {
       return [...names].map((name) => toApiProject(name, cache.get(name), getUsage(name)));
     },
     /** Throws `CONFLICT` if the name is taken, or `QUOTA_EXCEEDED`. */
-    create: async (input: CreateProjectInput, mutation: AuditedMutationContext): Promise<Project> => {
+    create: async (input: CreateProjectInput, mutation: AuditedMutationContext): Promise<SavedProject> => {
       await saveProject(context, { ...input, isNew: true }, mutation);
-      return get(input.name, mutation.signal);
+      return getSaved(input.name, mutation.signal);
     },
     /** Throws `CONFLICT` if `resourceVersion` is outdated. A limit may be lower than the current usage. */
-    update: async (input: UpdateProjectInput, mutation: AuditedMutationContext): Promise<Project> => {
+    update: async (input: UpdateProjectInput, mutation: AuditedMutationContext): Promise<SavedProject> => {
       await saveProject(context, { ...input, isNew: false }, mutation);
-      return get(input.name, mutation.signal);
+      return getSaved(input.name, mutation.signal);
     },
     /** Throws `IN_USE` unless the project is empty, or `INVALID_INPUT` for `default`. */
     remove: async (name: string, mutation: AuditedMutationContext) => {

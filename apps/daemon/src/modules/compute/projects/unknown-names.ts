@@ -1,0 +1,23 @@
+/** Finds names in a project's lists of pools and bridge networks that may be misspelled. */
+import { LOCAL_POOL } from '@quorate/core/api/pools';
+import { ALLOW_ALL, type ProjectSpec } from '@quorate/core/api/projects';
+import type { Warning } from '@quorate/core/api/warnings';
+import type { Resources } from '../../../platform/resources/resource-store';
+import { createNetworksStore } from '../networks/store';
+import { createPoolsStore } from '../pools/store';
+
+/** Returns a warning for each unknown name. Such a name is valid, because the resource can be created later. */
+export const warnAboutUnknownNames = async (
+  resources: Resources,
+  spec: Pick<ProjectSpec, 'pools' | 'bridges'>,
+  signal: AbortSignal,
+): Promise<Warning[]> => {
+  const pools = await createPoolsStore(resources).pools.read(signal);
+  const networks = await createNetworksStore(resources).read(signal);
+  const isPool = (name: string) => name === LOCAL_POOL || pools.get(name) !== undefined;
+  const isBridge = (name: string) => networks.get(name)?.value.type === 'bridge';
+  return [
+    ...spec.pools.filter((name) => name !== ALLOW_ALL && !isPool(name)).map((name) => `storage pool ${name}`),
+    ...spec.bridges.filter((name) => name !== ALLOW_ALL && !isBridge(name)).map((name) => `bridge network ${name}`),
+  ].map((subject) => ({ code: 'UNKNOWN_NAME', message: `The project may use ${subject}, which does not exist yet.` }));
+};
