@@ -185,6 +185,23 @@ describe.runIf(hasCeph && hasQemu())('Ceph RBD pools', { timeout: 240_000 }, () 
     await remove('blocked');
   });
 
+  it('fails over VMs with the same name in two projects, each with its own disk and a full quota', async () => {
+    for (const project of ['shop', 'blog']) await cli(`project create ${project} --pools ceph --vms 1 --cpus 1`);
+    const shop = await create('db.shop', { ha: true });
+    const blog = await create('db.blog', { ha: true });
+    await type(shop, 'CW', 'disk 1');
+    await type(blog, 'CCW', 'disk 2');
+    await cli('project set blog --cpus 0 --pools none');
+    const thawNode = freezeNode([shop, blog]);
+    await type(await waitForPid('db.shop', 'b'), 'D', 'disk 1');
+    await type(await waitForPid('db.blog', 'b'), 'D', 'disk 2');
+    await thawNode();
+    await remove('db.shop');
+    await type(await waitForPid('db.blog'), 'D', 'disk 2');
+    await remove('db.blog');
+    expect(await ceph.run('rbd', 'ls', ceph.pool)).not.toMatch(/shop|blog/);
+  });
+
   it('moves a VM between a directory and Ceph, live and stopped', async () => {
     await type(await create('mover', { pool: 'local', tpm: true, cloudInit: { user: 'ada' } }), 'CW', 'disk 1');
     for (const [index, target] of ['b --pool ceph', 'a', 'b --pool local'].entries()) {

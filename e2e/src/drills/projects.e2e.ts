@@ -38,10 +38,10 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
     return runCommand(command, { env, stdin, timeoutMs: 120_000 });
   };
   const runIn = async (project: string, line: string) => expectSuccess(line, await tryIn(project, line)).stdout;
-  const createProject = async (name: string): Promise<void> => {
+  const createProject = async (name: string, tokenName = name): Promise<void> => {
     await replica().mutate('projects.create', { name });
     const token = await replica().mutate('access.tokens.create', {
-      name,
+      name: tokenName,
       role: 'member',
       projectRoles: { [name]: 'developer' },
     });
@@ -137,6 +137,16 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
     expect(await getPage('web.blog', `${address}:2049`)).toContain('failed');
   });
 
+  it('do not see the events of a deleted project with the same name', async () => {
+    await createProject('reused');
+    await runIn('reused', 'vm create earlier --image tiny --memory 16M --no-start');
+    await runIn('reused', 'vm delete earlier --yes');
+    expect(await runIn('reused', 'cluster events --json')).toContain('earlier.reused');
+    await asAdmin('project delete reused --yes');
+    await createProject('reused', 'next');
+    expect(await runIn('reused', 'cluster events --json')).not.toContain('earlier.reused');
+  });
+
   it('snapshot, clone, migrate, save and back up a VM with the longest names', async () => {
     const { project, name, image } = LONG;
     await asAdmin('backup create --replica quorate-0 --wait');
@@ -161,6 +171,7 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
     await asAdmin(`restore apply ${JSON.parse(await asAdmin('backup list --json')).snapshots[0].name} --yes`);
     await expect.poll(() => vms().vm(name), POLL).toMatchObject({ pid, state: 'running' });
     await expectIsolation();
+    expect(await runIn('reused', 'cluster events --json')).not.toContain('earlier.reused');
     await asAdmin('vm backup scan');
     const backup = await findBackup(name);
     await createProject(LONG.project);

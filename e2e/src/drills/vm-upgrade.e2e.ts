@@ -153,6 +153,9 @@ describe.runIf(canRun)(`VMs during an upgrade from ${EARLIER_RELEASE.version}`, 
     await upgradeReplica(0);
     await changeVms(0);
     await expect(requestBackup('create', BACKUP)).rejects.toThrow('on every replica');
+    await expect(getCluster().replica(0).mutate('projects.create', { name: 'shop' })).rejects.toThrow(
+      'on every replica',
+    );
     await changeVms(2, earlierExecutable('quorate'));
     await changeVms(2);
   });
@@ -162,6 +165,14 @@ describe.runIf(canRun)(`VMs during an upgrade from ${EARLIER_RELEASE.version}`, 
     await upgradeReplica(2);
     await changeVms(1);
     await expect(requestBackup('create', BACKUP)).rejects.toThrow(`or newer on node ${HOST}`);
+  });
+
+  it('belong to the default project, and a VM of another project cannot run on the earlier node', async () => {
+    const replica = getCluster().replica(0);
+    expect(await replica.query('projects.get', { name: 'default' })).toMatchObject({ used: { vms: pids.size } });
+    await replica.mutate('projects.create', { name: 'shop' });
+    const vm = { name: 'web.shop', node: HOST, image: 'tiny', memoryBytes: 2 ** 24, nics: [] };
+    await expect(vms().task('create', vm)).rejects.toThrow('0.4.0');
   });
 
   it('migrate to and from the earlier node through a replica', async () => {
