@@ -86,6 +86,16 @@ describe('manifest commands', () => {
     expect((await outputOf('export security-groups')).match(/(?<=name: ).*/g)).toEqual(['kept', 'other']);
   });
 
+  it('does not prune the selected project with the manifests of another project', async () => {
+    const toManifest = (project: string) => document('Project', project, '') + group(`web, project: ${project}`);
+    for (const project of ['live', 'staging']) await outputOf('apply -f - --set app', toManifest(project));
+    const prune = 'apply -f - --set app --prune --yes';
+    const { err } = await quorate(prune, { input: toManifest('staging'), env: { QUORATE_PROJECT: 'live' } });
+    expect(err.replace(/\s+/g, ' ')).toContain('no existing resource of project live');
+    await outputOf('diff -f -', toManifest('live'));
+    expect(await outputOf(prune, document('Project', 'live', ''))).toContain('Done: 1 deleted, 1 unchanged.');
+  });
+
   it.each([
     ['alert channel get ops', CHANNEL, 'critical', 'warning'],
     ['schedule get ping', SCHEDULE, 'every: 2h', 'cron: " 0 3 * * * "'],

@@ -12,7 +12,8 @@ import {
 } from '@quorate/core/api/manifests';
 import { parseDurationMs } from '@quorate/core/config/duration';
 import { AppError } from '@quorate/core/errors/app-error';
-import { toFullName } from '@quorate/core/resources/names';
+import { isProjectKind } from '@quorate/core/manifests/kinds';
+import { getProjectOf, toFullName } from '@quorate/core/resources/names';
 import type { Command } from 'commander';
 import { z } from 'zod';
 import { createTooLargeError, readManifestFiles, readSecrets } from '../manifests/files';
@@ -153,7 +154,10 @@ const planManifests = async (session: Session, options: PlanOptions) => {
     api.manifests.plan.mutate(input, { signal }),
   );
   const isValid = plan.problems.every(({ code }) => code === 'DATA_LOSS_NOT_ALLOWED');
-  if (set !== undefined && isValid) await rejectPruneOfWholeSet(session, set, plan.resources);
+  if (set !== undefined && isValid) {
+    await rejectPruneOfWholeSet(session, set, plan.resources);
+    rejectPruneOfWholeProject(set, plan.resources);
+  }
   if (plan.problems.length > 0) throw new ManifestError(plan.problems.map(locate));
   return { client, input, plan, locate };
 };
@@ -168,6 +172,23 @@ const rejectPruneOfWholeSet = async (session: Session, set: string, resources: r
   throw new AppError('INVALID_INPUT', {
     message: `the manifests contain no resource of the set ${set}, so --prune would delete the whole set`,
     hint: 'Check the files and the name of the set. If both are correct, apply the manifests once without --prune.',
+  });
+};
+
+const findProject = ({ kind, name }: PlannedResource): string | null => {
+  if (kind === 'Project') return name;
+  return isProjectKind(kind) ? getProjectOf(name, kind.toLowerCase()) : null;
+};
+
+/** Several projects can have a set with the same name, and the selected project may not be that of the manifests. */
+const rejectPruneOfWholeProject = (set: string, resources: readonly PlannedResource[]): void => {
+  const kept = new Set(resources.filter(({ action }) => action !== 'delete' && action !== 'create').map(findProject));
+  const pruned = resources.filter(({ action }) => action === 'delete').map(findProject);
+  const project = pruned.find((name) => name !== null && !kept.has(name));
+  if (project === undefined) return;
+  throw new AppError('INVALID_INPUT', {
+    message: `the manifests contain no existing resource of project ${project}, so --prune would delete the whole set ${set} in that project`,
+    hint: 'Check the files and the selected project. To delete the last resources of a set, use "quorate delete -f".',
   });
 };
 
