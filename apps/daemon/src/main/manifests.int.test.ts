@@ -262,6 +262,34 @@ describe.skipIf(installedQemu === null)('manifests', () => {
     expect(await admin.apply(withoutVm, allowed)).toEqual(['delete VM data', 'create SecurityGroup data']);
   });
 
+  it('deletes no VM or disk whose replacement would be denied, and shows what is reset', EXTENDED, async () => {
+    const allowed = { allowDataLoss: true };
+    const setLimits = (spec: object) => admin.apply([toDocument('Project', 'team', spec)]);
+    const image = { url: `${getServerUrl()}disk.raw`, sha256 };
+    await admin.apply([toDocument('Project', 'team'), toDocument('Image', { name: 'next', project: 'team' }, image)]);
+    const token = { name: 'team', role: 'member', projectRoles: { team: 'developer' } };
+    const developer = await createManifestClient(replica, token);
+    await developer.apply([vm('old', { cpus: 2, disks: [{}, { image: 'tiny', size: '2MiB' }] })]);
+    const { id, nics, disks } = await getVm('old.team');
+    const newVm = [vm('old', { image: 'next', pool: 'local', cloudInit: { password: 'not for the plan' } })];
+    const newDisk = [vm('old', { disks: [{}, { image: 'next', size: '2MiB' }] })];
+    const withMac = [vm('old', { image: 'next', nics: [{ network: 'default', mac: nics[0]?.mac }] })];
+
+    const plan = await developer.plan(newVm, allowed);
+    expect.soft(plan.resources[0]?.changes).toContainEqual({ path: ['spec', 'cpus'], from: 2 });
+    expect(JSON.stringify(plan)).not.toContain('not for the plan');
+    expect.soft((await developer.plan(withMac, allowed)).problems).toMatchObject([{ code: 'FORBIDDEN' }]);
+    const limits = { QUOTA_EXCEEDED: { quota: { disk: '1MiB' } }, PROJECT_RESTRICTED: { pools: [] } };
+    for (const [code, spec] of Object.entries(limits)) {
+      await setLimits(spec);
+      for (const documents of [newVm, newDisk])
+        expect(await developer.listProblems(documents, allowed)).toEqual([expect.stringContaining(code)]);
+    }
+    expect(await getVm('old.team')).toMatchObject({ id, disks });
+    await setLimits({ quota: { vms: 1 } });
+    expect(await developer.apply(newVm, allowed)).toEqual(['replace VM old.team']);
+  });
+
   it('requires slots to remove one of several data disks', EXTENDED, async () => {
     const options = { allowDataLoss: true };
     await admin.apply([vm('slots', { disks: [{}, { size: '1MiB' }, { size: '2MiB' }] })]);

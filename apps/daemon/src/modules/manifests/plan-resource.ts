@@ -46,14 +46,18 @@ export const planDocument = async (parsed: ParsedDocument, context: PlanContext)
   if (current === undefined || current.isIncomplete) return planCreation(parsed, context);
 
   const desired = { ...resource, spec: (await handler.resolve?.({ ...resource, current }, context)) ?? resource.spec };
-  const specChanges = handler.compare?.({ ...desired, current }) ?? compareValues(current.spec, desired.spec, ['spec']);
+  const compareSpec = (target: Described<ManifestKind>) =>
+    handler.compare?.({ ...target, current }) ?? compareValues(current.spec, target.spec, ['spec']);
+  const specChanges = compareSpec(desired);
   const metadataChanges = compareMetadata(current, desired);
   const changes = hideSecrets(kind, [...metadataChanges, ...specChanges]);
   const update = { ...desired, current, changes: specChanges };
   if (handler.needsReplacement?.(update)) {
     const creation = await planCreation(parsed, context);
     const steps = [...handler.remove(current, context), ...creation.steps];
-    return { ...creation, action: 'replace', changes, current, steps };
+    // Unlike an update, a replacement keeps no omitted value.
+    const replaced = hideSecrets(kind, [...metadataChanges, ...compareSpec(creation.desired)]);
+    return { ...creation, action: 'replace', changes: replaced, current, steps };
   }
   const needsUpdate = (handler.labelProcedure === undefined ? changes : specChanges).length > 0;
   const steps = [
@@ -63,7 +67,10 @@ export const planDocument = async (parsed: ParsedDocument, context: PlanContext)
   return { kind, name, document, action: steps.length > 0 ? 'update' : 'none', changes, current, desired, steps };
 };
 
-const planCreation = async (parsed: ParsedDocument, context: PlanContext): Promise<PlanItem> => {
+const planCreation = async (
+  parsed: ParsedDocument,
+  context: PlanContext,
+): Promise<PlanItem & { readonly desired: Described<ManifestKind> }> => {
   const { kind, name, document, resource } = parsed;
   const handler = getHandler(kind);
   const spec = (await handler.resolve?.({ ...resource, current: undefined }, context)) ?? resource.spec;

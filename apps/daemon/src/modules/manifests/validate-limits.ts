@@ -4,6 +4,7 @@ import {
   addUsage,
   findProjectViolations,
   formatQuotaAmount,
+  getGrowth,
   NO_USAGE,
   type ProjectDemand,
   QUOTA_FIELDS,
@@ -87,6 +88,28 @@ const listVmChanges = (items: readonly PlanItem[], context: PlanContext): Change
   });
 };
 
+/**
+ * Separates the deletion of a VM or of its disks from the rest of its change. An existing VM may exceed limits that were
+ * lowered, but a new VM or disk may not, and that must be reported before the deletion.
+ */
+const splitAtDeletion = (change: Change, item: PlanItem<'VM'> | undefined): Change[] => {
+  const split = (remaining: Change['after']) => [
+    { ...change, after: remaining },
+    { ...change, before: remaining },
+  ];
+  if (item?.action === 'replace') return split(undefined);
+  const disks = item?.current?.spec.disks ?? [];
+  const deleted = disks.filter(({ slot }) =>
+    item?.steps.some(({ procedure, input }) => procedure === 'vms.deleteDisk' && input.disk === slot),
+  );
+  if (deleted.length === 0) return [change];
+  return split({
+    ...change.before,
+    diskBytes: deleted.reduce((bytes, { size }) => bytes - (toBytes(size) ?? 0), change.before?.diskBytes ?? 0),
+    pools: disks.filter((disk) => !deleted.includes(disk)).flatMap(({ pool }) => pool ?? []),
+  });
+};
+
 /** Reports the limits that the plan would exceed. A project in the manifest counts with its new limits. */
 export const findLimitProblems = async (
   items: readonly PlanItem[],
@@ -94,8 +117,9 @@ export const findLimitProblems = async (
 ): Promise<ManifestProblem[]> => {
   if (items.every(({ action }) => action === 'none')) return [];
   const getUsage = await readUsage(context.resources, context.signal);
+  const vmItems = new Map(listChanged(items, 'VM').map((item) => [item.name, item]));
   const changes = [
-    ...listVmChanges(items, context),
+    ...listVmChanges(items, context).flatMap((change) => splitAtDeletion(change, vmItems.get(change.name))),
     ...listChanges(items, 'LoadBalancer', ({ published }) => ({ publishedPorts: published ? [published.port] : [] })),
     ...listChanges(items, 'Image', ({ pool }) => ({ pools: pool ? [pool] : [] })),
     ...listChanges(items, 'BackupPolicy', ({ destination: { pool } }) => ({ pools: pool ? [pool] : [] })),
@@ -126,11 +150,11 @@ const findClusterQuotaProblems = (
   const requested = changes.reduce((sum, { after = {} }) => addUsage(sum, after), NO_USAGE);
   return QUOTA_FIELDS.flatMap((field) => {
     const growth = requested[field] - released[field];
-    if (quota[field] === 0 || growth <= 0 || used[field] + growth <= quota[field]) return [];
-    const last = changes.findLast(({ before, after }) => (after?.[field] ?? 0) > (before?.[field] ?? 0));
+    const last = changes.findLast((change) => getGrowth(change, field) > 0);
+    if (quota[field] === 0 || last === undefined || used[field] + growth <= quota[field]) return [];
     return {
-      document: last?.document ?? null,
-      path: last?.paths?.[field] ?? ['spec'],
+      document: last.document,
+      path: last.paths?.[field] ?? ['spec'],
       code: 'QUOTA_EXCEEDED',
       message: `the manifest would exceed the cluster's ${QUOTA_LABELS[field]} quota of ${formatQuotaAmount(field, quota[field])}`,
       hint: 'Delete VMs, or ask an administrator to increase the vms.quota_* settings.',

@@ -67,6 +67,10 @@ export const findRestrictedNicSetting = async (call: ProjectCall): Promise<strin
   return null;
 };
 
+/** A new VM cannot keep the settings of an existing VM with its name, such as a VM that a manifest replaces. */
+export const findRestrictedSettingOfNewVm = (call: ProjectCall): Promise<string | null> =>
+  findRestrictedNicSetting({ ...call, input: { nics: call.input.nics } });
+
 /** Turns on anti-spoofing, which is off by default on a bridge, for the NICs in a developer's request. */
 export const withAntiSpoofing = async <Input extends NicInput>(
   input: Input,

@@ -39,7 +39,7 @@ import { type ProcedureMeta, type RestMeta, t } from '../../../platform/rpc/init
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
 import { streamUntil } from '../../../platform/rpc/stream';
 import { openConsole, openTunnel } from '../consoles/router';
-import { findRestrictedNicSetting, withAntiSpoofing } from '../projects/nic-rules';
+import { findRestrictedNicSetting, findRestrictedSettingOfNewVm, withAntiSpoofing } from '../projects/nic-rules';
 import { BY_NAME, CLUSTER_ROLE_BY_NAME, FILTERED } from '../projects/route-rules';
 import { diskRoutes } from './disks-router';
 import { importProcedures } from './import-router';
@@ -178,7 +178,7 @@ export const vmsRouter = t.router({
     .query(({ ctx, input, signal }) => ctx.services.vms.simulateFailure(input, signal ?? ctx.closing)),
 
   create: cloudInitProcedure('POST', '/v1/vms', 'Create a VM and, by default, start it')
-    .meta({ project: { ...BY_NAME, findRestricted: findRestrictedNicSetting } })
+    .meta({ project: { ...BY_NAME, findRestricted: findRestrictedSettingOfNewVm } })
     .input(CreateVmInputSchema.strict())
     .mutation(async ({ ctx, input, signal }) =>
       ctx.services.vms.create(await withAntiSpoofing(input, ctx), toMutationContext(ctx, signal)),

@@ -98,7 +98,7 @@ const resolveCloudInit = async ({ name, spec: { cloudInit }, current }: Target<'
 export const compareVms = (current: Spec, spec: Spec): FieldChange[] => {
   const keepsRunning = current.powerState === 'running' && spec.powerState === 'running';
   const restartFields = current.hardwareVersion === 1 ? VERSION_1_RESTART_FIELDS : RESTART_FIELDS;
-  const changes = (Object.keys(spec) as (keyof Spec)[])
+  const changes = (Object.keys({ ...spec, ...current }) as (keyof Spec)[])
     .filter((field) => spec[field] !== current[field] && !NOT_COMPARED.has(field))
     .flatMap((field) => compareValues(current[field], spec[field], ['spec', field]))
     .filter(({ path }) => path[2] !== 'allowInvalid')
