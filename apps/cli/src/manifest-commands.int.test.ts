@@ -126,6 +126,21 @@ describe('manifest commands', () => {
     expect(await outputOf('delete -f - --yes --project production', input)).toContain('Done: 1 deleted.');
   });
 
+  it('shortens the retention of a VM backup schedule only with --allow-data-loss', async () => {
+    const toManifest = (retention: string) => {
+      const job = `kind: vm.backup, payload: { vm: db, node: n1, retention: { ${retention} } }`;
+      return document('Schedule', 'nightly', `isPaused: true, timing: { every: 24h }, job: { ${job} }`);
+    };
+    for (const rules of ['daily: 7, hourly: 0', 'daily: 14, weekly: 4'])
+      await outputOf('apply -f -', toManifest(rules));
+    expect((await quorate('apply -f - --yes', { input: toManifest('daily: 14') })).err).toContain(
+      'DATA_LOSS_NOT_ALLOWED',
+    );
+    expect(await outputOf('apply -f - --yes --allow-data-loss', toManifest('daily: 2, weekly: 4'))).toContain(
+      '[DESTROYS DATA]',
+    );
+  });
+
   it('updates a changed secret without showing it', async () => {
     const input = CHANNEL + SCHEDULE;
     await outputOf('apply -f -', input);

@@ -1,4 +1,5 @@
 import { PutScheduleInputSchema } from '@quorate/core/api/schedules';
+import { VM_BACKUP_KIND, VmBackupRetentionSchema } from '@quorate/core/api/vm-backups';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { formatDuration } from '@quorate/core/config/duration';
 import { builtInRule } from '@quorate/core/jobs/built-in-kinds';
@@ -10,9 +11,18 @@ import type { Described, KindHandler, PlanContext } from '../kind-handler';
 
 type Spec = ManifestSpec<'Schedule'>;
 
-const putSchedule = async (schedule: Described<'Schedule'>, context: PlanContext) => {
+const putSchedule = async (schedule: Described<'Schedule'>, context: PlanContext, destroysData = false) => {
   await checkSchedule(schedule, context);
-  return [{ procedure: 'schedules.put', input: { name: schedule.name, ...schedule.spec } }];
+  return [{ procedure: 'schedules.put', input: { name: schedule.name, ...schedule.spec }, destroysData }];
+};
+
+/** Adding or removing a retention also counts, because the cluster's retention applies to a schedule without one. */
+const mayShortenRetention = (current: Spec['job'], desired: Spec['job']): boolean => {
+  if (current.kind !== VM_BACKUP_KIND || desired.kind !== VM_BACKUP_KIND) return false;
+  const before = VmBackupRetentionSchema.safeParse(current.payload.retention).data;
+  const after = VmBackupRetentionSchema.safeParse(desired.payload.retention).data;
+  if (before === undefined || after === undefined) return before !== after;
+  return VmBackupRetentionSchema.keyof().options.some((rule) => after[rule] < before[rule]);
 };
 
 /** The manifest handler for schedules. An exported payload has placeholders, which keep the stored secrets. */
@@ -40,7 +50,8 @@ export const scheduleHandler: KindHandler<'Schedule'> = {
     return { ...spec, job: { ...job, payload: current.spec.job.payload, secrets: current.spec.job.secrets } };
   },
   create: putSchedule,
-  update: putSchedule,
+  update: (update, context) =>
+    putSchedule(update, context, mayShortenRetention(update.current.spec.job, update.spec.job)),
   remove: ({ name, spec }, { actor }) => {
     requireChangeSchedule(actor, spec.job.kind);
     return [{ procedure: 'schedules.remove', input: { name } }];
