@@ -271,7 +271,7 @@ describe.skipIf(installedQemu === null)('manifests', () => {
     const developer = await createManifestClient(replica, token);
     await developer.apply([vm('old', { cpus: 2, disks: [{}, { image: 'tiny', size: '2MiB' }] })]);
     const { id, nics, disks } = await getVm('old.team');
-    const newVm = [vm('old', { image: 'next', pool: 'local', cloudInit: { password: 'not for the plan' } })];
+    const newVm = [vm('old', { image: 'next', cloudInit: { password: 'not for the plan' } })];
     const newDisk = [vm('old', { disks: [{}, { image: 'next', size: '2MiB' }] })];
     const withMac = [vm('old', { image: 'next', nics: [{ network: 'default', mac: nics[0]?.mac }] })];
 
@@ -279,6 +279,12 @@ describe.skipIf(installedQemu === null)('manifests', () => {
     expect.soft(plan.resources[0]?.changes).toContainEqual({ path: ['spec', 'cpus'], from: 2 });
     expect(JSON.stringify(plan)).not.toContain('not for the plan');
     expect.soft((await developer.plan(withMac, allowed)).problems).toMatchObject([{ code: 'FORBIDDEN' }]);
+    const networkConfig = `{ version: 2, ethernets: { first: { match: { macaddress: "${nics[0]?.mac}" } } } }`;
+    expect((await developer.plan([vm('old', { cloudInit: { networkConfig } })])).problems).toEqual([]);
+    const withOldConfig = [vm('old', { image: 'next', cloudInit: { networkConfig } })];
+    expect(await developer.listProblems(withOldConfig, allowed)).toEqual(['0 spec.cloudInit INVALID_INPUT']);
+    await setLimits({ pools: ['missing'] });
+    expect(await developer.listProblems(newVm, allowed)).toEqual([expect.stringContaining('NOT_FOUND')]);
     const limits = { QUOTA_EXCEEDED: { quota: { disk: '1MiB' } }, PROJECT_RESTRICTED: { pools: [] } };
     for (const [code, spec] of Object.entries(limits)) {
       await setLimits(spec);
@@ -286,8 +292,12 @@ describe.skipIf(installedQemu === null)('manifests', () => {
         expect(await developer.listProblems(documents, allowed)).toEqual([expect.stringContaining(code)]);
     }
     expect(await getVm('old.team')).toMatchObject({ id, disks });
-    await setLimits({ quota: { vms: 1 } });
-    expect(await developer.apply(newVm, allowed)).toEqual(['replace VM old.team']);
+    await setLimits({ quota: { cpus: 2 } });
+    // The added VM fits only after the old VM has released its CPUs.
+    expect(await developer.apply([...newVm, vm('added')], allowed)).toEqual([
+      'replace VM old.team',
+      'create VM added.team',
+    ]);
   });
 
   it('requires slots to remove one of several data disks', EXTENDED, async () => {

@@ -117,12 +117,20 @@ const getProgress = (item: PlanItem, submittedSteps: readonly string[], job: Job
   return steps.length > 0 ? { state: 'waiting', isReady: true } : { state: 'done' };
 };
 
+/** A VM that is being replaced still holds quota, addresses and ports that the plan gives to other resources. */
+const omitBlockedByReplacement = (entries: readonly Entry[]): readonly Entry[] => {
+  const replacesVm = ({ item }: Entry) => item.kind === 'VM' && item.action === 'replace';
+  const first = entries.find(replacesVm);
+  if (first === undefined) return entries;
+  return entries.filter((entry) => replacesVm(entry) || getStage(entry.item) < getStage(first.item));
+};
+
 /** Requests changes in order, until a stage must wait for an earlier one, a request fails, or the round's time is up. */
 const submitReady = async (context: ApplyContext, plan: Plan, entries: readonly Entry[]): Promise<void> => {
   const deadlineMs = context.clock.monotonic() + ROUND_MS;
   let unfinishedStage = Number.POSITIVE_INFINITY;
   let hasUnfinishedVm = false;
-  for (const entry of entries) {
+  for (const entry of omitBlockedByReplacement(entries)) {
     const { item, submitted } = entry;
     if (getStage(item) > unfinishedStage || (hasUnfinishedVm && item.action === 'delete')) return;
     if (context.clock.monotonic() > deadlineMs) return;

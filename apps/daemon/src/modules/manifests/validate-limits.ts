@@ -11,7 +11,6 @@ import {
   QUOTA_LABELS,
 } from '@quorate/core/compute/project-limits';
 import { getDefaultSize } from '@quorate/core/compute/vm-defaults';
-import type { ManifestSpec } from '@quorate/core/manifests/documents';
 import type { ManifestKind } from '@quorate/core/manifests/kinds';
 import { toBytes } from '@quorate/core/manifests/size';
 import { getCountedUsage, readUsage } from '../compute/projects/usage';
@@ -19,10 +18,11 @@ import { getMinDiskBytes } from '../compute/vms/new-vm-image';
 import { getQuota, getUsedAmounts } from '../compute/vms/quota';
 import { createVmsStore } from '../compute/vms/store';
 import { findProject } from './documents';
-import type { PlanContext } from './kind-handler';
+import type { Described, PlanContext } from './kind-handler';
 import { toProjectSpec } from './kinds/project';
 import { findSpec } from './kinds/references';
 import { findImage } from './kinds/vm-checks';
+import { listDiskPools } from './kinds/vm-disks';
 import { listChanged, type PlanItem } from './plan-resource';
 
 type Paths = Partial<Record<keyof ProjectDemand, FieldPath>>;
@@ -36,7 +36,8 @@ const PATHS: Partial<Record<ManifestKind, Paths>> = {
   BackupPolicy: { pools: ['spec', 'destination', 'pool'] },
 };
 
-const getVmDemand = ({ cpus, memory, iso, disks = [], nics = [] }: ManifestSpec<'VM'>, context: PlanContext) => {
+const getVmDemand = (vm: Described<'VM'>, context: PlanContext) => {
+  const { cpus, memory, iso, disks = [], nics = [] } = vm.spec;
   const defaults = getDefaultSize(findImage(disks[0]?.image ?? iso, context));
   const sizes = disks.map(({ size, image: name }, index) => {
     const image = findImage(name, context);
@@ -48,7 +49,7 @@ const getVmDemand = ({ cpus, memory, iso, disks = [], nics = [] }: ManifestSpec<
     cpus: cpus ?? defaults.cpus,
     memoryBytes: toBytes(memory) ?? defaults.memoryBytes,
     diskBytes: sizes.reduce((sum, bytes) => sum + bytes, 0),
-    pools: disks.flatMap(({ pool }) => pool ?? []),
+    pools: listDiskPools(vm, context).filter((pool) => pool !== undefined),
     bridges: nics.map(({ network }) => network).filter((name) => findSpec(context, 'Network', name)?.type === 'bridge'),
     vlans: nics.flatMap(({ vlan }) => vlan ?? []),
     publishedPorts: nics.flatMap(({ forwards = [] }) => forwards.map(({ hostPort }) => hostPort)),
@@ -58,15 +59,15 @@ const getVmDemand = ({ cpus, memory, iso, disks = [], nics = [] }: ManifestSpec<
 const listChanges = <Kind extends ManifestKind>(
   items: readonly PlanItem[],
   kind: Kind,
-  getDemand: (spec: ManifestSpec<Kind>) => ProjectDemand,
+  getDemand: (resource: Described<Kind>) => ProjectDemand,
 ) =>
   listChanged(items, kind).map((item) => ({
     name: item.name,
     project: findProject(item),
     document: item.document,
     paths: PATHS[kind] as Paths | undefined,
-    before: item.current && getDemand(item.current.spec),
-    after: item.desired && getDemand(item.desired.spec),
+    before: item.current && getDemand(item.current),
+    after: item.desired && getDemand(item.desired),
   }));
 
 /** A VM's counted usage includes the disk space that a job of an earlier round has reserved. */
@@ -76,7 +77,7 @@ const listVmChanges = (items: readonly PlanItem[], context: PlanContext): Change
     ({ action, current }) => action === 'update' && current?.spec.powerState === 'running',
   );
   const runningNames = new Set(running.map(({ name }) => name));
-  return listChanges(items, 'VM', (spec) => getVmDemand(spec, context)).map((change) => {
+  return listChanges(items, 'VM', (vm) => getVmDemand(vm, context)).map((change) => {
     const record = cache.get(change.name)?.value;
     if (record === undefined) return change;
     const before = { ...change.before, ...getCountedUsage(record, cache) };
@@ -120,9 +121,13 @@ export const findLimitProblems = async (
   const vmItems = new Map(listChanged(items, 'VM').map((item) => [item.name, item]));
   const changes = [
     ...listVmChanges(items, context).flatMap((change) => splitAtDeletion(change, vmItems.get(change.name))),
-    ...listChanges(items, 'LoadBalancer', ({ published }) => ({ publishedPorts: published ? [published.port] : [] })),
-    ...listChanges(items, 'Image', ({ pool }) => ({ pools: pool ? [pool] : [] })),
-    ...listChanges(items, 'BackupPolicy', ({ destination: { pool } }) => ({ pools: pool ? [pool] : [] })),
+    ...listChanges(items, 'LoadBalancer', ({ spec: { published } }) => ({
+      publishedPorts: published ? [published.port] : [],
+    })),
+    ...listChanges(items, 'Image', ({ spec: { pool } }) => ({ pools: pool ? [pool] : [] })),
+    ...listChanges(items, 'BackupPolicy', ({ spec: { destination } }) => ({
+      pools: destination.pool ? [destination.pool] : [],
+    })),
   ];
   const problems = [...new Set(changes.flatMap(({ project }) => project ?? []))].flatMap((name) => {
     const spec = findSpec(context, 'Project', name);

@@ -8,7 +8,10 @@ type Selector = { readonly mac: string | null; readonly name: string | null };
 const MATCH_HINT = 'To configure any NIC, use version 2 with match: {name: "e*"}.';
 
 /** Returns the problems of a network configuration of version 1 or 2, with or without the top-level key `network`. */
-export const checkNetworkConfig = (text: string, nics: readonly VmNic[]): Problem[] => {
+export const checkNetworkConfig = (
+  text: string,
+  nics: readonly Pick<VmNic, 'mac' | 'address' | 'network'>[],
+): Problem[] => {
   const { value, error } = parseYaml(text);
   if (error !== null) return [invalid(error)];
   const config = asMapping(asMapping(value)?.network ?? value) ?? {};

@@ -41,7 +41,7 @@ export const toSeedSettings = async (request: SettingsRequest, savedKeys: readon
 
 type CheckOptions = {
   readonly name: string;
-  readonly nics: readonly VmNic[];
+  readonly nics: readonly Pick<VmNic, 'mac' | 'address' | 'network'>[];
   /** True if these settings are the only way to get a login. */
   readonly needsLogin: boolean;
   readonly allowInvalid?: boolean | undefined;

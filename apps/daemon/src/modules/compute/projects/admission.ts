@@ -54,7 +54,7 @@ export const admitToProject = async (
 };
 
 /** Returns the pool for a request that names none: `local` if the project may use it, or else its first pool. */
-export const getDefaultPool = ({ pools }: ProjectSpec): string =>
+export const getDefaultPool = ({ pools }: Pick<ProjectSpec, 'pools'>): string =>
   isAllowed(pools, LOCAL_POOL) ? LOCAL_POOL : (pools[0] ?? LOCAL_POOL);
 
 /**

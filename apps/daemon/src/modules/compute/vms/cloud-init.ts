@@ -85,7 +85,8 @@ const noCloudImageWarning = (name: string): Warning => ({
   message: `VM ${name} does not use a cloud image. Its user, password, SSH keys and user data take effect only if the guest or its installer runs cloud-init.`,
 });
 
-const requireSupportedByImage = (image: string | null | undefined, settings: SeedSettings): void => {
+/** Throws `INVALID_INPUT` if the image is known to ignore the user data or the network configuration. */
+export const requireSupportedByImage = (image: string | null | undefined, settings: SeedSettings): void => {
   if (image !== TINY_LINUX_IMAGE) return;
   const { userDataBase64, networkConfig } = settings;
   if (networkConfig === null && (userDataBase64 === null || atob(userDataBase64).startsWith('#!/bin/sh'))) return;

@@ -3,12 +3,16 @@ import { isCatalogImageName } from '@quorate/core/api/image-catalogs';
 import { TINY_IMAGE } from '@quorate/core/api/images';
 import { BUILT_IN_CATALOGS } from '@quorate/core/catalog/built-in-catalogs';
 import { chooseVmSettings, validateVmSettings } from '@quorate/core/compute/hardware-rules';
+import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
+import { isAllowed } from '@quorate/core/compute/project-limits';
 import { getSnapshotSlots } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
 import { toBytes } from '@quorate/core/manifests/size';
+import { getProjectOf } from '@quorate/core/resources/names';
 import { checkSeedSettings, toSeedSettings } from '../../compute/cloud-init/settings';
 import { tinyImage } from '../../compute/pools/ready-image';
 import { createPoolsStore } from '../../compute/pools/store';
+import { requireSupportedByImage } from '../../compute/vms/cloud-init';
 import { type NewVmImage, requireDiskFits } from '../../compute/vms/new-vm-image';
 import { validateDisks } from '../../compute/vms/plan-disks';
 import { createVmsStore } from '../../compute/vms/store';
@@ -59,10 +63,13 @@ export const validateVm = async (target: Target<'VM'>, context: PlanContext): Pr
   validateImages(target, context);
   if (spec.ha) requireSharedPools(target, context);
   if (spec.cloudInit === undefined) return;
-  // Hashing a password is slow, and a network configuration can be checked only against the final NICs.
-  const seed = await toSeedSettings({ ...spec.cloudInit, password: undefined, networkConfig: undefined }, []);
-  const options = { name, nics: [], needsLogin: false, allowInvalid: spec.cloudInit.allowInvalid };
+  // Hashing a password is slow.
+  const seed = await toSeedSettings({ ...spec.cloudInit, password: undefined }, []);
+  // Only the MAC addresses can cause an error. No configuration can match a MAC address that is generated later.
+  const nics = (spec.nics ?? []).map(({ mac = '' }) => ({ mac, address: null, network: DEFAULT_NETWORK }));
+  const options = { name, nics, needsLogin: false, allowInvalid: spec.cloudInit.allowInvalid };
   atField(['spec', 'cloudInit'], () => checkSeedSettings(seed, options));
+  atField(['spec', 'cloudInit'], () => requireSupportedByImage(disks[0]?.image, seed));
 };
 
 const validateImages = ({ spec }: Described<'VM'>, context: PlanContext): void => {
@@ -81,12 +88,15 @@ const validateImages = ({ spec }: Described<'VM'>, context: PlanContext): void =
   }
 };
 
-const requireSharedPools = ({ spec }: Described<'VM'>, context: PlanContext): void => {
+const requireSharedPools = ({ name, spec }: Described<'VM'>, context: PlanContext): void => {
   const shared = [...context.existing('StoragePool').values(), ...context.desired('StoragePool').values()]
     .filter((pool) => pool.spec.shared || pool.spec.type === 'rbd')
-    .map(({ name }) => name);
+    .map((pool) => pool.name);
   if (shared.length === 0 || spec.disks?.some(({ pool }) => pool !== undefined && !shared.includes(pool)))
     throw fieldError(['spec', 'ha'], 'high availability requires a shared storage pool for every disk');
+  const allowed = findSpec(context, 'Project', getProjectOf(name))?.pools ?? shared;
+  if (spec.disks?.[0]?.pool === undefined && !shared.some((pool) => isAllowed(allowed, pool)))
+    throw fieldError(['spec', 'ha'], 'high availability requires a shared storage pool that the project may use');
 };
 
 /** Checks that the VM's state allows the steps of an update. Throws `INVALID_INPUT` or `VM_PROTECTED`. */

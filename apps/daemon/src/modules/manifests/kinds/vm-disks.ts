@@ -8,8 +8,10 @@ import { compareValues } from '@quorate/core/manifests/compare';
 import type { ManifestSpec } from '@quorate/core/manifests/documents';
 import { toBytes, toSize } from '@quorate/core/manifests/size';
 import type { ManifestDisk } from '@quorate/core/manifests/vm-spec';
+import { getProjectOf } from '@quorate/core/resources/names';
+import { getDefaultPool } from '../../compute/projects/admission';
 import { type Described, fieldError, type PlanContext, type Step, type Target } from '../kind-handler';
-import { atField, toFullImageName, toShortImageName } from './references';
+import { atField, findSpec, toFullImageName, toShortImageName } from './references';
 
 type Spec = ManifestSpec<'VM'>;
 
@@ -20,6 +22,14 @@ const findDisk = (disks: readonly ManifestDisk[] | undefined, slot: number | und
 export const getDiskPath = (spec: Spec, index: number, field: 'image' | 'size' | 'pool'): FieldPath => {
   const shortForm = field === 'size' ? 'diskSize' : field;
   return index === 0 && spec[shortForm] !== undefined ? ['spec', shortForm] : ['spec', 'disks', index, field];
+};
+
+/** Returns the pool of each disk. The pool is undefined if Quorate will choose a shared pool for a new HA VM. */
+export const listDiskPools = ({ name, spec }: Pick<Described<'VM'>, 'name' | 'spec'>, context: PlanContext) => {
+  const { disks = [], ha } = spec;
+  const project = findSpec(context, 'Project', getProjectOf(name));
+  const systemPool = disks[0]?.pool ?? (ha || project === undefined ? undefined : getDefaultPool(project));
+  return disks.map(({ pool = systemPool }) => pool);
 };
 
 /** Converts the stored disks, including the detached ones. */
@@ -65,8 +75,8 @@ export const resolveDisks = ({ name, spec, current }: Target<'VM'>, context: Pla
       slot,
       size: size ?? kept?.size,
       image: kept === undefined ? image : kept.image,
-      pool: pool ?? existing?.pool,
-      bus: disk.bus ?? existing?.bus,
+      pool: pool ?? kept?.pool,
+      bus: disk.bus ?? kept?.bus,
       limits: disk.limits,
       detached: disk.detached || undefined,
     };

@@ -17,7 +17,7 @@ import {
 import { readWithActiveJobs } from './active-jobs';
 import { referTo, toShortImageName } from './references';
 import { requireUnprotected, validateVm, validateVmUpdate } from './vm-checks';
-import { getDiskPath, planDiskSteps, toDiskRequest } from './vm-disks';
+import { getDiskPath, listDiskPools, planDiskSteps, toDiskRequest } from './vm-disks';
 import { PRIORITY, toNicRequests } from './vm-nics';
 import { compareVms, describeVm, exportVm, resolveVm } from './vm-spec';
 
@@ -116,11 +116,11 @@ export const vmHandler: KindHandler<'VM'> = {
   resolve: resolveVm,
   toExport: exportVm,
   getPriority,
-  references: ({ spec }) => [
-    ...(spec.disks ?? []).flatMap(({ image, pool }, index) => [
-      ...referTo('Image', image, getDiskPath(spec, index, 'image')),
-      ...referTo('StoragePool', pool, getDiskPath(spec, index, 'pool')),
-    ]),
+  references: ({ name, spec }, context) => [
+    ...(spec.disks ?? []).flatMap(({ image }, index) => referTo('Image', image, getDiskPath(spec, index, 'image'))),
+    ...listDiskPools({ name, spec }, context).flatMap((pool, index) =>
+      referTo('StoragePool', pool, getDiskPath(spec, index, 'pool')),
+    ),
     ...(spec.nics ?? []).flatMap(({ network }, index) =>
       referTo('Network', network, ['spec', 'nics', index, 'network']),
     ),
