@@ -212,6 +212,10 @@ describe.runIf(hasOpenTofu() && hasQemu() && canRunOverlay())('OpenTofu', { time
     expect(await tofu().fail('plan')).toContain('disk 0 cannot shrink');
     configureVmOnce({ disks: { 0: { image: 'tiny' } } });
     expect(await tofu().run('plan')).toMatch(/must be replaced.*The VM's data will be deleted/s);
+    configureVmOnce({ disks: { 0: { image: 'debian/13' } } });
+    expect(await tofu().run('plan')).toContain('must be replaced');
+    configureVmOnce({ disks: { 0: { image: 'debain/13' } } });
+    expect(await tofu().fail('plan')).toContain('image debain/13 is not in any catalog');
     await apply({ deletion_protection: true });
     expect(await tofu().fail('destroy')).toContain('would delete a protected VM');
     expect(await listNames()).toHaveLength(6);
@@ -299,6 +303,9 @@ describe.runIf(hasOpenTofu() && hasQemu() && canRunOverlay())('OpenTofu', { time
     expect((await example.apply()).actions).toEqual({ 'quorate_vm.web[0]': 'create', 'quorate_vm.db': 'update' });
     // Existing resources stay in their project if the provider has another project.
     await tofu('example', env).run('plan -detailed-exitcode');
+    expect(await tofu('example', env).fail('plan -var image=debian/13')).toContain(
+      'would be created in project default',
+    );
     await example.run('destroy');
     expect(await listNames()).toEqual([]);
   });
@@ -318,6 +325,9 @@ describe.runIf(hasOpenTofu() && hasQemu() && canRunOverlay())('OpenTofu', { time
     await tofu().run('import quorate_image.x os-2.0@shop');
     await tofu().run('import quorate_vm.copy copy.shop');
     expect((await tofu().apply()).actions).toEqual({});
+    Object.assign(resources.quorate_image.x, { user: 'admin' });
+    tofu().configure({ resource: resources });
+    expect(await tofu().run('plan')).toContain("The image's data will be deleted");
     await tofu().run('destroy');
     expect(await listNames()).toEqual([]);
   });

@@ -547,6 +547,11 @@ type Warning struct {
 	Message string `json:"message"`
 }
 
+// ImageCatalogsListParams defines parameters for ImageCatalogsList.
+type ImageCatalogsListParams struct {
+	QuorateProject *string `json:"Quorate-Project,omitempty"`
+}
+
 // ImagesAddJSONBody defines body for ImagesAdd for application/json ContentType.
 type ImagesAddJSONBody struct {
 	Defaults *ImageDefaultsRequest `json:"defaults,omitempty"`
@@ -1359,6 +1364,9 @@ func WithRequestEditorFn(fn RequestEditorFn) ClientOption {
 // The interface specification for the client above.
 type ClientInterface interface {
 
+	// ImageCatalogsList performs a GET /v1/image-catalogs (the `ImageCatalogsList` operationId) request.
+	ImageCatalogsList(ctx context.Context, params *ImageCatalogsListParams, reqEditors ...RequestEditorFn) (*http.Response, error)
+
 	// ImagesAddWithBody performs a POST /v1/images (the `ImagesAdd` operationId) request,
 	// with any type of body and a specified content type.
 	ImagesAddWithBody(ctx context.Context, params *ImagesAddParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
@@ -1565,6 +1573,19 @@ type ClientInterface interface {
 
 	// VmsWait performs a GET /v1/vms/{name}/wait (the `VmsWait` operationId) request.
 	VmsWait(ctx context.Context, name string, params *VmsWaitParams, reqEditors ...RequestEditorFn) (*http.Response, error)
+}
+
+// ImageCatalogsList performs a GET /v1/image-catalogs (the `ImageCatalogsList` operationId) request.
+func (c *Client) ImageCatalogsList(ctx context.Context, params *ImageCatalogsListParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewImageCatalogsListRequest(c.Server, params)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
 }
 
 // ImagesAddWithBody performs a POST /v1/images (the `ImagesAdd` operationId) request,
@@ -2322,6 +2343,48 @@ func (c *Client) VmsWait(ctx context.Context, name string, params *VmsWaitParams
 		return nil, err
 	}
 	return c.Client.Do(req)
+}
+
+// NewImageCatalogsListRequest constructs an http.Request for the ImageCatalogsList method
+func NewImageCatalogsListRequest(server string, params *ImageCatalogsListParams) (*http.Request, error) {
+	var err error
+
+	serverURL, err := url.Parse(server)
+	if err != nil {
+		return nil, err
+	}
+
+	operationPath := "/v1/image-catalogs"
+	if operationPath[0] == '/' {
+		operationPath = "." + operationPath
+	}
+
+	queryURL, err := serverURL.Parse(operationPath)
+	if err != nil {
+		return nil, err
+	}
+
+	req, err := http.NewRequest(http.MethodGet, queryURL.String(), nil)
+	if err != nil {
+		return nil, err
+	}
+
+	if params != nil {
+
+		if params.QuorateProject != nil {
+			var headerParam0 string
+
+			headerParam0, err = runtime.StyleParamWithOptions("simple", false, "Quorate-Project", *params.QuorateProject, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationHeader, Type: "string", Format: ""})
+			if err != nil {
+				return nil, err
+			}
+
+			req.Header.Set("Quorate-Project", headerParam0)
+		}
+
+	}
+
+	return req, nil
 }
 
 // NewImagesAddRequest calls the generic ImagesAdd builder with application/json body
@@ -4683,6 +4746,11 @@ func WithBaseURL(baseURL string) ClientOption {
 // ClientWithResponsesInterface is the interface specification for the client with responses above.
 type ClientWithResponsesInterface interface {
 
+	// ImageCatalogsListWithResponse performs a GET /v1/image-catalogs (the `ImageCatalogsList` operationId) request.
+	//
+	// Returns a wrapper object for the known response body format(s).
+	ImageCatalogsListWithResponse(ctx context.Context, params *ImageCatalogsListParams, reqEditors ...RequestEditorFn) (*ImageCatalogsListResponse, error)
+
 	// ImagesAddWithBodyWithResponse performs a POST /v1/images (the `ImagesAdd` operationId) request,
 	// with any type of body and a specified content type.
 	//
@@ -4957,6 +5025,61 @@ type ClientWithResponsesInterface interface {
 	//
 	// Returns a wrapper object for the known response body format(s).
 	VmsWaitWithResponse(ctx context.Context, name string, params *VmsWaitParams, reqEditors ...RequestEditorFn) (*VmsWaitResponse, error)
+}
+
+type ImageCatalogsListResponse struct {
+	Body         []byte
+	HTTPResponse *http.Response
+	// JSON200 the response for an HTTP 200 `application/json` response
+	JSON200 *struct {
+		Catalogs []struct {
+			BuiltInUrl nullable.Nullable[string] `json:"builtInUrl"`
+			Images     []struct {
+				Builds []struct {
+					Arch         string `json:"arch"`
+					DownloadedAt string `json:"downloadedAt"`
+					Image        string `json:"image"`
+				} `json:"builds"`
+				Defaults struct {
+					Cpus        *int64  `json:"cpus,omitempty"`
+					DiskBytes   *int64  `json:"diskBytes,omitempty"`
+					Firmware    *string `json:"firmware,omitempty"`
+					MemoryBytes *int64  `json:"memoryBytes,omitempty"`
+					Profile     *string `json:"profile,omitempty"`
+					User        *string `json:"user,omitempty"`
+				} `json:"defaults"`
+				IsBuiltIn bool   `json:"isBuiltIn"`
+				Name      string `json:"name"`
+				Sources   map[string]struct {
+					Checksums string   `json:"checksums"`
+					Directory string   `json:"directory"`
+					Files     []string `json:"files"`
+				} `json:"sources"`
+				Title   string `json:"title"`
+				Version string `json:"version"`
+			} `json:"images"`
+			Name string `json:"name"`
+			Url  string `json:"url"`
+		} `json:"catalogs"`
+	}
+	// ApplicationproblemJSONDefault the response for an HTTP default `application/problem+json` response
+	ApplicationproblemJSONDefault *Problem
+}
+
+// Status returns HTTPResponse.Status
+func (r ImageCatalogsListResponse) Status() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Status
+	}
+	return http.StatusText(0)
+}
+
+// StatusCode returns HTTPResponse.StatusCode
+func (r ImageCatalogsListResponse) StatusCode() int {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.StatusCode
+	}
+	return 0
 }
 
 type ImagesAddResponse struct {
@@ -5836,6 +5959,17 @@ func (r VmsWaitResponse) StatusCode() int {
 	return 0
 }
 
+// ImageCatalogsListWithResponse performs a GET /v1/image-catalogs (the `ImageCatalogsList` operationId) request.
+//
+// Returns a wrapper object for the known response body format(s).
+func (c *ClientWithResponses) ImageCatalogsListWithResponse(ctx context.Context, params *ImageCatalogsListParams, reqEditors ...RequestEditorFn) (*ImageCatalogsListResponse, error) {
+	rsp, err := c.ImageCatalogsList(ctx, params, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseImageCatalogsListResponse(rsp)
+}
+
 // ImagesAddWithBodyWithResponse performs a POST /v1/images (the `ImagesAdd` operationId) request,
 // with any type of body and a specified content type.
 //
@@ -6439,6 +6573,69 @@ func (c *ClientWithResponses) VmsWaitWithResponse(ctx context.Context, name stri
 		return nil, err
 	}
 	return ParseVmsWaitResponse(rsp)
+}
+
+// ParseImageCatalogsListResponse parses an HTTP response from a ImageCatalogsListWithResponse call
+func ParseImageCatalogsListResponse(rsp *http.Response) (*ImageCatalogsListResponse, error) {
+	bodyBytes, err := io.ReadAll(rsp.Body)
+	defer func() { _ = rsp.Body.Close() }()
+	if err != nil {
+		return nil, err
+	}
+
+	response := &ImageCatalogsListResponse{
+		Body:         bodyBytes,
+		HTTPResponse: rsp,
+	}
+
+	switch {
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
+		var dest struct {
+			Catalogs []struct {
+				BuiltInUrl nullable.Nullable[string] `json:"builtInUrl"`
+				Images     []struct {
+					Builds []struct {
+						Arch         string `json:"arch"`
+						DownloadedAt string `json:"downloadedAt"`
+						Image        string `json:"image"`
+					} `json:"builds"`
+					Defaults struct {
+						Cpus        *int64  `json:"cpus,omitempty"`
+						DiskBytes   *int64  `json:"diskBytes,omitempty"`
+						Firmware    *string `json:"firmware,omitempty"`
+						MemoryBytes *int64  `json:"memoryBytes,omitempty"`
+						Profile     *string `json:"profile,omitempty"`
+						User        *string `json:"user,omitempty"`
+					} `json:"defaults"`
+					IsBuiltIn bool   `json:"isBuiltIn"`
+					Name      string `json:"name"`
+					Sources   map[string]struct {
+						Checksums string   `json:"checksums"`
+						Directory string   `json:"directory"`
+						Files     []string `json:"files"`
+					} `json:"sources"`
+					Title   string `json:"title"`
+					Version string `json:"version"`
+				} `json:"images"`
+				Name string `json:"name"`
+				Url  string `json:"url"`
+			} `json:"catalogs"`
+		}
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSON200 = &dest
+
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
+		var dest Problem
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.ApplicationproblemJSONDefault = &dest
+
+	}
+
+	return response, nil
 }
 
 // ParseImagesAddResponse parses an HTTP response from a ImagesAddWithResponse call

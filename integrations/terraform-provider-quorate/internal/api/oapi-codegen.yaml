@@ -13,6 +13,7 @@ output-options:
     number:
       default: { type: float64 }
   include-operation-ids:
+    - imageCatalogs.list
     - images.add
     - images.delete
     - images.get

@@ -74,7 +74,7 @@ func withoutSecrets(text *string) string {
 	return parsed.Scheme + "://" + strings.TrimSuffix(strings.ToLower(parsed.Host), defaultPort) + parsed.Path
 }
 
-func checkImage(_ context.Context, _ *operation, change *change[imageModel]) error {
+func checkImage(_ context.Context, op *operation, change *change[imageModel]) error {
 	prior, planned := change.prior, change.planned
 	if prior == nil || planned == nil {
 		return nil
@@ -90,6 +90,10 @@ func checkImage(_ context.Context, _ *operation, change *change[imageModel]) err
 		if isChanged {
 			change.replacedBy.Append(path.Root(name))
 		}
+	}
+	if len(change.replacedBy) > 0 && prior.VM != nil {
+		op.warn("The image's data will be deleted", "Replacing image %s deletes the disk that was saved from VM %s. "+
+			"To save the disk again, the VM must exist and be stopped.", op.name, *prior.VM)
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package provider
 import (
 	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/hashicorp/terraform-plugin-framework/attr"
 	"github.com/hashicorp/terraform-plugin-framework/diag"
@@ -48,12 +49,27 @@ func (r *managed[M]) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequ
 		config:     req.Config,
 		replacedBy: resp.RequiresReplace,
 	}
-	if r.check == nil || resp.Diagnostics.HasError() {
+	if resp.Diagnostics.HasError() {
 		return
 	}
 	op := r.newOperation(*cmp.Or(proposed.prior, proposed.planned), &resp.Diagnostics)
-	r.report(op, "plan", r.check(ctx, op, proposed))
+	if r.check != nil {
+		r.report(op, "plan", r.check(ctx, op, proposed))
+	}
 	resp.RequiresReplace = proposed.replacedBy
+	if len(proposed.replacedBy) > 0 && isOmitted(req.Config, rootPath("project")) {
+		r.report(op, "replace", r.requireProviderProject(*proposed.prior))
+	}
+}
+
+// requireProviderProject rejects a replacement that would move a resource. OpenTofu plans the new resource without the
+// prior state, so the new resource would get the provider's project.
+func (r *managed[M]) requireProviderProject(prior M) error {
+	if project := deref(prior.metadata().Project); project != r.cluster.project {
+		return fmt.Errorf("the replacement would be created in project %s: set project = %q on the resource",
+			r.cluster.project, project)
+	}
+	return nil
 }
 
 // planUpdate restores the computed values that the update keeps, and finds the changes that require a replacement. The

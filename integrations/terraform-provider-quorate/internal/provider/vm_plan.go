@@ -3,9 +3,13 @@ package provider
 import (
 	"context"
 	"errors"
+	"fmt"
 	"reflect"
+	"strings"
 
 	"github.com/hashicorp/terraform-plugin-framework/path"
+
+	"terraform-provider-quorate/internal/transport"
 )
 
 func retainVM(prior, planned vmModel) vmModel {
@@ -33,10 +37,34 @@ func checkVM(ctx context.Context, op *operation, change *change[vmModel]) error 
 	if deref(prior.DeletionProtection) {
 		return errors.New(`the plan would delete a protected VM: apply "deletion_protection = false" first`)
 	}
-	if planned != nil {
-		op.warn("The VM's data will be deleted", "Replacing VM %s deletes all of its disks and snapshots.", op.name)
+	if planned == nil {
+		return nil
 	}
-	return nil
+	op.warn("The VM's data will be deleted", "Replacing VM %s deletes all of its disks and snapshots.", op.name)
+	return checkCatalogImage(ctx, op, deref(planned.Disks[systemSlot].Image))
+}
+
+// checkCatalogImage rejects a misspelled catalog image. Any other image may be created by the same apply.
+func checkCatalogImage(ctx context.Context, op *operation, name string) error {
+	if !strings.Contains(name, "/") {
+		return nil
+	}
+	response, err := op.ImageCatalogsListWithResponse(ctx, nil)
+	if transport.HasCode(err, "FORBIDDEN") {
+		// A token can have the scope for VMs without the scope for images.
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	for _, catalog := range response.JSON200.Catalogs {
+		for _, image := range catalog.Images {
+			if catalog.Name+"/"+image.Version == name {
+				return nil
+			}
+		}
+	}
+	return fmt.Errorf(`image %s is not in any catalog: run "quorate image catalog list" to list the images`, name)
 }
 
 func checkVMUpdate(ctx context.Context, op *operation, prior, planned vmModel) error {
