@@ -81,6 +81,15 @@ describe('quorate upgrade start', () => {
     expect(code).toBe(0);
   });
 
+  it('names a check that failed only in the first plan', async () => {
+    const failedCheck = { gate: 'lag', outcome: 'red', detail: 'n3 is behind the leader' } as const;
+    stubUpgradeService({
+      plan: async () => upgradePlan({ gates: [failedCheck], confirm: null }),
+      start: () => Promise.reject(new AppError('CONFIRMATION_REQUIRED', { message: 'the confirmation is empty' })),
+    });
+    expect((await quorate(['start', '--yes'])).err).toMatch(/not started: n3 is behind the leader.*command again/s);
+  });
+
   it('fails with the reason if the upgrade stops', async () => {
     stubUpgradeService({
       status: async () => ({ upgrade: upgradeStatus({ state: 'stopped', now: 'etcd 3.6.17 failed to start on n2' }) }),

@@ -5,7 +5,7 @@
  */
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { UpgradeOutputSchema, type UpgradeStatus } from '@quorate/core/api/upgrade';
+import { UpgradeOutputSchema, UpgradePlanSchema, type UpgradeStatus } from '@quorate/core/api/upgrade';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { fillDatabase } from '../bench/fill-database';
@@ -76,6 +76,12 @@ describe('upgrading three replicas', () => {
       await cluster.replica(0).quorate(['backup', 'create', '--replica', cluster.replica(0).name, '--wait']),
     );
     const snapshot = readdirSync(dir, { recursive: true, encoding: 'utf8' }).find((name) => name.endsWith('.db')) ?? '';
+    // The first plan runs every etcd binary on every replica, which can exceed the request timeout on a busy host.
+    const listFailedChecks = async () => {
+      const { gates } = UpgradePlanSchema.parse(await cluster.replica(1).query('upgrade.plan', { etcd: etcdPaths }));
+      return gates.filter(({ outcome }) => outcome === 'red');
+    };
+    await expect.poll(listFailedChecks, { timeout: 60_000 }).toEqual([]);
     const writes = startClientWrites(cluster);
     const started = expectSuccess(
       'quorate upgrade start',

@@ -10,8 +10,8 @@ import {
   UploadPackageOutputSchema,
 } from '@quorate/core/api/upgrade';
 import { PACKAGE_MAX_BYTES } from '@quorate/core/cluster/programs';
-import { describeRound } from '@quorate/core/cluster/upgrade';
-import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { describeRound, findGateFailure } from '@quorate/core/cluster/upgrade';
+import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { Command } from 'commander';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
@@ -163,9 +163,18 @@ const startUpgrade = async (session: Session, options: StartOptions): Promise<vo
       action: `switch all replicas to ${plan.confirm}`,
       pastParticiple: 'changed',
     });
-  const { upgrade } = await client.request(UpgradeOutputSchema, (api, callOptions) =>
-    api.upgrade.start.mutate({ ...input, confirm: plan.confirm ?? '' }, callOptions),
-  );
+  const { upgrade } = await client
+    .request(UpgradeOutputSchema, (api, callOptions) =>
+      api.upgrade.start.mutate({ ...input, confirm: plan.confirm ?? '' }, callOptions),
+    )
+    .catch((error: unknown) => {
+      if (!isAppError(error, 'CONFIRMATION_REQUIRED')) throw error;
+      // The replica plans again, and a check that failed in the first plan can pass in the second.
+      throw new AppError('CONFLICT', {
+        message: `the upgrade was not started: ${findGateFailure(plan.gates) ?? 'the plan is outdated'}`,
+        hint: 'The state of the cluster has changed since the plan was created. Run the command again.',
+      });
+    });
   if (upgrade === null) throw new AppError('CONFLICT', { message: 'the upgrade did not start' });
   if (options.wait === false)
     return printResult(
