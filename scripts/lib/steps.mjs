@@ -34,7 +34,7 @@ export const projects = [
   {
     name: 'qemu-10-guests',
     project: 'drills',
-    files: ['drills/real-guests'],
+    files: ['drills/real-guests', 'drills/vm-nics'],
     needs: { etcd: true, build: true, qemu: true, qemu10: true, debianGuest: true },
     isLong: true,
   },

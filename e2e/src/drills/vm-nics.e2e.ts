@@ -124,9 +124,18 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('overlay NICs', 
     const lease = await guest('web').run('cat /sys/class/net/eth1/mtu; udhcpc -nqi eth1 -s /bin/true');
     expect(lease).toMatch(/^1300.*lease of 10\.93\.0\.3/s);
     await runCli('vm nic delete web 1');
-    await expect.poll(() => vms().vm('web'), POLL).toMatchObject({ isRestartNeeded: false });
+    await expect.poll(() => vms().vm('web'), POLL).toMatchObject({ state: 'running', isRestartNeeded: false });
     expect(await listTaps(SECOND)).toHaveLength(1);
     await migrate(FIRST);
+  });
+
+  it('leave their network even if the guest does not release them', async () => {
+    await vms().task('create', { name: 'small', image: 'tiny', memoryBytes: 2 ** 24, node: SECOND });
+    await runCli('vm nic delete small 0');
+    expect(await vms().vm('small')).toMatchObject({ state: 'running', isRestartNeeded: true });
+    await expect.poll(() => listTaps(SECOND), POLL).toEqual([expect.not.stringMatching(/master|[<,]UP/)]);
+    await vms().task('delete', { name: 'small', confirm: 'small' });
+    await expect.poll(() => listTaps(SECOND), POLL).toEqual([]);
   });
 
   it(`lose no connection in ${MIGRATIONS} live migrations under traffic`, async () => {

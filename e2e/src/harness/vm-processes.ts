@@ -4,7 +4,16 @@
  */
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { closeSync, existsSync, openSync, readdirSync, readlinkSync, realpathSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  realpathSync,
+  writeFileSync,
+} from 'node:fs';
 import { connect } from 'node:net';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
@@ -32,7 +41,10 @@ export const findNodeProcesses = (root: string): readonly NodeProcess[] => {
       const dir = /^\d+$/.test(pid) ? readlinkSync(`/proc/${pid}/cwd`) : '';
       if (!dir.startsWith(rootPrefix) || !/\/node\/(machines|networks|claims|proofs)\b/.test(dir)) return [];
       const binary = readlinkSync(`/proc/${pid}/exe`);
-      const isVm = path.basename(binary).startsWith('qemu-system');
+      // The unpacked QEMU 10 is an argument of its own dynamic loader. See scripts/lib/qemu-10.mjs.
+      const isLoader = path.basename(binary).startsWith('ld-linux');
+      const command = isLoader ? readFileSync(`/proc/${pid}/cmdline`, 'utf8') : binary;
+      const isVm = command.includes('/qemu-system-');
       return isVm || binary === process.execPath ? [{ pid: Number(pid), dir, isVm }] : [];
     } catch {
       // The process has exited or belongs to another user.

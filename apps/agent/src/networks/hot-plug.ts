@@ -65,17 +65,21 @@ export const createNicHotPlug = ({ forwarding, launcher, attachments }: HotPlugD
         ? networkAccess === 'ip'
         : networkAccess !== 'none' && (launcher.users === null || isTunOpenToAllUsers()),
 
-    /** Creates the backend `net<slot>`. After a failure, call `disconnect`. */
+    /** Creates the backend `net<slot>`. After a failure, call `disconnect` and `release`. */
     connect: async (vm: RunningVm, nic: SlottedNic): Promise<void> => {
       await attachments.prepare(vm, [nic], launcher.users?.forVm(vm.spec.id));
       for (const netdev of attachments.plan(vm, nic).netdevs) await vm.qmp.run('netdev_add', netdev);
       await attachments.activate(vm, [nic]);
     },
-    /** Removes whatever exists of a NIC's backend. The guest then sees a NIC without a link. */
+    /** Stops all traffic of a NIC, and closes its forwarded ports. The guest then sees a NIC without a link. */
     disconnect: async (vm: RunningVm, nic: SlottedNic): Promise<void> => {
+      // QEMU 10 keeps the ports of a deleted backend open until the guest has released the NIC.
+      if (hasUserStack(nic, vm.networkBackend)) await removeForwards(vm, nic, nic.forwards);
       await deleteNetdevs(vm.qmp, attachments.plan(vm, nic).netdevs);
-      await attachments.remove(vm, nic);
+      await attachments.disconnect(vm, nic);
     },
+    /** Deletes the TAP device of a NIC. Call this only after QEMU has removed the NIC. */
+    release: attachments.remove,
     updateTap: attachments.update,
 
     removeForwards,

@@ -94,6 +94,15 @@ export const createNicAttachments = (deps: AttachmentDeps) => {
       await withTapLock(() => taps.update(tap, changes, vm.signal), vm.signal);
     },
 
+    /** Takes a NIC's TAP device out of its network. The device stays on the host, where it is down. */
+    disconnect: async (vm: Vm, { slot }: SlottedNic): Promise<void> => {
+      const name = taps.tapName(vm.spec.id, slot);
+      if (!nicFiles.get(vm.spec.id).taps.some((tap) => tap.name === name)) return;
+      putTaps(vm, [{ name, bridge: null }]);
+      await ports.leaveOverlay(vm, name);
+      await reconcileTaps(vm.signal);
+    },
+
     /** Removes whatever exists of a NIC. The device goes first, so that it is never on a bridge without its filters. */
     remove: async (vm: Vm, { slot }: SlottedNic): Promise<void> => {
       const name = taps.tapName(vm.spec.id, slot);
@@ -128,6 +137,15 @@ const createPortOperations = ({ clock, nicFiles, taps, sync }: AttachmentDeps) =
       const others = nicFiles.get(vm.spec.id).ports.filter(({ tap }) => !added.some((port) => port.tap === tap));
       nicFiles.update(vm.spec.id, { ports: [...others, ...added] });
       await sync.enforce(added, vm.signal);
+    },
+    /** The service returns the TAP device of a port without a VNI to the host. */
+    leaveOverlay: async ({ spec }: Vm, tap: string): Promise<void> => {
+      const { ports } = nicFiles.get(spec.id);
+      const port = ports.find((entry) => entry.tap === tap && entry.vni !== null);
+      if (port === undefined) return;
+      const disconnected = { vmId: spec.id, tap, mac: port.mac, address: null, vni: null, forwards: [] };
+      nicFiles.update(spec.id, { ports: ports.map((entry) => (entry === port ? disconnected : entry)) });
+      await sync.tryApply();
     },
     remove: async ({ spec }: Vm, tap: string): Promise<void> => {
       const { ports } = nicFiles.get(spec.id);

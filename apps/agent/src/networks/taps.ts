@@ -28,8 +28,8 @@ const LinksSchema = z.array(
 type Link = z.infer<typeof LinksSchema>[number];
 
 /**
- * A TAP device. `bridge` is null in an overlay network, into which the network service moves the device. `mtu` is the
- * MTU of the guest, which the bridge must allow.
+ * A TAP device. `bridge` is null in an overlay network, into which the network service moves the device, and for a
+ * disconnected NIC. `mtu` is the MTU of the guest, which the bridge must allow.
  */
 export const TapSchema = z.object({
   name: z.string(),
@@ -149,25 +149,15 @@ export const createTapManager = (dir: string, runTool: RunNetworkTool, defaultUi
     },
     /**
      * Removes this node's TAP devices that are not in `desiredTaps`, reattaches those whose bridge was recreated, and
-     * detaches those whose bridge no longer separates VLANs. Returns their traffic counters from the guest's point of
-     * view.
+     * detaches those that must have no bridge or whose bridge no longer separates VLANs. Returns their traffic counters
+     * from the guest's point of view.
      */
     reconcile: async (desiredTaps: readonly Tap[], signal: AbortSignal) => {
       const links = await listLinks(signal);
       const nodeTaps = links.filter(
         ({ ifname, linkinfo }) => ifname.startsWith(prefix) && linkinfo?.info_kind === 'tun',
       );
-      const commands = nodeTaps.flatMap((link): Command[] => {
-        const tap = desiredTaps.find(({ name }) => name === link.ifname);
-        if (tap === undefined) return [deleteCommand(link)];
-        const bridge = findBridge(tap, links);
-        if (bridge === undefined) return [];
-        if (tap.vlan !== undefined && !isVlanAware(bridge))
-          return link.master === undefined ? [] : [detachCommand(tap)];
-        // A tagged device that is attached but down was left by an agent that died before it had set the VLAN.
-        const isAttached = link.master !== undefined && (tap.vlan === undefined || link.flags.includes('UP'));
-        return isAttached ? [] : [detachCommand(tap), ...attachCommands(tap, bridge)];
-      });
+      const commands = nodeTaps.flatMap((link) => planRepair(link, desiredTaps, links));
       await run(commands, signal);
       return nodeTaps.map(({ ifname, stats64 }) => ({
         name: ifname,
@@ -182,6 +172,19 @@ const isBridge = ({ linkinfo }: Link): boolean => linkinfo?.info_kind === 'bridg
 const isVlanAware = ({ linkinfo }: Link): boolean => linkinfo?.info_data?.vlan_filtering === 1;
 const findBridge = ({ bridge }: Tap, links: readonly Link[]): Link | undefined =>
   links.find((link) => link.ifname === bridge && isBridge(link));
+
+/** Returns the commands that bring one of this node's TAP devices into its desired state. */
+const planRepair = (link: Link, desiredTaps: readonly Tap[], links: readonly Link[]): Command[] => {
+  const tap = desiredTaps.find(({ name }) => name === link.ifname);
+  if (tap === undefined) return [deleteCommand(link)];
+  if (tap.bridge === null) return link.master === undefined ? [] : [detachCommand(tap)];
+  const bridge = findBridge(tap, links);
+  if (bridge === undefined) return [];
+  if (tap.vlan !== undefined && !isVlanAware(bridge)) return link.master === undefined ? [] : [detachCommand(tap)];
+  // A tagged device that is attached but down was left by an agent that died before it had set the VLAN.
+  const isAttached = link.master !== undefined && (tap.vlan === undefined || link.flags.includes('UP'));
+  return isAttached ? [] : [detachCommand(tap), ...attachCommands(tap, bridge)];
+};
 
 const requireBridge = (tap: Tap, links: readonly Link[]): Link => {
   const { bridge: name, vlan, mtu = 0 } = tap;

@@ -110,6 +110,8 @@ export const openTestNode = async (
     await link.close();
     killQemusUnder(root);
     rmSync(root, { recursive: true, force: true, maxRetries: 5 });
+    // Many assertions, such as "no restart is needed", also hold for a VM whose QEMU has crashed.
+    expect(JSON.stringify([reported, ...announced.values()])).not.toMatch(/terminated by SIG(ABRT|SEGV)/);
   });
 
   const call = <I extends z.ZodType, O extends z.ZodType>(

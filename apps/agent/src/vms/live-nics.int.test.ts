@@ -32,6 +32,12 @@ const natNic = (id: number, fields: Partial<VmNic> = {}, options: Partial<Networ
   network: { name: `nat${id}`, type: 'nat', bridge: null, cidr: `10.93.${id}.0/24`, gateway: null, ...options },
   ...{ mac: `52:54:00:00:01:0${id}`, address: `10.93.${id}.3`, forwards: [], ...fields },
 });
+const BRIDGED_NIC: VmNic = {
+  network: { name: 'office', type: 'bridge', bridge: 'br0', cidr: null, gateway: null },
+  mac: '52:54:00:00:02:01',
+  address: null,
+  forwards: [],
+};
 const toForwards = (...ports: number[]): Forward[] =>
   ports.map((hostPort) => ({ protocol: 'tcp', hostPort, guestPort: 80 }));
 
@@ -146,7 +152,18 @@ describe.skipIf(installedQemu === null)('the NICs of a running VM', () => {
     expect(await setNics(vm, [])).toEqual(RESTART_NEEDED);
     expect(await monitor(vm, 'info usernet')).not.toContain('18105');
     await node.restart(() => monitor(vm, 'system_reset'));
-    await expect.poll(() => node.status(vm), POLL).toMatchObject({ isRestartNeeded: false });
+    await expect.poll(() => node.status(vm), POLL).toMatchObject({ state: 'running', isRestartNeeded: false });
+  });
+
+  it.skipIf(!canHotPlugTaps)('leave their bridge before the guest releases them', { tags: ['extended'] }, async () => {
+    const { node, setNics, monitor, listLinks } = await setUp({ hasBridge: true });
+    const vm = await node.boot({ ...VERSION_2, nics: [BRIDGED_NIC] });
+    expect(await setNics(vm, [])).toEqual(RESTART_NEEDED);
+    expect(listLinks()).toMatch(/: qt.*state DOWN/);
+    expect(listLinks()).not.toContain('master br0');
+    await node.restart(() => monitor(vm, 'system_reset'));
+    await expect.poll(() => node.status(vm), POLL).toMatchObject({ state: 'running', isRestartNeeded: false });
+    expect(listLinks()).not.toContain(': qt');
   });
 });
 
@@ -179,22 +196,21 @@ describe.skipIf(installedQemu === null || !existsSync(LINUX_IMAGE))(
     it.skipIf(!canHotPlugTaps)('are attached to a bridge, but never with a tag that the bridge ignores', async () => {
       const { node, setNics, bootLinux, listLinks } = await setUp({ hasBridge: true });
       const vm = await bootLinux([]);
-      const network = { name: 'office', type: 'bridge', bridge: 'br0', cidr: null, gateway: null } as const;
-      const nic = { network, mac: '52:54:00:00:02:01', address: null, forwards: [] };
-      expect((await setNics(vm, [{ ...nic, vlan: 20 }])).error).toContain('br0 on this node is not VLAN-aware');
+      expect((await setNics(vm, [{ ...BRIDGED_NIC, vlan: 20 }])).error).toContain('br0 on this node is not VLAN-aware');
       expect(listLinks()).not.toContain(': qt');
 
-      expect(await setNics(vm, [nic])).toEqual(APPLIED);
+      expect(await setNics(vm, [BRIDGED_NIC])).toEqual(APPLIED);
       await vm.terminal.type(`${waitForNic('eth0')}; ip address add 192.168.7.2/24 dev eth0\n`, '# ');
       await vm.terminal.type('ping -c 1 -w 30 192.168.7.1\n', '1 packets received');
-      expect((await setNics(vm, [{ ...nic, vlan: 20 }])).error).toContain('not VLAN-aware');
+      expect((await setNics(vm, [{ ...BRIDGED_NIC, vlan: 20 }])).error).toContain('not VLAN-aware');
       expect(listLinks()).not.toContain('master br0');
-      expect(await setNics(vm, [nic])).toEqual(APPLIED);
+      expect(await setNics(vm, [BRIDGED_NIC])).toEqual(APPLIED);
       await vm.terminal.type('ping -c 1 -w 30 192.168.7.1\n', '1 packets received');
 
       await setNics(vm, []);
+      expect(listLinks()).not.toContain('master br0');
+      await expect.poll(() => node.status(vm), POLL).toMatchObject({ state: 'running', isRestartNeeded: false });
       expect(listLinks()).not.toContain(': qt');
-      await expect.poll(() => node.status(vm), POLL).toMatchObject({ isRestartNeeded: false });
     });
   },
 );

@@ -135,7 +135,10 @@ const detachNics = async (session: Session, waitMs: number): Promise<void> => {
     // A guest that has already ignored the request is not waited for again.
     removed.map((nic) => removeDevice(qmp, nicDeviceId(nic.slot), { waitMs: nic.isDetaching ? 0 : waitMs, signal })),
   );
-  for (const [index, nic] of removed.entries()) if (areGone[index]) await record(nic.slot, null);
+  for (const nic of removed.filter((_, index) => areGone[index])) {
+    await hotPlug.release(running(), nic);
+    await record(nic.slot, null);
+  }
 };
 
 /** Changes the NICs that stay. Their model and their IP address change only with a restart. */

@@ -117,7 +117,7 @@ export const LocalPortSchema = z.object({
   tap: z.string().regex(/^[\w.-]{1,15}$/),
   mac: MacSchema,
   address: z.ipv4().nullable(),
-  /** Null for a filtered NIC on a host bridge. */
+  /** Null for a filtered NIC on a host bridge, and for a removed NIC that the guest has not released yet. */
   vni: VniSchema.nullable(),
   /** The name of the overlay network. The agent uses it to keep `vni` current. */
   network: IdSchema.optional(),
