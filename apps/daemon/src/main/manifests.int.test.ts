@@ -300,6 +300,18 @@ describe.skipIf(installedQemu === null)('manifests', () => {
     ]);
   });
 
+  it('deletes no VM while another VM that must be replaced is busy', EXTENDED, async () => {
+    const image = toDocument('Image', 'blank', { url: `${getServerUrl()}disk.raw`, sha256 });
+    await admin.apply([image, vm('idle', { image: 'blank' }), vm('busy', { image: 'blank', powerState: 'running' })]);
+    // A VM without an operating system ignores the request to shut down.
+    await replica.call('mutation', 'vms.stop', { name: 'busy' });
+    const documents = [vm('idle'), vm('busy')];
+    expect(await admin.runRound(documents, { allowDataLoss: true })).toMatchObject({ state: 'waiting', submitted: [] });
+    await replica.call('mutation', 'vms.stop', { name: 'busy', force: true });
+    expect(await admin.apply(documents, { allowDataLoss: true })).toEqual(['replace VM busy', 'replace VM idle']);
+    await admin.apply([image, ...documents], DELETE);
+  });
+
   it('requires slots to remove one of several data disks', EXTENDED, async () => {
     const options = { allowDataLoss: true };
     await admin.apply([vm('slots', { disks: [{}, { size: '1MiB' }, { size: '2MiB' }] })]);

@@ -122,7 +122,11 @@ const omitBlockedByReplacement = (entries: readonly Entry[]): readonly Entry[] =
   const replacesVm = ({ item }: Entry) => item.kind === 'VM' && item.action === 'replace';
   const first = entries.find(replacesVm);
   if (first === undefined) return entries;
-  return entries.filter((entry) => replacesVm(entry) || getStage(entry.item) < getStage(first.item));
+  // No VM is created again until all are deleted, so a busy VM would prolong the downtime of the others.
+  const isAnyBusy = entries
+    .filter(replacesVm)
+    .some(({ progress, submitted }) => !progress.isReady && submitted.steps.length === 0);
+  return entries.filter((entry) => (replacesVm(entry) && !isAnyBusy) || getStage(entry.item) < getStage(first.item));
 };
 
 /** Requests changes in order, until a stage must wait for an earlier one, a request fails, or the round's time is up. */
