@@ -15,7 +15,7 @@ import {
   TRANSIT_ADDRESS,
   VXLAN_PORT,
 } from './layout';
-import { configureLinks, deleteDevice, ensureVeth, readDevices, runIp, setParameters } from './links';
+import { configureLinks, deleteDevice, ensureVeth, listLinks, readDevices, runIp, setParameters } from './links';
 
 type Layout = Pick<Overlay, 'vni' | 'cidr' | 'ipv6Cidr' | 'mtu'> & { readonly nodeIndex: number };
 
@@ -138,8 +138,12 @@ export const returnTapsToHost = async (host: Host, namespace: Namespace, taps: r
 /** Moves TAP devices from the host into the network's namespace. Returns true if there were any. */
 export const moveTaps = async (host: Host, vni: number, taps: readonly string[]): Promise<boolean> => {
   const onHost = await readDevices(host, 'host');
+  if (!taps.some((tap) => onHost.has(tap))) return false;
   const pid = host.getPid(`network-${vni}`);
-  const commands = taps.filter((tap) => onHost.has(tap)).map((tap) => `link set dev ${tap} netns ${pid}`);
+  // A device on a host bridge belongs to a NIC that has replaced the listed NIC while the service was stopped.
+  const commands = (await listLinks(host, 'host'))
+    .filter(({ ifname, master }) => taps.includes(ifname) && master === undefined)
+    .map(({ ifname }) => `link set dev ${ifname} netns ${pid}`);
   await runIp(host, 'host', commands);
   return commands.length > 0;
 };

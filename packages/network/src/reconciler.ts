@@ -62,11 +62,14 @@ export const createReconciler = (host: Host) => {
         const foreignTaps = state.ports
           .filter(({ vni }) => isObsolete || `network-${vni}` !== namespace)
           .map(({ tap }) => tap);
-        // A namespace whose process has died cannot be entered, and must still be removed or created again.
-        if (namespace.startsWith('network-') && foreignTaps.length > 0)
-          await returnTapsToHost(host, namespace, foreignTaps).catch(() => undefined);
-        if (isObsolete) await removeNamespace(pass, namespace);
-        if (isObsolete || (await host.ensureNamespace(namespace))) forget(namespace);
+        const mayHoldForeignTaps = namespace.startsWith('network-') && foreignTaps.length > 0;
+        // A namespace whose process has died can be entered only after the process has been replaced.
+        if ((!isObsolete || mayHoldForeignTaps) && (await host.ensureNamespace(namespace))) forget(namespace);
+        // A device that cannot be returned is deleted later, because it must not stay in the wrong network.
+        if (mayHoldForeignTaps) await returnTapsToHost(host, namespace, foreignTaps).catch(() => undefined);
+        if (!isObsolete) return;
+        await removeNamespace(pass, namespace);
+        forget(namespace);
       });
     // The filters are loaded first, so no device is ever connected without them.
     pass.failures.push(...(await filters.apply(state, options)));

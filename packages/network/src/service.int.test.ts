@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { text } from 'node:stream/consumers';
 import { getProxyAddress } from '@quorate/core/compute/overlay-addresses';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -197,6 +198,24 @@ describe('changes and faults', { tags: ['extended'] }, () => {
     expect(await readSourceAddress(db, ROUTER_ADDRESS)).toBe('192.0.2.1');
     await db.migrate(2);
     await expectConnected();
+  });
+
+  it('keeps a device that leaves a network without a process, and takes no device from a host bridge', async () => {
+    const { call, state, sh, shIn, getPid } = network.host(1);
+    const port = { vmId: randomUUID(), tap: 'spare', mac: '52:54:00:00:09:09', address: null, forwards: [] };
+    const setVni = (vni: number | null) => call('apply', { ...state, ports: [...state.ports, { ...port, vni }] });
+    await sh('ip link add spare type veth peer name spare-guest; ip link add office type bridge');
+    await setVni(1);
+    expect(await shIn('network-1', 'ip link show spare')).toContain('master br0');
+    await sh(`kill -KILL ${await getPid('network-1')}`);
+    expect(await setVni(null)).toEqual({ failures: [] });
+    expect(await sh('ip link show spare')).toContain('state DOWN');
+
+    await sh('ip link set spare master office');
+    await setVni(1);
+    expect(await sh('ip link show spare')).toContain('master office');
+    await sh('ip link delete spare; ip link delete office');
+    await network.apply();
   });
 
   it('denies a removed node that still has its configuration', async () => {

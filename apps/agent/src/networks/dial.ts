@@ -78,7 +78,8 @@ const connectTcp = async (host: string, port: number, signal: AbortSignal): Prom
 };
 
 const dialOverlay = ({ nicFiles, sync }: DialDeps, { vm, nic, port, signal }: Target): Promise<Duplex> => {
-  const { vni, address } = nicFiles.get(vm.spec.id).ports.find(({ mac }) => mac === nic.mac) ?? {};
+  const { vni, address } =
+    nicFiles.get(vm.spec.id).ports.find((entry) => entry.mac === nic.mac && entry.vni !== null) ?? {};
   if (!vni || !address) throw new Error('the NIC is not connected yet');
   return sync.call('dial', { vni, address, port }, signal);
 };

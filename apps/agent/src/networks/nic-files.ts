@@ -25,11 +25,17 @@ export const openNicFiles = async (dir: string) => {
   const filePath = (id: string) => join(dir, `${id}.json`);
   const nicsByVm = new Map<string, VmNics>();
   const read = async (id: string): Promise<void> => {
-    nicsByVm.set(id, VmNicsSchema.parse(JSON.parse((await readFileIfExists(filePath(id))) ?? '')));
+    // An I/O error must not discard the file, because the VM would lose its NICs.
+    const text = await readFileIfExists(filePath(id));
+    try {
+      nicsByVm.set(id, VmNicsSchema.parse(JSON.parse(text ?? '')));
+    } catch {
+      await rm(filePath(id), { force: true });
+    }
   };
   await mkdir(dir, { recursive: true });
   const ids = (await readdir(dir)).flatMap((name) => /^(.+)\.json$/.exec(name)?.[1] ?? []);
-  await Promise.all(ids.map((id) => read(id).catch(() => rm(filePath(id), { force: true }))));
+  for (const id of ids) await read(id);
   const get = (id: string): VmNics => nicsByVm.get(id) ?? { plugs: [], taps: [], ports: [] };
   return {
     get,

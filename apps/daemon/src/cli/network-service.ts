@@ -19,7 +19,7 @@ export const networkServiceCommand = (): Command =>
     )
     .option('--state-dir <dir>', 'directory for the WireGuard key and the desired state', NETWORK_SERVICE_DIRS.state)
     .option('--run-dir <dir>', 'directory for the socket and the generated files', NETWORK_SERVICE_DIRS.run)
-    .option('--teardown', 'remove the networks of a stopped service and exit; running VMs are disconnected')
+    .option('--teardown', "remove the networks of a stopped service and exit (stop the node's VMs first)")
     .addHelpText('after', '\nExample:\n  sudo quorated network-service')
     .action((options: Options) => runCommand(() => run(options)));
 
