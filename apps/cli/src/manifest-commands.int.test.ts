@@ -190,6 +190,29 @@ describe('manifest commands', () => {
     await outputOf(`delete -f ${file} --yes --wait`);
   });
 
+  it.skipIf(installedQemu === null)('shows the cloud-init secrets that a replacement removes', EXTENDED, async () => {
+    await vi.waitFor(async () => expect(await outputOf('node ls')).toMatch(/n1 +ready/), { timeout: 30_000 });
+    const vm = (name: string, image: string, cloudInit: string) =>
+      document('VM', name, `image: ${image}, memory: 16MiB, powerState: stopped, cloudInit: { ${cloudInit} }`);
+    const image = document('Image', 'next', `url: "https://example.com/disk.raw", sha256: ${'a'.repeat(64)}`);
+    const listRemoved = async (name: string, cloudInit: string) => {
+      const { out } = await quorate('diff -f -', { input: image + vm(name, 'next', cloudInit) });
+      expect(out).toContain(`! replace VM ${name}`);
+      expect(out).not.toContain('hunter');
+      return [...out.matchAll(/cloudInit\.(\w+): \(secret value\) -> \(removed\)/g)].map(([, field]) => field);
+    };
+    const login = `password: hunter4, sshKeys: ["${SSH_KEY}"]`;
+    const files = 'userData: "#!/bin/sh", networkConfig: "{ version: 2, ethernets: { eth0: { dhcp4: true } } }"';
+    const vms = vm('full', 'tiny', `${login}, ${files}`) + vm('plain', 'tiny', 'user: ada');
+    await outputOf('apply -f - --wait', vms);
+
+    expect(await listRemoved('full', '')).toEqual(['password', 'sshKeys', 'userData', 'networkConfig']);
+    expect(await listRemoved('full', login)).toEqual(['userData', 'networkConfig']);
+    expect(await listRemoved('full', `${login}, ${files}`)).toEqual([]);
+    expect(await listRemoved('plain', '')).toEqual([]);
+    await outputOf('delete -f - --yes --wait', vms);
+  });
+
   it.skipIf(installedQemu === null)('manages storage pools and the labels of nodes', EXTENDED, async () => {
     await vi.waitFor(async () => expect(await outputOf('node ls')).toMatch(/n1 +ready/), { timeout: 30_000 });
     const path = join(quorated.directory, 'pool');

@@ -72,7 +72,7 @@ const formatMarks = ({ needsRestart, destroysData }: Partial<FieldChange>, termi
 const formatChange = (change: FieldChange, terminal: Colors): string[] => {
   const field = `    ${sanitizeLine(formatFieldPath(change.path))}:`;
   const marks = formatMarks(change, terminal);
-  if (change.isSecret) return [`${field} (secret value)${marks}`];
+  if (change.isSecret) return [`${field} (secret value)${change.destroysData ? ' -> (removed)' : ''}${marks}`];
   const from = formatValue(change.from);
   const to = formatValue(change.to);
   if (from.length + to.length <= MAX_INLINE_LENGTH)

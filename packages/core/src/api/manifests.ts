@@ -40,7 +40,10 @@ const ManifestProblemSchema = z.object({
 });
 export type ManifestProblem = z.infer<typeof ManifestProblemSchema>;
 
-/** `from` is absent for an added field, and `to` is absent for a removed field. A secret has neither. */
+/**
+ * `from` is absent for an added field, and `to` is absent for a removed field. A secret has neither, and has
+ * `destroysData` if a replacement removes the secret.
+ */
 const FieldChangeSchema = z.object({
   path: FieldPathSchema,
   from: z.unknown().optional(),

@@ -96,6 +96,8 @@ export type KindHandler<Kind extends ManifestKind> = {
   compare?(target: Omit<Update<Kind>, 'changes'>): FieldChange[];
   /** Returns true if the resource must be deleted and created again. */
   needsReplacement?(update: Update<Kind>): boolean;
+  /** Returns the stored secrets that are lost in a replacement, because the new resource does not specify them. */
+  listLostSecrets?(replacement: Described<Kind>, context: PlanContext): Promise<readonly FieldPath[]>;
   /** If the input of the first step has no `labels`, the planner adds a call of `labelProcedure`. */
   create(resource: Described<Kind>, context: PlanContext): readonly Step[] | Promise<readonly Step[]>;
   update(update: Update<Kind>, context: PlanContext): readonly Step[] | Promise<readonly Step[]>;

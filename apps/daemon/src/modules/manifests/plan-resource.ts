@@ -56,7 +56,12 @@ export const planDocument = async (parsed: ParsedDocument, context: PlanContext)
     const creation = await planCreation(parsed, context);
     const steps = [...handler.remove(current, context), ...creation.steps];
     // Unlike an update, a replacement keeps no omitted value.
-    const replaced = hideSecrets(kind, [...metadataChanges, ...compareSpec(creation.desired)]);
+    const lostSecrets = (await handler.listLostSecrets?.(creation.desired, context)) ?? [];
+    const replaced = hideSecrets(kind, [
+      ...metadataChanges,
+      ...compareSpec(creation.desired),
+      ...lostSecrets.map((path) => ({ path, destroysData: true })),
+    ]);
     return { ...creation, action: 'replace', changes: replaced, current, steps };
   }
   const needsUpdate = (handler.labelProcedure === undefined ? changes : specChanges).length > 0;

@@ -1,5 +1,5 @@
 /** Converts VM records to manifest specs, and compares those with documents. */
-import type { FieldChange } from '@quorate/core/api/manifests';
+import type { FieldChange, FieldPath } from '@quorate/core/api/manifests';
 import { toCatalogImageName } from '@quorate/core/catalog/catalogs';
 import { getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
 import { compareValues } from '@quorate/core/manifests/compare';
@@ -92,6 +92,27 @@ const resolveCloudInit = async ({ name, spec: { cloudInit }, current }: Target<'
   const mayCompare = await context.isAllowed('vms.setCloudInit', name, getProjectOf(name));
   const digests = mayCompare ? createVmsStore(context.resources).cache.get(name)?.value.seedDigests : undefined;
   return { ...current.spec.cloudInit, ...omitUnchangedSecrets(cloudInit, { name, digests }, context.clusterKey()) };
+};
+
+/**
+ * Implements `KindHandler.listLostSecrets`. The password and the SSH keys are known only from their digests, so they
+ * are not reported for a VM without digests, such as a VM that version 0.3.2 created.
+ */
+export const listLostSecrets = async ({ name, spec }: Described<'VM'>, context: PlanContext): Promise<FieldPath[]> => {
+  const record = createVmsStore(context.resources).cache.get(name)?.value;
+  if (record === undefined || !(await context.isAllowed('vms.setCloudInit', name, getProjectOf(name)))) return [];
+  const digests = record.seedDigests ?? {};
+  // An empty list of keys also has a digest.
+  const keyRemoval = omitUnchangedSecrets({ sshKeys: [] }, { name, digests }, context.clusterKey());
+  const hasKeys = 'sshKeys' in digests && 'sshKeys' in keyRemoval;
+  const given = spec.cloudInit ?? {};
+  const isLost = {
+    password: 'password' in digests && given.password === undefined,
+    sshKeys: hasKeys && given.sshKeys === undefined && !given.useSavedKeys,
+    userData: record.spec.cloudInit?.hasUserData && !given.userData && !given.userDataBase64,
+    networkConfig: record.spec.cloudInit?.hasNetworkConfig && !given.networkConfig,
+  };
+  return Object.entries(isLost).flatMap(([field, lost]) => (lost ? [['spec', 'cloudInit', field]] : []));
 };
 
 /** Lists the differences between a VM and its resolved document. */

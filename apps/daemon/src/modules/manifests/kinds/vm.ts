@@ -19,7 +19,7 @@ import { referTo, toShortImageName } from './references';
 import { requireUnprotected, validateVm, validateVmUpdate } from './vm-checks';
 import { getDiskPath, listDiskPools, planDiskSteps, toDiskRequest } from './vm-disks';
 import { PRIORITY, toNicRequests } from './vm-nics';
-import { compareVms, describeVm, exportVm, resolveVm } from './vm-spec';
+import { compareVms, describeVm, exportVm, listLostSecrets, resolveVm } from './vm-spec';
 
 const describeChange = (record: VmRecord): Existing<'VM'>['change'] => {
   const condition = toConvergedCondition(record, true);
@@ -130,6 +130,7 @@ export const vmHandler: KindHandler<'VM'> = {
   ],
   compare: ({ spec, current }) => compareVms(current.spec, spec),
   needsReplacement: ({ spec, current }) => spec.disks?.[0]?.image !== current.spec.disks?.[0]?.image,
+  listLostSecrets,
   create: planCreate,
   update: planUpdate,
   remove: (vm) => {
