@@ -75,6 +75,13 @@ groups:
         annotations:
           summary: "The cluster cannot restart all highly available VMs if a node fails"
           description: 'Run "quorate status" to see the nodes. Add a node, or stop VMs that you do not need.'
+      - alert: QuorateNodeKvmUnavailable
+        expr: max(quorate_health_check_status{code="NODE_KVM_UNAVAILABLE"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The VMs of a node cannot use KVM"
+          description: 'Run "quorate status" to see the nodes and the reasons. Fix KVM, or set node.accel to tcg.'
       - alert: QuorateNodeWatchdogFailed
         expr: max(quorate_health_check_status{code="NODE_WATCHDOG_FAILED"}) == 1
         for: 5m

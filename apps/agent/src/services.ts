@@ -8,10 +8,11 @@ import type { NodeFacts } from '@quorate/core/compute/node';
 import type { Config } from '@quorate/core/config/schema';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
 import { listUefiFirmware } from '@quorate/qemu/firmware/descriptors';
-import { watchQemuCapabilities } from '@quorate/qemu/hardware/emulators';
+import { isAwaitingKvm, watchQemuCapabilities } from '@quorate/qemu/hardware/emulators';
 import { probeQemu } from '@quorate/qemu/probe';
 import { chooseLauncher } from '@quorate/qemu/unit-launcher';
 import { findRestic } from '@quorate/restic/commands';
+import { startAccelerator } from './accelerator';
 import { startBackupService } from './backups/service';
 import { createClaimService } from './claims';
 import type { AgentContext } from './context';
@@ -33,16 +34,9 @@ export const startServices = async (
   context: AgentContext,
   config: Config['node'],
   proxySettings: ProxySettings,
-): Promise<
-  () => Pick<
-    NodeFacts,
-    'accel' | 'qemuVersion' | 'capabilities' | 'hasUnexpectedSharedUser' | 'transferPorts' | 'watchdogFailure'
-  >
-> => {
-  const qemu = await probeQemu(
-    { searchPath: context.searchPath, accel: config.accel, dir: context.dir },
-    context.signal,
-  );
+): Promise<() => Partial<NodeFacts>> => {
+  const installed = await probeQemu(context.searchPath, context.signal);
+  const { qemu, getFailure: getKvmFailure } = await startAccelerator(context, { installed, setting: config.accel });
   if (qemu !== null) await requestServiceInstallation(context, config);
   const networkLocation = await locateNetworkService(config);
   const launcher = await chooseLauncher(
@@ -91,6 +85,8 @@ export const startServices = async (
       ...(findRestic(context.searchPath) === undefined ? [] : ['restic']),
     ],
     accel: qemu?.accel ?? null,
+    kvmFailure: getKvmFailure(),
+    vmsAwaitingKvm: vms.listRunning().filter((run) => isAwaitingKvm(qemu, run)).length,
     qemuVersion: qemu?.version ?? null,
     hasUnexpectedSharedUser,
     transferPorts: config.transfer_ports,

@@ -9,6 +9,7 @@ import { text } from 'node:stream/consumers';
 import { ImageTaskSchema, imageFileName, ListImagesOutputSchema } from '@quorate/core/api/images';
 import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
 import { ListPoolsOutputSchema } from '@quorate/core/api/pools';
+import { findKvmBootProblem, findKvmDeviceProblem, probeQemu } from '@quorate/qemu/probe';
 import type { Cluster } from '../harness/cluster';
 import { listMissingForOverlay } from '../harness/overlay-requirements';
 import { repoRoot } from '../harness/paths';
@@ -25,14 +26,31 @@ const LINUX_IMAGE = 'tiny-linux';
 const READY_TIMEOUT_MS = 60_000;
 const POWER_OFF_TIMEOUT_MS = 15_000;
 
+const isNode = (replica: Replica): boolean => {
+  replica.ensureConfig();
+  return /^node:/m.test(readFileSync(replica.configFile, 'utf8'));
+};
+
+/**
+ * Tests KVM once for all replicas of a new lab, and calls `enableNodes` with the result. With `node.accel: auto`, each
+ * replica of a lab without KVM would repeat the test and fail a health check.
+ */
+export const enableLabNodes = async (cluster: Cluster, progress: Progress): Promise<void> => {
+  const { signal } = new AbortController();
+  const qemu = cluster.replicas.every(isNode) ? null : await probeQemu(process.env.PATH ?? '', signal);
+  if (qemu === null) return;
+  const problem = (await findKvmDeviceProblem()) ?? (await findKvmBootProblem(qemu, cluster.dir, signal));
+  if (problem !== null) progress.warn('VMs', `this lab emulates VMs (node.accel: tcg): ${problem}`);
+  enableNodes(cluster, problem === null ? 'kvm' : 'tcg');
+};
+
 /**
  * Enables the node role in each replica's configuration, also in a lab that was created before QEMU was installed. Call
  * this before the replicas start. Forwarded ports bind to each replica's local address.
  */
-export const enableNodes = (cluster: Cluster, accel: 'auto' | 'tcg' = 'auto'): void => {
+export const enableNodes = (cluster: Cluster, accel: 'kvm' | 'tcg'): void => {
   for (const replica of cluster.replicas) {
-    replica.ensureConfig();
-    if (/^node:/m.test(readFileSync(replica.configFile, 'utf8'))) continue;
+    if (isNode(replica)) continue;
     appendFileSync(
       replica.configFile,
       `node:\n  enabled: true\n  allow_shared_user: true\n  accel: ${accel}\n  forward_address: "${replica.address.host}"\n  network:\n    allow_fallback: true\n`,

@@ -20,7 +20,7 @@ import { countReplicas, type LabState, lockLab, readLabState, unlockLab, writeLa
 import {
   buildLinux,
   checkOverlaySupport,
-  enableNodes,
+  enableLabNodes,
   powerOffVms,
   prepareNetworks,
   provisionVmResources,
@@ -154,7 +154,7 @@ const startClusterAndVms = async (
   signal: AbortSignal,
 ): Promise<void> => {
   const linux = hasQemu() ? buildLinux(signal) : null;
-  if (linux !== null) enableNodes(cluster);
+  if (linux !== null) await enableLabNodes(cluster, progress);
   await bringUp({ cluster, progress });
   if (linux === null)
     return progress.warn(

@@ -19,7 +19,7 @@ import { sendSignal } from '../harness/processes';
 import type { Replica } from '../harness/replica';
 import { hasQemu } from '../harness/vm-processes';
 import { labCommandDir, writeLabCommand } from './lab-command';
-import { checkOverlaySupport, enableNodes, powerOffVms, prepareNetworks } from './lab-vms';
+import { checkOverlaySupport, enableLabNodes, powerOffVms, prepareNetworks } from './lab-vms';
 import { findPortsInUse } from './port-holder';
 import { createProgress, type Progress } from './progress';
 
@@ -82,7 +82,7 @@ const createDevCluster = async (progress: Progress): Promise<Cluster> => {
   }
   await prepareNetworks(cluster, progress);
   cluster.replica(0).ensureConfig();
-  if (hasQemu()) enableNodes(cluster);
+  if (hasQemu()) await enableLabNodes(cluster, progress);
   return cluster;
 };
 

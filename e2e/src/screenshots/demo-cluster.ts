@@ -38,7 +38,7 @@ export const startDemoCluster = async (cluster: Cluster, log: (line: string) => 
   };
 
   log('Starting three replicas');
-  enableNodes(cluster);
+  enableNodes(cluster, 'tcg');
   await cluster.bootstrap();
   const { signal } = new AbortController();
   await provisionVmResources(cluster, buildLinux(signal), signal);

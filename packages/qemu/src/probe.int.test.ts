@@ -1,10 +1,9 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { probeQemu } from './probe';
+import { findKvmBootProblem, probeQemu } from './probe';
 import { installedQemu } from './testing/installed';
 import { TINY_GREETING, tinyGuestImage } from './tiny-guest';
 
@@ -28,24 +27,21 @@ describe('the tiny guest', () => {
 
 describe('probeQemu', () => {
   it('returns null if QEMU is not installed', async () => {
-    expect(await probeQemu({ searchPath: dir, accel: 'auto', dir }, signal)).toBeNull();
+    expect(await probeQemu(dir, signal)).toBeNull();
   });
 
   it.skipIf(installedQemu === null)('reports the version of the installed QEMU', () => {
     expect(installedQemu).toMatchObject({ version: expect.stringMatching(/^\d+\.\d+\.\d+$/), accel: 'tcg' });
   });
+});
 
-  it.skipIf(process.arch !== 'x64' || !existsSync('/dev/kvm') || process.getuid?.() !== 0).each([
-    ['kvm', `echo '${TINY_GREETING}'`],
-    ['tcg', 'exit 1'],
-  ])('selects %s after one test boot, and caches the result', async (accel, bootScript) => {
-    const script = `#!/bin/sh\n[ "$1" = --version ] && exec echo 'QEMU emulator version 9.1.0'\necho >> '${dir}/trials'\n${bootScript}\n`;
-    for (const name of ['qemu-system-x86_64', 'qemu-img']) await writeFile(join(dir, name), script, { mode: 0o755 });
-    for (const _ of [1, 2])
-      expect(await probeQemu({ searchPath: dir, accel: 'auto', dir }, signal)).toMatchObject({
-        version: '9.1.0',
-        accel,
-      });
-    expect(await readFile(join(dir, 'trials'), 'utf8')).toBe('\n');
+describe.skipIf(process.arch !== 'x64')('findKvmBootProblem', () => {
+  it.each([
+    [`echo '${TINY_GREETING}'`, null],
+    ['echo Device is busy >&2; exit 1', 'QEMU failed to start a test guest with KVM: Device is busy'],
+  ])('reports the result of a QEMU that runs "%s"', async (script, problem) => {
+    const system = join(dir, 'qemu');
+    await writeFile(system, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+    expect(await findKvmBootProblem({ system, img: '', version: '', accel: 'tcg' }, dir, signal)).toBe(problem);
   });
 });

@@ -1,7 +1,7 @@
 /** Detects whether QEMU is installed on this host and whether KVM works. */
-import { access, constants, mkdir, rm, writeFile } from 'node:fs/promises';
+import { access, constants, mkdir, open, rm, writeFile } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
-import { readFileIfExists } from '@quorate/kit/atomic-file';
+import { isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
 import { TINY_GREETING, tinyGuestImage } from './tiny-guest';
 
@@ -19,21 +19,14 @@ export type Qemu = {
   readonly accel: 'kvm' | 'tcg';
 };
 
-type ProbeOptions = {
-  readonly searchPath: string;
-  readonly accel: 'auto' | Qemu['accel'];
-  /** The directory in which the result for `auto` is cached until the host reboots or the QEMU version changes. */
-  readonly dir: string;
-};
-
-/** With working KVM, the test guest prints its greeting in a fraction of this time. */
+/**
+ * With working KVM, the test guest prints its greeting in a fraction of this time. A longer limit would accept nested
+ * hypervisors that are too slow to boot a real guest, so a busy host is tested again instead.
+ */
 const KVM_TEST_TIMEOUT_MS = 5_000;
 
-/** Locates QEMU and selects its accelerator. Returns null if QEMU or qemu-img is missing, or if QEMU does not run. */
-export const probeQemu = async (
-  { searchPath, accel, dir }: ProbeOptions,
-  signal: AbortSignal,
-): Promise<Qemu | null> => {
+/** Locates QEMU, and selects emulation. Returns null if QEMU or qemu-img is missing, or if QEMU does not run. */
+export const probeQemu = async (searchPath: string, signal: AbortSignal): Promise<Qemu | null> => {
   const [system, img] = await Promise.all([
     findExecutable(`qemu-system-${HOST_ARCHITECTURE}`, searchPath).then(
       (native) => native ?? findExecutable('qemu-system-x86_64', searchPath),
@@ -45,12 +38,7 @@ export const probeQemu = async (
   signal.throwIfAborted();
   const version = /version (\d+\.\d+\.\d+)/.exec(result?.stdout ?? '')?.[1];
   if (version === undefined) return null;
-  return {
-    system,
-    img,
-    version,
-    accel: accel === 'auto' ? await chooseAccel({ system, version, dir }, signal) : accel,
-  };
+  return { system, img, version, accel: 'tcg' };
 };
 
 const canAccess = (path: string, mode: number): Promise<boolean> =>
@@ -59,49 +47,65 @@ const canAccess = (path: string, mode: number): Promise<boolean> =>
     () => false,
   );
 
-const findExecutable = async (name: string, searchPath: string): Promise<string | null> => {
+/** Returns the path of a program in the absolute directories of `searchPath`, or null. */
+export const findExecutable = async (name: string, searchPath: string): Promise<string | null> => {
   for (const dir of searchPath.split(delimiter))
     if (dir.startsWith('/') && (await canAccess(join(dir, name), constants.X_OK))) return join(dir, name);
   return null;
 };
 
-/** Boots a test guest to check KVM. Access to /dev/kvm is not enough, because a nested guest can hang immediately. */
-const chooseAccel = async (
-  { system, version, dir }: { system: string; version: string; dir: string },
-  signal: AbortSignal,
-): Promise<Qemu['accel']> => {
-  if (!(await canAccess('/dev/kvm', constants.R_OK | constants.W_OK))) return 'tcg';
-  // The test guest is x86 code, so an ARM host relies on the device alone.
-  if (process.arch !== 'x64') return process.arch === 'arm64' ? 'kvm' : 'tcg';
-  const file = join(dir, 'accel');
-  const cacheKey = `${(await readFileIfExists('/proc/sys/kernel/random/boot_id'))?.trim()} ${version}`;
-  const cached = await readFileIfExists(file);
-  for (const accel of ['kvm', 'tcg'] as const) if (cached === `${cacheKey} ${accel}`) return accel;
-  await mkdir(dir, { recursive: true, mode: 0o700 });
-  const accel = (await bootsWithKvm(system, dir, signal)) ? 'kvm' : 'tcg';
-  await writeFile(file, `${cacheKey} ${accel}`);
-  return accel;
+/** Returns why this process cannot open the KVM device, or null if it can. */
+export const findKvmDeviceProblem = async (): Promise<string | null> => {
+  try {
+    await (await open('/dev/kvm', 'r+')).close();
+    return null;
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    return code === 'ENOENT' ? '/dev/kvm does not exist' : `cannot open the KVM device (${message})`;
+  }
 };
 
-const bootsWithKvm = async (system: string, dir: string, signal: AbortSignal): Promise<boolean> => {
+/**
+ * Boots a test guest with KVM. Access to /dev/kvm is not enough, because a nested guest can hang immediately.
+ *
+ * @param dir - The directory for the guest's temporary disk.
+ * @returns Why the guest did not boot, or null if it did.
+ */
+export const findKvmBootProblem = async (
+  { system }: Qemu,
+  dir: string,
+  signal: AbortSignal,
+): Promise<string | null> => {
+  // The test guest is x86 code, so an ARM host relies on the device alone.
+  if (process.arch !== 'x64') return process.arch === 'arm64' ? null : `KVM is not supported on ${process.arch} hosts`;
   const greeted = new AbortController();
   let output = '';
   const onOutput = (_: string, chunk: Buffer): void => {
     output += chunk.toString();
     if (output.includes(TINY_GREETING)) greeted.abort();
   };
-  await writeFile(join(dir, 'trial.img'), tinyGuestImage());
   const args =
     '-accel kvm -cpu host -m 16 -nodefaults -no-user-config -display none -serial stdio -drive file=trial.img,format=raw,if=virtio'.split(
       ' ',
     );
-  await exec(system, args, {
-    cwd: dir,
-    timeoutMs: KVM_TEST_TIMEOUT_MS,
-    signal: AbortSignal.any([signal, greeted.signal]),
-    onOutput,
-  }).catch(() => undefined);
-  await rm(join(dir, 'trial.img'), { force: true });
-  signal.throwIfAborted();
-  return greeted.signal.aborted;
+  try {
+    await mkdir(dir, { recursive: true, mode: 0o700 });
+    await writeFile(join(dir, 'trial.img'), tinyGuestImage());
+    const { code, stderr } = await exec(system, args, {
+      cwd: dir,
+      timeoutMs: KVM_TEST_TIMEOUT_MS,
+      signal: AbortSignal.any([signal, greeted.signal]),
+      onOutput,
+    });
+    const reason = stderr.trim().replaceAll('\n', ' ') || `exit status ${code}`;
+    return greeted.signal.aborted ? null : `QEMU failed to start a test guest with KVM: ${reason}`;
+  } catch (error) {
+    signal.throwIfAborted();
+    if (greeted.signal.aborted) return null;
+    return isAppError(error, 'TIMEOUT')
+      ? `a test guest did not boot with KVM within ${KVM_TEST_TIMEOUT_MS / 1_000} s`
+      : `failed to test KVM: ${toAppError(error).message}`;
+  } finally {
+    await rm(join(dir, 'trial.img'), { force: true });
+  }
 };

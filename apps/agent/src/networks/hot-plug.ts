@@ -20,6 +20,7 @@ const FIRST_UNPRIVILEGED_PORT = 1_024;
 /** A running VM. `spec` describes its QEMU process. */
 export type RunningVm = {
   readonly spec: VmSpec;
+  readonly accel?: 'kvm' | 'tcg' | undefined;
   readonly networkBackend: NetworkBackend;
   readonly networkAccess: NetworkAccess;
   readonly guestAgent?: GuestAgentReport | undefined;

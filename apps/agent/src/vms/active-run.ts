@@ -11,6 +11,7 @@ import { findDifferingSlots, findDisk } from '@quorate/core/compute/vm-disks';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { FILES, isSameVmConfig } from '@quorate/qemu/arguments';
 import { findFailedDisk } from '@quorate/qemu/disks';
+import { isAwaitingKvm } from '@quorate/qemu/hardware/emulators';
 import type { QemuProcess } from '@quorate/qemu/process';
 import type { Qmp } from '@quorate/qemu/qmp';
 import type { VmContext } from './deps';
@@ -67,12 +68,12 @@ export type ActiveRun = {
 };
 
 /** Returns the fields of a VM's status that say how its process differs from its spec. */
-export const compareWithRun = (activeRun: ActiveRun | null, spec: VmSpec) => {
+export const compareWithRun = (activeRun: ActiveRun | null, spec: VmSpec, { qemu }: VmContext) => {
   if (activeRun === null) return { isRestartNeeded: false };
   const { run } = activeRun;
   const pendingDiskSlots = findDifferingSlots(run.spec, spec);
   return {
-    isRestartNeeded: !isSameVmConfig(run.spec, spec),
+    isRestartNeeded: !isSameVmConfig(run.spec, spec) || isAwaitingKvm(qemu, run),
     ...(pendingDiskSlots && { pendingDiskSlots }),
     ...(hasOverlayNic(run.spec) && { networkBackend: run.networkBackend }),
     ...(run.bootIso && { bootIso: run.bootIso.image }),

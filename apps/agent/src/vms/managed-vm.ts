@@ -87,7 +87,7 @@ export class ManagedVm {
       since,
       pid: this.activeRun?.process.pid ?? null,
       detail: reportedState === state ? detail : null,
-      ...compareWithRun(this.activeRun, spec),
+      ...compareWithRun(this.activeRun, spec, this.context),
       change: this.record.change,
       guestAgent: this.activeRun?.guestAgent?.getReport(),
     };

@@ -84,6 +84,7 @@ export const launch = async (
     name: `quorate-vm-${spec.name.replace('.', '_')}-${randomBytes(3).toString('hex')}`,
     boot: context.boot,
     spec,
+    accel,
     bootIso,
     networkBackend,
     networkAccess: context.launcher.getNetworkAccess?.({ spec, networkBackend }) ?? 'ip',

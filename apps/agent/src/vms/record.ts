@@ -36,6 +36,7 @@ const RecordSchema = z.object({
       name: z.string(),
       boot: z.string(),
       spec: VmSpecSchema,
+      accel: z.enum(['kvm', 'tcg']).optional(),
       bootIso: VmIsoSchema.optional(),
       networkBackend: NetworkBackendSchema.default('switch'),
       networkAccess: z.enum(NETWORK_ACCESS_LEVELS).default('ip'),

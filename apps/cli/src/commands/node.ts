@@ -32,8 +32,11 @@ const formatState = ({ state, isAlive, isCordoned }: Node): string => {
   if (state === 'not-ready') return isCordoned ? 'not ready, cordoned' : 'not ready';
   return state === 'maintenance' && !isAlive ? 'maintenance, offline' : state;
 };
-const formatQemu = ({ accel, qemuVersion }: Node): string =>
-  qemuVersion === null ? 'not installed' : `${qemuVersion}, ${accel === 'kvm' ? 'KVM' : 'emulated'}`;
+const formatQemu = ({ accel, kvmFailure, qemuVersion }: Node): string => {
+  if (qemuVersion === null) return 'not installed';
+  if (accel !== 'kvm') return `${qemuVersion}, emulated`;
+  return `${qemuVersion}, ${kvmFailure ? 'KVM failed' : 'KVM'}`;
+};
 const formatFreeBytes = (free: number | null): string => (free === null ? 'unknown' : formatBytes(free));
 
 const formatNodes = (nodes: readonly Node[], { terminal }: Session): string => {
@@ -83,6 +86,7 @@ const formatNode = (node: Node, nowMs: number): string =>
       'QEMU',
       node.qemuVersion === null ? 'not installed (run "sudo quorated node enable" on the host)' : formatQemu(node),
     ],
+    ['KVM problem', node.kvmFailure ?? null],
     ['Capabilities', node.capabilities?.join(', ') || null],
     ['Quorate version', node.quorateVersion],
     ['Storage pools', node.pools.join(', ')],

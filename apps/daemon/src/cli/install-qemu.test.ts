@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { ensureQemu, ensureRestic } from './install-qemu';
+import { ensureFeaturePackages, ensureQemu } from './install-qemu';
 
 let bin: string;
 beforeEach(() => {
@@ -15,16 +15,17 @@ const addProgram = (name: string, script: string): void =>
 const addApt = (script: string): void => addProgram('apt-get', `echo "$*" >> ${bin}/calls\n${script}`);
 const ensure = (isRoot = true) => ensureQemu({ env: { PATH: bin }, isRoot, write: () => undefined });
 
-describe('ensureRestic', () => {
-  it('warns if restic cannot be installed, and otherwise installs it once', async () => {
+describe('ensureFeaturePackages', () => {
+  it('installs each missing package once, and warns about a package that cannot be installed', async () => {
     const messages: string[] = [];
     const host = { env: { PATH: bin }, isRoot: true, write: (text: string) => void messages.push(text) };
-    await ensureRestic(host);
+    await ensureFeaturePackages(host);
     expect(messages.splice(0).at(-1)).toContain('warning: VM backups require restic');
-    addApt(`[ "$3" = restic ] && /bin/ln -s apt-get ${bin}/restic`);
-    await ensureRestic(host);
-    await ensureRestic(host);
-    expect(messages).toEqual(['installing restic for VM backups\n']);
+    addApt(`case $3 in swtpm|zstd|restic) /bin/ln -s apt-get ${bin}/$3 ;; *) exit 100 ;; esac`);
+    await ensureFeaturePackages(host);
+    await ensureFeaturePackages(host);
+    expect(messages.join().match(/swtpm|zstd|restic/g)).toEqual(['swtpm', 'zstd', 'restic']);
+    expect(messages.at(-1)).toContain('require xz-utils');
   });
 });
 
@@ -36,7 +37,7 @@ describe('ensureQemu', () => {
     );
     expect([await ensure(), await ensure()]).toEqual(['7.2.22', '7.2.22']);
     expect(readFileSync(join(bin, 'calls'), 'utf8')).toMatch(
-      /^update .*\ninstall --no-install-recommends qemu-system-x86 qemu-utils .*ovmf swtpm .*\n$/,
+      /^update .*\ninstall --no-install-recommends qemu-system-x86 qemu-utils .*\n$/,
     );
   });
 

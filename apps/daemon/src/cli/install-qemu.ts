@@ -1,21 +1,20 @@
-/** Installs QEMU and restic with apt for `quorated node enable`. */
+/** Installs QEMU and the other packages of a node with apt for `quorated node enable`. */
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
-import { probeQemu } from '@quorate/qemu/probe';
-import { findRestic } from '@quorate/restic/commands';
+import { listUefiFirmware } from '@quorate/qemu/firmware/descriptors';
+import { findExecutable, probeQemu } from '@quorate/qemu/probe';
 
-/** Image imports need the decompressors, and systemd needs D-Bus to run them in a sandbox. */
-const IMPORT_PACKAGES = ['dbus', 'xz-utils', 'zstd'];
-/** QEMU's recommended packages include desktop libraries: several hundred packages that a server does not need. */
-const INSTALL = [
-  'install',
-  '--no-install-recommends',
-  'qemu-system-x86',
-  'qemu-utils',
-  'ovmf',
-  'swtpm',
-  ...IMPORT_PACKAGES,
+/** The packages that only some features need. systemd needs D-Bus to run image imports in a sandbox. */
+const FEATURE_PACKAGES = [
+  { name: 'ovmf', feature: 'UEFI guests', isInstalled: () => listUefiFirmware().length > 0 },
+  { name: 'swtpm', feature: 'VMs with a TPM', programs: ['swtpm'] },
+  { name: 'dbus', feature: 'image imports', programs: ['dbus-daemon', 'dbus-broker'] },
+  { name: 'xz-utils', feature: 'imports of .xz images', programs: ['xz'] },
+  { name: 'zstd', feature: 'imports of .zst images', programs: ['zstd'] },
+  { name: 'restic', feature: 'VM backups', programs: ['restic'] },
 ];
+/** QEMU's recommended packages include desktop libraries: several hundred packages that a server does not need. */
+const INSTALL = ['install', '--no-install-recommends', 'qemu-system-x86', 'qemu-utils'];
 const INSTALL_COMMAND = `apt-get ${INSTALL.join(' ')}`;
 const THEN_RETRY = 'then run "sudo quorated node enable" again.';
 /** A new cloud host often holds the dpkg lock for unattended upgrades during its first minutes. */
@@ -59,25 +58,35 @@ export const ensureQemu = async (host: QemuHost): Promise<string> => {
   });
 };
 
-/** Installs restic unless it is installed. VMs also run without restic, so a failure only causes a warning. */
-export const ensureRestic = async (host: QemuHost): Promise<void> => {
-  const isInstalled = (): boolean => findRestic(host.env['PATH'] ?? '') !== undefined;
-  if (host.isRoot && !isInstalled()) {
-    host.write('installing restic for VM backups\n');
-    await runApt(host, ['update'])
-      .then(() => runApt(host, ['install', '--no-install-recommends', 'restic', '--yes', '--no-remove']))
-      .catch(() => undefined);
+/** Installs the missing packages that only some features need. VMs also run without them, so a failure is a warning. */
+export const ensureFeaturePackages = async (host: QemuHost): Promise<void> => {
+  const packages = await listMissingPackages(host);
+  if (host.isRoot && packages.length > 0) {
+    await runApt(host, ['update']).catch(() => undefined);
+    // apt installs nothing if one of several packages is unavailable.
+    for (const { name, feature } of packages) {
+      host.write(`installing ${name} for ${feature}\n`);
+      await runApt(host, ['install', '--no-install-recommends', name, '--yes', '--no-remove']).catch(() => undefined);
+    }
   }
-  if (!isInstalled())
-    host.write('warning: VM backups require restic. Install it, for example with "sudo apt-get install restic".\n');
+  for (const { name, feature } of await listMissingPackages(host))
+    host.write(`warning: ${feature} require ${name}. Install it, for example with "sudo apt-get install ${name}".\n`);
+};
+
+const listMissingPackages = async ({ env }: QemuHost) => {
+  const packages = [];
+  for (const { programs = [], isInstalled, ...entry } of FEATURE_PACKAGES) {
+    const paths = await Promise.all(programs.map((program) => findExecutable(program, env['PATH'] ?? '')));
+    if (!isInstalled?.() && paths.every((path) => path === null)) packages.push(entry);
+  }
+  return packages;
 };
 
 const missing = (reason: string, hint: string): AppError =>
   new AppError('QEMU_MISSING', { message: `QEMU is not installed, and ${reason}`, hint });
 
 const findQemuVersion = async ({ env }: QemuHost): Promise<string | null> => {
-  // A fixed accelerator skips the KVM probe, which is the only user of `dir`.
-  const qemu = await probeQemu({ searchPath: env['PATH'] ?? '', accel: 'tcg', dir: '' }, new AbortController().signal);
+  const qemu = await probeQemu(env['PATH'] ?? '', new AbortController().signal);
   return qemu?.version ?? null;
 };
 

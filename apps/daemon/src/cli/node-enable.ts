@@ -20,7 +20,7 @@ import { readEnvironment } from '@quorate/kit/environment';
 import { enableNodeInConfig } from '../config/enable-node-in-config';
 import { resolvePaths } from '../config/paths';
 import { enableNetworkService } from './install-network';
-import { ensureQemu, ensureRestic, type QemuHost } from './install-qemu';
+import { ensureFeaturePackages, ensureQemu, type QemuHost } from './install-qemu';
 import { type LocalApi, openLocalApi } from './local-api';
 import { readLocalState } from './local-daemon';
 import { type ConfigOptions, getConfigPath, loadConfigFromOptions } from './options';
@@ -56,7 +56,7 @@ export const enableNode = async (options: ConfigOptions & { readonly networkOnly
     });
   const qemuVersion = await ensureQemu(host);
   print(`QEMU ${qemuVersion} is installed`);
-  await ensureRestic(host);
+  await ensureFeaturePackages(host);
   await enableNetworkService(host);
 
   const { dataDir, adminSocket } = resolvePaths(config);
@@ -139,6 +139,7 @@ const enableReplica = async (callApi: LocalApi): Promise<void> => {
     node = await retry(() => findReadyNode(callApi, name), { timeoutMs: READY_TIMEOUT_MS });
   }
   const speed = node.accel === 'kvm' ? 'with KVM' : 'without KVM, so VMs are emulated and slow';
+  if (node.kvmFailure) print(`warning: KVM is not available: ${node.kvmFailure}`);
   if (node.state === 'maintenance')
     print(`node ${name} is enabled but in maintenance mode. To place VMs on it, run "quorate node uncordon ${name}".`);
   else if (node.state === 'cordoned')

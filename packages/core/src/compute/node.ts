@@ -7,6 +7,7 @@ import { LABEL_FIELDS } from '../resources/metadata';
 const ShortTextSchema = z.string().max(64);
 export const MAX_NODE_ADDRESSES = 256;
 export const MAX_FORWARD_PORTS_LENGTH = 1_024;
+export const MAX_KVM_FAILURE_LENGTH = 300;
 export const MAX_WATCHDOG_FAILURE_LENGTH = 300;
 
 /** The static properties of a node's host. `qemuVersion` and `accel` are null if QEMU is not installed. */
@@ -17,6 +18,10 @@ export const NodeFactsSchema = z.object({
   arch: ShortTextSchema,
   /** QEMU's accelerator. `tcg` is software emulation, which is many times slower than KVM. */
   accel: z.enum(['kvm', 'tcg']).nullable(),
+  /** Why KVM does not work. It is null if KVM works, or if `node.accel` is `tcg`. */
+  kvmFailure: z.string().max(MAX_KVM_FAILURE_LENGTH).nullable().optional(),
+  /** The number of VMs that are still emulated because they started before KVM worked. */
+  vmsAwaitingKvm: z.number().int().min(0).optional(),
   qemuVersion: ShortTextSchema.nullable(),
   quorateVersion: ShortTextSchema,
   /** What the node can run; see `capabilities.ts`. Nodes older than 0.4.0 do not report this. */

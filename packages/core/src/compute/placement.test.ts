@@ -29,6 +29,19 @@ const placeVm = (vm: PlacementVm, cluster: PlacementCluster, options: Omit<Place
 };
 
 describe('the scheduler', () => {
+  it('prefers KVM to emulation and emulation to failed KVM, unless the VM is always emulated', () => {
+    const capabilities = ['emulate-x86_64'] as const;
+    const nodes = [
+      buildNode('n1', { accel: 'kvm', kvmFailure: '/dev/kvm does not exist' }),
+      buildNode('n2', { accel: 'tcg', capabilities }),
+      buildNode('n3', { accel: 'kvm', capabilities }),
+    ];
+    const cluster = buildCluster(nodes, { n3: [buildVm('a', 4)] });
+    expect(placeVm(web, cluster)).toBe('n3');
+    expect(placeVm(web, cluster, { excludedNodes: ['n3'] })).toBe('n2');
+    expect(placeVm(buildVm('web', 1, { capabilities }), cluster)).toBe('n2');
+  });
+
   it('applies anti-affinity only within a project, and requires a node that supports projects', () => {
     const buildDb = (name: string) =>
       buildVm(name, 1, { labels: { app: 'db' }, rules: { requiredAntiAffinity: ['app'] } });

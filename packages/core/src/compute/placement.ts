@@ -10,7 +10,7 @@ import { getProjectOf, isSameProject } from '../resources/names';
 import { type CapableNode, findMissingCapabilities, hasCapability } from './capabilities';
 import type { ClusterLoad, NodeLoad, PlacementVm } from './cluster-load';
 import { findForwardConflict } from './network';
-import type { NodeState } from './node';
+import type { NodeFacts, NodeState } from './node';
 import { hasAntiAffinity } from './placement-rules';
 import { type GroupDefinition, requiresFirewall } from './security-groups';
 import { getOwnedVolumes, type NetworkConfig, type PoolLocation, type VmSpec } from './vm';
@@ -23,6 +23,8 @@ export type PlacementNode = CapableNode & {
   readonly memoryBytes: number;
   readonly cpus: number;
   readonly qemuVersion: string | null;
+  readonly accel?: NodeFacts['accel'];
+  readonly kvmFailure?: NodeFacts['kvmFailure'];
   readonly labels: Labels;
 };
 export type PlacementCluster = {
@@ -53,6 +55,8 @@ export type NodeEvaluation = {
   readonly rejections: readonly Rejection[];
   /** One sentence for each violation of a preferred rule. */
   readonly unmetPreferences: readonly string[];
+  /** Why the VM would not get KVM on the node, or null if it would or does not use KVM. */
+  readonly kvmProblem: keyof typeof KVM_PROBLEMS | null;
   /** The share of the node's physical memory that is allocated, including the VM. */
   readonly memoryShare: number;
   /** The number of other VMs on the node. */
@@ -60,6 +64,11 @@ export type NodeEvaluation = {
 };
 type Violation = { readonly isRequired: boolean; readonly message: string };
 
+/** A node on which KVM has failed ranks last, because the VM would probably not start there. */
+const KVM_PROBLEMS = {
+  emulated: { rank: 1, description: 'emulates VMs without KVM' },
+  failed: { rank: 2, description: 'has failed its KVM test' },
+};
 const MIB = 2 ** 20;
 /** The memory reserved for the host, Quorate and etcd. A small host reserves a quarter of its memory instead. */
 const HOST_RESERVED_BYTES = 512 * MIB;
@@ -76,6 +85,12 @@ const findFirewallProblem = (vm: PlacementVm, node: PlacementNode, { securityGro
   !hasCapability(node, 'firewall') && requiresFirewall(securityGroups, { ...vm, project: getProjectOf(vm.name) })
     ? findMissingCapabilities(node, ['firewall'])
     : null;
+
+const findKvmProblem = (vm: PlacementVm, { accel, kvmFailure }: PlacementNode): NodeEvaluation['kvmProblem'] => {
+  if (vm.capabilities?.some((capability) => capability.startsWith('emulate-'))) return null;
+  if (accel === 'tcg') return 'emulated';
+  return kvmFailure ? 'failed' : null;
+};
 
 /** Evaluates one node for a VM, and reports every reason against the node. */
 export const evaluateNode = (vm: PlacementVm, node: PlacementNode, cluster: PlacementCluster): NodeEvaluation => {
@@ -118,7 +133,7 @@ export const evaluateNode = (vm: PlacementVm, node: PlacementNode, cluster: Plac
 
   const memoryShare = (allocatedBytes + vm.memoryBytes) / Math.max(1, node.memoryBytes);
   const vmCount = load.vms.size - (existing === undefined ? 0 : 1);
-  return { node: name, rejections, unmetPreferences, memoryShare, vmCount };
+  return { node: name, rejections, unmetPreferences, kvmProblem: findKvmProblem(vm, node), memoryShare, vmCount };
 };
 
 /** Returns the memory that all running VMs of a node may have together, in bytes. */
@@ -199,15 +214,23 @@ export const evaluateNodes = (
 /** Returns true if the node can run the VM. */
 export const isSuitable = ({ rejections }: NodeEvaluation): boolean => rejections.length === 0;
 
+/** Returns one sentence for each reason to prefer another node, with the most important reason first. */
+export const listDrawbacks = ({ node, kvmProblem, unmetPreferences }: NodeEvaluation): readonly string[] =>
+  kvmProblem === null ? unmetPreferences : [`${node} ${KVM_PROBLEMS[kvmProblem].description}`, ...unmetPreferences];
+
+const getKvmRank = ({ kvmProblem }: NodeEvaluation): number =>
+  kvmProblem === null ? 0 : KVM_PROBLEMS[kvmProblem].rank;
+
+/** Sorts the nodes with KVM first, and then by the fewest violations of preferred rules. */
+export const compareDrawbacks = (a: NodeEvaluation, b: NodeEvaluation): number =>
+  getKvmRank(a) - getKvmRank(b) || a.unmetPreferences.length - b.unmetPreferences.length;
+
 /**
- * Sorts the best node first: the fewest violations of preferred rules, then the smallest share of allocated memory (the
- * "least allocated" strategy of kube-scheduler), then the fewest VMs.
+ * Sorts the best node first: by `compareDrawbacks`, then by the smallest share of allocated memory (the "least
+ * allocated" strategy of kube-scheduler), then by the fewest VMs.
  */
 export const compareEvaluations = (a: NodeEvaluation, b: NodeEvaluation): number =>
-  a.unmetPreferences.length - b.unmetPreferences.length ||
-  a.memoryShare - b.memoryShare ||
-  a.vmCount - b.vmCount ||
-  compareNatural(a.node, b.node);
+  compareDrawbacks(a, b) || a.memoryShare - b.memoryShare || a.vmCount - b.vmCount || compareNatural(a.node, b.node);
 
 /** Returns the best suitable node, or null if no node is suitable. */
 export const findBestNode = (evaluations: readonly NodeEvaluation[]): NodeEvaluation | null => {

@@ -44,3 +44,9 @@ describe('planRebalance', () => {
     });
   });
 });
+
+it('does not move VMs from KVM to emulation to balance memory', () => {
+  const nodes = [buildNode('n1', { accel: 'kvm' }), buildNode('n2', { accel: 'tcg' })];
+  const cluster = buildCluster(nodes, { n1: [buildVm('a', 2), buildVm('b', 2)] });
+  expect(planRebalance(cluster, { maxMigrations: 9, findBlocker: () => null }).migrations).toEqual([]);
+});

@@ -6,6 +6,7 @@ import type { RebalancePlan } from '../api/placement';
 import { createClusterLoad, type PlacementVm } from './cluster-load';
 import { isInService } from './node';
 import {
+  compareDrawbacks,
   evaluateNode,
   evaluateNodes,
   findBestNode,
@@ -77,18 +78,18 @@ type Draft = ReturnType<typeof createDraft>;
 const fixViolations = (draft: Draft, { findBlocker }: RebalanceOptions): RebalancePlan['unresolved'] => {
   const { cluster } = draft;
   const findViolations = (vm: PlacementVm, node: PlacementNode) => {
-    const { rejections, unmetPreferences } = evaluateNode(vm, node, cluster);
-    return { required: rejections.find(({ isRule }) => isRule)?.message, unmetPreferences };
+    const evaluation = evaluateNode(vm, node, cluster);
+    return { required: evaluation.rejections.find(({ isRule }) => isRule)?.message, evaluation };
   };
   const remaining: { readonly vm: PlacementVm; readonly node: PlacementNode; readonly obstacle: string }[] = [];
   for (const node of cluster.nodes.filter(isInService))
     for (const vm of draft.listVms(node.name)) {
-      const { required, unmetPreferences } = findViolations(vm, node);
-      const reason = required ?? unmetPreferences[0];
+      const { required, evaluation } = findViolations(vm, node);
+      const reason = required ?? evaluation.unmetPreferences[0];
       if (reason === undefined) continue;
       const blocker = draft.isAtLimit() ? 'the plan has reached its limit' : findBlocker(vm);
       const target = blocker === null ? draft.findTarget(vm, node.name) : null;
-      if (target !== null && (required !== undefined || target.unmetPreferences.length < unmetPreferences.length))
+      if (target !== null && (required !== undefined || compareDrawbacks(target, evaluation) < 0))
         draft.migrate(vm, { from: node.name, to: target.node, reason });
       else remaining.push({ vm, node, obstacle: blocker ?? 'no other node can take the VM' });
     }
@@ -126,7 +127,9 @@ const findBestMigration = (draft: Draft, source: PlacementNode, { findBlocker }:
     const targetNode = cluster.nodes.find(({ name }) => name === target?.node);
     if (target === null || targetNode === undefined) continue;
     if (sourceShare - getMemoryShare(cluster, targetNode) <= TOLERATED_DIFFERENCE) continue;
-    if (target.unmetPreferences.length > evaluateNode(vm, source, cluster).unmetPreferences.length) continue;
+    const current = evaluateNode(vm, source, cluster);
+    if (compareDrawbacks(target, current) > 0 || target.unmetPreferences.length > current.unmetPreferences.length)
+      continue;
     const peakShare = Math.max(target.memoryShare, sourceShare - vm.memoryBytes / source.memoryBytes);
     if (peakShare < (best?.peakShare ?? sourceShare)) best = { vm, to: target.node, peakShare };
   }

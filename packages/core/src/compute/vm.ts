@@ -165,6 +165,8 @@ export const VmSnapshotSchema = z.object({
   fits: z.object({ hardware: z.string().max(256), board: MachineTypeSchema }).optional(),
   /** The settings of the process whose memory was saved. 0.3.2 did not record them. */
   settings: z.object(VM_SETTING_FIELDS).optional(),
+  /** The accelerator of the process whose memory was saved. */
+  accel: z.enum(['kvm', 'tcg']).optional(),
   /** The disks that contain the snapshot. Absent for hardware version 1. */
   disks: z
     .array(SlottedDiskSchema.pick({ slot: true }).extend({ bus: DiskBusSchema }))

@@ -231,7 +231,7 @@ export const ConfigSchema = z.strictObject({
         .enum(['auto', 'kvm', 'tcg'])
         .default('auto')
         .describe(
-          'QEMU accelerator. "kvm" uses hardware virtualization, "tcg" uses much slower software emulation, and "auto" uses KVM if it works on this host.',
+          'QEMU accelerator. "kvm" uses hardware virtualization, "tcg" uses much slower software emulation, and "auto" emulates VMs, with a warning, until KVM has worked on this node.',
         ),
       forward_address: z
         .ipv4()

@@ -40,6 +40,7 @@ export type ComputeFacts = NetworkFacts & {
   VM_HA_RESTART_FAILED: readonly { readonly vm: string; readonly reason: string }[];
   /** `vms` are the HA VMs that no other node could run if `node` failed. */
   VM_HA_CAPACITY_LOW: readonly { readonly node: string; readonly vms: readonly string[] }[];
+  NODE_KVM_UNAVAILABLE: readonly { readonly node: string; readonly reason: string }[];
   NODE_WATCHDOG_FAILED: readonly { readonly node: string; readonly reason: string }[];
   VM_FIREWALL_NOT_ENFORCED: readonly { readonly vm: string; readonly reason: string }[];
   /** `isFull` means that writes can fail at any moment. */
@@ -122,6 +123,15 @@ export const computeMessages = {
     why: 'The VM was already running when the rules began to apply to it, and its node cannot filter its traffic.',
     evidence: describeFirst(vms, ({ vm, reason }) => `${vm}: ${reason}`),
     remedy: 'Restart the VM on a node that can enforce security groups, or stop the VM.',
+    subject: null,
+  }),
+  NODE_KVM_UNAVAILABLE: (nodes) => ({
+    severity: 'warning',
+    title: `VMs cannot use KVM on ${nodes.length === 1 ? `node ${nodes[0]?.node}` : `${nodes.length} nodes`}.`,
+    why: 'Without KVM, VMs are emulated and many times slower. A node on which KVM has worked does not fall back to emulation, so its VMs may fail to start.',
+    evidence: describeFirst(nodes, ({ node, reason }) => `${node}: ${reason}`),
+    remedy:
+      "Enable hardware virtualization in the host's firmware or hypervisor, and load the module kvm_intel or kvm_amd. The node repeats its test automatically. Then stop and start the emulated VMs. To accept emulation, set node.accel to tcg and restart the node's daemon.",
     subject: null,
   }),
   NODE_WATCHDOG_FAILED: (nodes) => ({

@@ -40,6 +40,7 @@ export const healthCheckDocumentationLinks = {
   VM_HA_RESTART_FAILED: 'guides/vm-high-availability#health-checks',
   VM_HA_CAPACITY_LOW: 'guides/vm-high-availability#health-checks',
   VM_FIREWALL_NOT_ENFORCED: 'guides/security-groups#nodes-that-cannot-enforce-rules',
+  NODE_KVM_UNAVAILABLE: 'guides/nodes#kvm-and-emulation',
   NODE_WATCHDOG_FAILED: 'guides/vm-high-availability#use-a-watchdog-device',
   POOL_NEARLY_FULL: 'guides/storage-and-images#health-checks',
   NETWORK_PEER_UNREACHABLE: 'guides/vm-networking#health-checks',

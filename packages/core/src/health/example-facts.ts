@@ -105,6 +105,7 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   VM_HA_RESTART_FAILED: [{ vm: 'web1', reason: 'no node can run the VM' }],
   VM_HA_CAPACITY_LOW: [{ node: 'host-4', vms: ['web1', 'web2'] }],
   VM_FIREWALL_NOT_ENFORCED: [{ vm: 'db1', reason: "Node host-4 cannot enforce the VM's rules." }],
+  NODE_KVM_UNAVAILABLE: [{ node: 'host-4', reason: '/dev/kvm does not exist' }],
   NODE_WATCHDOG_FAILED: [{ node: 'host-4', reason: '/dev/watchdog0 has a timeout of less than 5 seconds' }],
   POOL_NEARLY_FULL: [{ pool: 'nas', node: null, freeBytes: 2 ** 35, totalBytes: 2 ** 40, isFull: false }],
   NETWORK_PEER_UNREACHABLE: [{ node: 'host-4', endpoint: '192.0.2.4:61820', from: ['host-5'] }],

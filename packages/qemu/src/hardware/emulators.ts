@@ -9,10 +9,16 @@ import {
   type SomeVmSettings,
 } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
+import { exec } from '@quorate/kit/exec';
 import { HOST_ARCHITECTURE, type Qemu } from '../probe';
 import { findCpuLevels } from './cpu';
 
 const getProgram = ({ system }: Qemu, arch: GuestArchitecture): string => join(dirname(system), `qemu-system-${arch}`);
+
+const selectAccelerator = ({ accel }: Qemu, vm: SomeVmSettings): Qemu['accel'] => {
+  const { arch, emulate } = getVmSettings(vm);
+  return emulate || arch !== HOST_ARCHITECTURE ? 'tcg' : accel;
+};
 
 /**
  * Returns the QEMU installation with the program and the accelerator for this VM.
@@ -20,20 +26,29 @@ const getProgram = ({ system }: Qemu, arch: GuestArchitecture): string => join(d
  * @throws AppError `QEMU_MISSING` if the program for the VM's architecture is not installed.
  */
 export const selectEmulator = (qemu: Qemu, vm: SomeVmSettings): Qemu => {
-  const { arch, emulate } = getVmSettings(vm);
-  const system = getProgram(qemu, arch);
+  const system = getProgram(qemu, getVmSettings(vm).arch);
   if (!existsSync(system)) throw new AppError('QEMU_MISSING', { message: `${system} is not installed on this node` });
-  return { ...qemu, system, accel: emulate || arch !== HOST_ARCHITECTURE ? 'tcg' : qemu.accel };
+  return { ...qemu, system, accel: selectAccelerator(qemu, vm) };
+};
+
+/** Returns true if a process is emulated, although a restart would let the VM use KVM. */
+export const isAwaitingKvm = (
+  qemu: Qemu | null,
+  run: { readonly accel?: Qemu['accel'] | undefined; readonly spec: SomeVmSettings },
+): boolean => qemu !== null && run.accel === 'tcg' && selectAccelerator(qemu, run.spec) === 'kvm';
+
+/** Returns false if QEMU lists its machine types and this one, such as "pc-q35-7.2", is not among them. */
+export const supportsMachineType = async ({ system }: Qemu, type: string, signal: AbortSignal): Promise<boolean> => {
+  const { code, stdout } = await exec(system, ['-machine', 'help'], { signal, timeoutMs: 60_000 });
+  return code !== 0 || stdout.includes(`\n${type} `);
 };
 
 /** Returns a function that lists the capabilities of QEMU. It notices programs that are installed later. */
 export const watchQemuCapabilities = (qemu: Qemu | null): (() => Capability[]) => {
   if (qemu === null) return () => [];
-  const levels =
-    HOST_ARCHITECTURE === 'x86_64'
-      ? findCpuLevels(qemu, qemu.accel === 'kvm' ? readFileSync('/proc/cpuinfo', 'utf8') : '')
-      : [];
+  const cpuInfo = existsSync('/proc/cpuinfo') ? readFileSync('/proc/cpuinfo', 'utf8') : '';
   return () => {
+    const levels = HOST_ARCHITECTURE === 'x86_64' ? findCpuLevels(qemu, cpuInfo) : [];
     const installed = GUEST_ARCHITECTURES.filter((arch) => existsSync(getProgram(qemu, arch)));
     const native = installed.filter((arch) => arch === HOST_ARCHITECTURE).map((arch) => `native-${arch}` as const);
     return ['hardware-2', ...native, ...installed.map((arch) => `emulate-${arch}` as const), ...levels];

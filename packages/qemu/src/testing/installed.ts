@@ -1,6 +1,5 @@
 // Detects the QEMU that is installed on the test host.
 
-import { tmpdir } from 'node:os';
 import { canChangeUser, readGuestUsers } from '../guest-users';
 import { detachedLauncher, type Launcher } from '../launcher';
 import { probeQemu } from '../probe';
@@ -9,10 +8,7 @@ import { probeQemu } from '../probe';
 export const TEST_SEARCH_PATH = process.env.PATH ?? '';
 
 /** The installed QEMU with TCG emulation, or null. Use it as `describe.skipIf(installedQemu === null)`. */
-export const installedQemu = await probeQemu(
-  { searchPath: TEST_SEARCH_PATH, accel: 'tcg', dir: tmpdir() },
-  new AbortController().signal,
-);
+export const installedQemu = await probeQemu(TEST_SEARCH_PATH, new AbortController().signal);
 
 if (installedQemu === null)
   process.stderr.write(

@@ -192,9 +192,9 @@ const NodeRow = ({ node, onAction }: { readonly node: Node; readonly onAction: (
 };
 
 /** Shows whether the node runs VMs with KVM or with emulation (TCG), or has no QEMU. */
-const Virtualization = ({ accel, qemuVersion }: Pick<Node, 'accel' | 'qemuVersion'>) => (
+const Virtualization = ({ accel, kvmFailure, qemuVersion }: Pick<Node, 'accel' | 'kvmFailure' | 'qemuVersion'>) => (
   <>
-    <StatusLabel tone={accel === 'kvm' ? 'ok' : accel === 'tcg' ? 'info' : 'warning'}>
+    <StatusLabel tone={kvmFailure || accel === null ? 'warning' : accel === 'kvm' ? 'ok' : 'info'}>
       {accel === 'kvm' ? 'KVM' : accel === 'tcg' ? 'emulation' : 'QEMU not installed'}
     </StatusLabel>
     <span className="block min-w-24 text-xs text-soft">
@@ -204,6 +204,7 @@ const Virtualization = ({ accel, qemuVersion }: Pick<Node, 'accel' | 'qemuVersio
         `QEMU ${qemuVersion}${accel === 'tcg' ? ', slow without KVM' : ''}`
       )}
     </span>
+    {kvmFailure && <span className="block text-xs text-soft">KVM is not available: {kvmFailure}</span>}
   </>
 );
 

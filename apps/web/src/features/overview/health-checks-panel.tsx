@@ -23,6 +23,7 @@ const FIX_LINKS: Partial<Record<HealthCheckCode, { readonly label: string; reado
   VM_FAILED: { label: 'View VMs', href: '/vms' },
   VM_HA_RESTART_FAILED: { label: 'View VMs', href: '/vms' },
   VM_HA_CAPACITY_LOW: { label: 'View nodes', href: '/nodes' },
+  NODE_KVM_UNAVAILABLE: { label: 'View nodes', href: '/nodes' },
   NODE_WATCHDOG_FAILED: { label: 'View nodes', href: '/nodes' },
   NETWORK_PEER_UNREACHABLE: { label: 'View networks', href: '/networks' },
   NETWORK_PATH_MTU_LOW: { label: 'View networks', href: '/networks' },

@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { NodeLinks } from '@quorate/agent/client/links';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import type { ComputeFacts } from '@quorate/core/health/compute-messages';
+import { pluralize } from '@quorate/core/text/format';
 import { coalesce } from '@quorate/kit/coalesce';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
@@ -98,7 +99,7 @@ export const startComputeHealth = (context: HealthContext, { links, listNodes, l
       evaluateVms();
       publishPools();
       checkPools();
-      publish({ NODE_WATCHDOG_FAILED: findWatchdogFailures(nodes) });
+      publish({ NODE_KVM_UNAVAILABLE: findKvmFailures(nodes), NODE_WATCHDOG_FAILED: findWatchdogFailures(nodes) });
       const cluster = { vms: resources, nodes, pools, overcommit, securityGroups };
       publish({ VM_HA_CAPACITY_LOW: await findCapacityProblems(cluster) });
     }
@@ -129,6 +130,13 @@ const findCorruptRepositories = async ({ resources }: HealthContext, signal: Abo
   }
   return corrupt;
 };
+
+const findKvmFailures = (nodes: readonly NodeInfo[]): ComputeFacts['NODE_KVM_UNAVAILABLE'] =>
+  nodes.flatMap(({ name, isAlive, kvmFailure, vmsAwaitingKvm = 0 }) => {
+    if (!isAlive || (!kvmFailure && vmsAwaitingKvm === 0)) return [];
+    const awaiting = `KVM works now, but ${pluralize(vmsAwaitingKvm, 'emulated VM')} must be stopped and started`;
+    return [{ node: name, reason: kvmFailure ?? awaiting }];
+  });
 
 const findWatchdogFailures = (nodes: readonly NodeInfo[]): ComputeFacts['NODE_WATCHDOG_FAILED'] =>
   nodes.flatMap(({ name, isAlive, watchdogFailure: reason }) => (isAlive && reason ? [{ node: name, reason }] : []));

@@ -13,6 +13,7 @@ import {
   compareEvaluations,
   findPinReason,
   isSuitable,
+  listDrawbacks,
   type NodeEvaluation,
   type PlacementCluster,
 } from '@quorate/core/compute/placement';
@@ -84,11 +85,14 @@ export const createPlacementQueries = (deps: VmsDeps) => ({
   },
 });
 
-const toSuitableVerdict = ({ node, unmetPreferences, memoryShare }: NodeEvaluation, index: number): NodeVerdict => ({
-  node,
+const toSuitableVerdict = (evaluation: NodeEvaluation, index: number): NodeVerdict => ({
+  node: evaluation.node,
   verdict: 'suitable',
   rank: index + 1,
-  reasons: [...unmetPreferences, `${Math.round(memoryShare * 100)}% of the memory is allocated, including this VM`],
+  reasons: [
+    ...listDrawbacks(evaluation),
+    `${Math.round(evaluation.memoryShare * 100)}% of the memory is allocated, including this VM`,
+  ],
 });
 
 const toRejectedVerdict = ({ node, rejections }: NodeEvaluation): NodeVerdict => ({

@@ -122,9 +122,12 @@ const commitRestarts = async (
   signal: AbortSignal,
 ): Promise<boolean> => {
   const { allocationGuard } = cluster.inventory;
+  const getAccel = (node: string) => cluster.nodes.find(({ name }) => name === node)?.accel;
   const eventPuts = await Promise.all(
     placed.map(({ stored, state, record: { spec, node } }) => {
-      const detail = `Restarting VM ${spec.name} on node ${node} because ${restartReason(state, stored.value.node)}`;
+      const losesKvm = getAccel(stored.value.node) === 'kvm' && getAccel(node) === 'tcg';
+      const note = losesKvm ? `. Node ${node} has no KVM, so the VM is emulated and much slower` : '';
+      const detail = `Restarting VM ${spec.name} on node ${node} because ${restartReason(state, stored.value.node)}${note}`;
       return events.toPut({ type: 'vm.restarted', subject: spec.name, detail }, signal);
     }),
   );
