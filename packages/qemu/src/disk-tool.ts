@@ -153,5 +153,10 @@ export const toToolError = (result: ExecResult): AppError => {
     return new AppError('IN_USE', {
       message: `${basename(/'(.*?)'/.exec(message)?.[1] ?? 'the volume')} is in use by another process`,
     });
-  return new AppError('QEMU_FAILED', { message });
+  // The first line can be a warning or a summary, with the reason on a later line.
+  const output = result.stderr
+    .replace(/^qemu-\w+: /gm, '')
+    .trim()
+    .replaceAll('\n', ' ');
+  return new AppError('QEMU_FAILED', { message: output.slice(0, 1_000) || message });
 };

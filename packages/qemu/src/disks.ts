@@ -40,6 +40,14 @@ export type Disks = {
 /** Returns the disk's snapshot with this name, or undefined. */
 export const findSnapshot = ({ snapshots }: Image, name: string) => snapshots.find((entry) => entry.name === name);
 
+/**
+ * Throws QEMU's error if a disk is read-only, locked or marked as corrupt. The test is a resize to the current size,
+ * which changes nothing.
+ */
+export const requireWritable = async (disks: Disks): Promise<void> => {
+  for (const [index, image] of (await disks.query()).entries()) await disks.resize(index, image['virtual-size']);
+};
+
 /** Converts a QEMU error message about a disk to POOL_FULL or QEMU_FAILED. */
 export const toDiskError = (message: string): AppError =>
   new AppError(/No space left|quota exceeded/i.test(message) ? 'POOL_FULL' : 'QEMU_FAILED', { message });

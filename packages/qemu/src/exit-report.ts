@@ -8,6 +8,7 @@ import { createReadStream, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { FILES } from './arguments';
 
 /**
@@ -17,7 +18,7 @@ export const WATCHDOG_KILL_MESSAGE = 'its claim was not renewed in time, so its 
 
 const RECORD_PREFIX = 'quorate-exit';
 const TAIL_BYTES = 4_096;
-const SHOWN_LINES = 3;
+const SHOWN_LINES = { errors: 6, warnings: 3 };
 /** The record follows the exit within milliseconds. It is never written if the launcher's process has exited. */
 const RECORD_WAIT_MS = 1_000;
 const RECORD_POLL_MS = 20;
@@ -43,8 +44,17 @@ export const formatExitRecord = (run: string, { result, code, status }: Exit): s
 /** The current size of the QEMU log in a VM's directory, in bytes. */
 export const logSize = (dir: string): number => statSync(join(dir, FILES.log), { throwIfNoEntry: false })?.size ?? 0;
 
-/** The last lines that QEMU printed in its current or latest run, without warnings. Null if there are none. */
-export const lastOutput = async (dir: string): Promise<string | null> => formatOutput(await readLines(dir, 0));
+/**
+ * Adds what QEMU has logged since `fromByte` to a `QEMU_FAILED` error, because QMP often returns only a summary such as
+ * "Error -22". Returns any other error unchanged.
+ */
+export const addQemuOutput = async (error: unknown, dir: string, fromByte: number): Promise<unknown> => {
+  if (!isAppError(error, 'QEMU_FAILED')) return error;
+  const output = formatOutput(await readLines(dir, fromByte));
+  if (output === null || error.message.includes(output)) return error;
+  const { message, hint, data, cause } = error;
+  return new AppError('QEMU_FAILED', { message: `${message}. Last output: ${output}`, hint, data, cause });
+};
 
 /**
  * Describes why QEMU exited unexpectedly, based on its log.
@@ -99,7 +109,13 @@ const readLines = async (dir: string, fromByte: number): Promise<string[]> =>
   (await readTail(dir, fromByte)).split('\n').filter((line) => line.trim() !== '' && !line.startsWith(RECORD_PREFIX));
 
 const formatOutput = (lines: readonly string[]): string | null => {
-  const errors = lines.filter((line) => !/(^|: )warning: /i.test(line)).slice(-SHOWN_LINES);
+  const isWarning = (line: string): boolean => /(^|: )warning: /i.test(line);
+  const distinct = [...new Set(lines)];
+  const errors = distinct.filter((line) => !isWarning(line)).slice(-SHOWN_LINES.errors);
+  // A warning alone explains no failure, but it can contain the details of an error.
+  if (errors.length === 0) return null;
+  const warnings = distinct.filter(isWarning).slice(-SHOWN_LINES.warnings);
+  const shown = distinct.filter((line) => errors.includes(line) || warnings.includes(line));
   // QEMU prefixes a message with its own name and with the whole option that it rejected.
-  return errors.map((line) => line.replace(/^\S*qemu-system-\w+: (-\w+ \{.*\}: )?/, '')).join(' ') || null;
+  return shown.map((line) => line.replace(/^\S*qemu-system-\w+: (-\w+ \{.*\}: )?/, '')).join(' ');
 };

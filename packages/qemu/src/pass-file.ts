@@ -109,6 +109,19 @@ export const passSockets = async (
   return qmp;
 };
 
+/** Opens a device and passes it to QEMU under `name`. Returns and throws like `passSockets`. */
+export const passDevice = async (
+  dir: string,
+  { path, name }: { readonly path: string; readonly name: string },
+  signal: AbortSignal,
+): Promise<Qmp> => {
+  const monitorPath = join(dir, chooseMonitor(dir));
+  const command = { execute: 'getfd', arguments: { fdname: name } };
+  const connection = await sendWithDescriptor(monitorPath, command, await promisify(open)(path, constants.O_RDWR));
+  connection.end();
+  return waitForMonitor(monitorPath, signal).finally(() => connection.destroy());
+};
+
 const waitForMonitor = async (monitorPath: string, signal: AbortSignal): Promise<Qmp> => {
   let qmp: Qmp | undefined;
   try {

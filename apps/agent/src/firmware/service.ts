@@ -9,7 +9,7 @@ import {
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { type GuestArchitecture, getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
-import { findSnapshot, offlineDisks } from '@quorate/qemu/disks';
+import { findSnapshot, offlineDisks, requireWritable } from '@quorate/qemu/disks';
 import { findUefiFirmware, listUefiFirmware, requireUefiFirmware } from '@quorate/qemu/firmware/descriptors';
 import {
   buildTpmArguments,
@@ -23,6 +23,7 @@ import {
   updateSmallVolume,
   writeSmallVolume,
 } from '@quorate/qemu/firmware/small-volume';
+import { requireSwtpm } from '@quorate/qemu/firmware/swtpm';
 import { encodeTpmArchive, newTpmArchive, writeTpmArchive } from '@quorate/qemu/firmware/tpm-archive';
 import { withCurrentCertificates, withSecureBoot } from '@quorate/qemu/firmware/variable-store';
 import type { Qemu } from '@quorate/qemu/probe';
@@ -68,6 +69,8 @@ export const startFirmwareService = async (
      * @throws AppError `QEMU_MISSING` with the package to install, or an error about a volume.
      */
     prepareRun: (vm: StartingVm, runSignal: AbortSignal) => prepareRun(context, vm, runSignal),
+    /** Throws `QEMU_MISSING` if this node lacks the VM's firmware or TPM emulator. */
+    requireSupport: async (spec: VmSpec): Promise<void> => void (await planRun(context, spec)),
     /** Returns `prepareRun` and `releaseTpm` for a temporary VM, whose volumes are not in a pool. */
     forTemporaryVm: (getPath: FirmwareDeps['getPath']) => {
       const tpms = createTpms({ ...deps, getPath });
@@ -116,25 +119,33 @@ const requireVolume = ({ name }: VmSpec, volume: Volume | undefined, what: strin
   });
 };
 
-const prepareRun = async (
-  { getPath, getTools, tpms }: Context,
-  vm: StartingVm,
-  signal: AbortSignal,
-): Promise<string[]> => {
-  const { spec } = vm;
+/** Returns the QEMU arguments, and changes nothing. Throws if the node lacks the firmware or swtpm. */
+const planRun = async ({ getPath, getTools, searchPath }: Context, spec: VmSpec): Promise<string[]> => {
   const { arch, firmware, secureBoot, tpm } = getVmSettings(spec);
   const args: string[] = [];
   if (firmware === 'uefi') {
     const path = getPath(requireVolume(spec, spec.firmwareVars, 'UEFI variables'));
     const storeBytes = await inspectSmallVolume(getTools(), path);
     args.push(...buildUefiArguments(requireUefiFirmware(listUefiFirmware(), { arch, secureBoot, storeBytes }), path));
-    const setsSecureBoot = arch === 'x86_64' && !vm.isIncoming;
-    const updated = setsSecureBoot ? withSecureBoot(await readSmallVolume(getTools(), path), secureBoot) : null;
-    if (updated !== null) await updateSmallVolume(getTools(), path, updated);
   }
   if (tpm) {
-    await tpms.start(vm, requireVolume(spec, spec.tpmState, 'TPM state'), signal);
+    requireSwtpm(searchPath);
     args.push(...buildTpmArguments(arch));
+  }
+  return args;
+};
+
+const prepareRun = async (context: Context, vm: StartingVm, signal: AbortSignal): Promise<string[]> => {
+  const { getPath, getTools, tpms } = context;
+  const { spec } = vm;
+  const { arch, firmware, secureBoot, tpm } = getVmSettings(spec);
+  const args = await planRun(context, spec);
+  if (tpm) await tpms.start(vm, requireVolume(spec, spec.tpmState, 'TPM state'), signal);
+  // The variables are changed last, after the other steps that can fail.
+  if (firmware === 'uefi' && arch === 'x86_64' && !vm.isIncoming) {
+    const path = getPath(requireVolume(spec, spec.firmwareVars, 'UEFI variables'));
+    const updated = withSecureBoot(await readSmallVolume(getTools(), path), secureBoot);
+    if (updated !== null) await updateSmallVolume(getTools(), path, updated);
   }
   return args;
 };
@@ -182,6 +193,17 @@ const createSnapshotOperations = ({ getPath, getTools, tpms }: Context) => {
   const openStore = async ({ spec: { firmwareVars }, qmp }: LockedVm) =>
     firmwareVars && ((qmp && (await openOnlineVariableStore(qmp))) ?? openOfflineStore(firmwareVars));
   return {
+    /** Throws if a firmware volume is missing or corrupt. Call this before changing the VM's disks. */
+    requireReadable: async (vm: LockedVm): Promise<void> => {
+      await (await openStore(vm))?.query();
+      if (vm.spec.tpmState !== undefined) await tpms.readState(vm, vm.spec.tpmState);
+    },
+    /** Throws if a firmware volume of a VM that has no process cannot be written. The contents stay the same. */
+    requireWritable: async (vm: VmLocation): Promise<void> => {
+      const { firmwareVars, tpmState } = vm.spec;
+      if (firmwareVars !== undefined) await requireWritable(await openOfflineStore(firmwareVars));
+      if (tpmState !== undefined) await tpms.edit(vm, tpmState, (archive) => archive);
+    },
     snapshot: async (vm: LockedVm, name: string): Promise<void> => {
       await (await openStore(vm))?.snapshot(name);
       if (vm.spec.tpmState === undefined) return;

@@ -8,11 +8,12 @@ import type { NetworkBackend } from '@quorate/core/compute/network-backend';
 import type { Forward, VmSpec } from '@quorate/core/compute/vm';
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { Launcher, NetworkAccess } from '@quorate/qemu/launcher';
+import { passDevice } from '@quorate/qemu/pass-file';
 import type { Qmp } from '@quorate/qemu/qmp';
 import type { Forwarding } from './forward-ports';
 import type { NicAttachments } from './nic-attachments';
 import { hasUserStack, listSlottedNics, type Netdev, type SlottedNic } from './nic-plan';
-import { isTunOpenToAllUsers } from './taps';
+import { canUseVhost, isTunOpenToAllUsers, VHOST_DEVICE } from './taps';
 import { createUserForwards } from './user-forwards';
 
 const FIRST_UNPRIVILEGED_PORT = 1_024;
@@ -24,6 +25,7 @@ export type RunningVm = {
   readonly networkBackend: NetworkBackend;
   readonly networkAccess: NetworkAccess;
   readonly guestAgent?: GuestAgentReport | undefined;
+  readonly dir: string;
   readonly qmp: Qmp;
   readonly signal: AbortSignal;
 };
@@ -69,7 +71,7 @@ export const createNicHotPlug = ({ forwarding, launcher, attachments }: HotPlugD
     /** Creates the backend `net<slot>`. After a failure, call `disconnect` and `release`. */
     connect: async (vm: RunningVm, nic: SlottedNic): Promise<void> => {
       await attachments.prepare(vm, [nic], launcher.users?.forVm(vm.spec.id));
-      for (const netdev of attachments.plan(vm, nic).netdevs) await vm.qmp.run('netdev_add', netdev);
+      for (const netdev of attachments.plan(vm, nic, await canUseVhost(vm.accel)).netdevs) await addNetdev(vm, netdev);
       await attachments.activate(vm, [nic]);
     },
     /** Stops all traffic of a NIC, and closes its forwarded ports. The guest then sees a NIC without a link. */
@@ -100,6 +102,13 @@ export const createNicHotPlug = ({ forwarding, launcher, attachments }: HotPlugD
   };
 };
 export type NicHotPlug = ReturnType<typeof createNicHotPlug>;
+
+/** A QEMU that has changed its user cannot open the vhost-net device, so the agent opens the device. */
+const addNetdev = async ({ qmp, dir, signal }: RunningVm, netdev: Netdev): Promise<unknown> => {
+  if (netdev['vhost'] !== true) return qmp.run('netdev_add', netdev);
+  const monitor = await passDevice(dir, { path: VHOST_DEVICE, name: 'vhost' }, signal);
+  return monitor.run('netdev_add', { ...netdev, vhostfd: 'vhost' }).finally(monitor.close);
+};
 
 /** QEMU rejects the command only for a backend that does not exist. */
 const deleteNetdevs = async (qmp: Qmp, netdevs: readonly Netdev[]): Promise<void> => {

@@ -50,8 +50,9 @@ export const planNic = (vm: VmSpec, nic: SlottedNic, options: NicPlanOptions): N
   const { bridge, cidr, mtu } = network;
   const id = `net${slot}`;
   const name = options.tapName(vm.id, slot);
+  const vhost = options.hasVhost === true && getNicModel(vm, nic) === 'virtio';
   // QEMU enables checksum and segmentation offloads on every TAP device.
-  const tapNetdev = { type: 'tap', id, ifname: name, script: 'no', downscript: 'no' };
+  const tapNetdev = { type: 'tap', id, ifname: name, script: 'no', downscript: 'no', vhost };
   if (bridge !== null) return { netdevs: [tapNetdev], tap: { name, bridge, vlan: getVlan(nic), mtu, rateLimitMbps } };
   if (cidr === null || address === null)
     throw new AppError('INVALID_INPUT', { message: `VM ${vm.name} has no IP address in network ${network.name}` });
@@ -63,11 +64,10 @@ export const planNic = (vm: VmSpec, nic: SlottedNic, options: NicPlanOptions): N
     const addresses = { net: cidr, host: gateway, dns, dhcpstart: address };
     return { netdevs: [{ ...restricted, id, ...addresses, hostname: getLocalName(vm.name), hostfwd }], tap: null };
   }
-  const vhost = options.hasVhost === true && getNicModel(vm, nic) === 'virtio';
   // Memory that 0.3.2 has saved or migrated contains the state of a user network stack, and QEMU rejects state for
   // which it has no object. Hardware version 1 therefore keeps a stack that is not connected to anything.
   const placeholder = getVmSettings(vm).hardwareVersion === 1 ? [{ ...restricted, id: `user${slot}` }] : [];
-  return { netdevs: [{ ...tapNetdev, vhost }, ...placeholder], tap: { name, bridge: null } };
+  return { netdevs: [tapNetdev, ...placeholder], tap: { name, bridge: null } };
 };
 
 /** Formats a backend as the `-netdev` option, which does not accept JSON for all types. No value contains a comma. */

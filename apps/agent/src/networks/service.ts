@@ -1,8 +1,3 @@
-/**
- * Connects this node's VMs to overlay networks and host bridges. The kernel forwards the guests' traffic, so guests stay
- * connected when the agent dies. See DESIGN.md.
- */
-import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Capability } from '@quorate/core/compute/capabilities';
 import { hasOverlayNic, type NetworkBackend, type TrackedConnections } from '@quorate/core/compute/network-backend';
@@ -24,7 +19,7 @@ import { type NicFiles, openNicFiles } from './nic-files';
 import { listSlottedNics, toNetdevOption } from './nic-plan';
 import type { ServiceLocation } from './service-location';
 import { SERVICE_HINT, type ServiceSync, type SyncContext, startServiceSync } from './service-sync';
-import { createNetworkToolRunner, createTapManager } from './taps';
+import { canUseVhost, createNetworkToolRunner, createTapManager } from './taps';
 
 type NetworkContext = SyncContext & Pick<AgentContext, 'dir' | 'getHost' | 'searchPath' | 'serve'>;
 type NetworkOptions = {
@@ -88,7 +83,7 @@ export const startNetworkService = async (context: NetworkContext, options: Netw
       const vm = { spec, networkBackend: backend, signal };
       const nics = listSlottedNics(spec);
       await attachments.prepare(vm, nics);
-      const hasVhost = accel === 'kvm' && (await canOpenVhost());
+      const hasVhost = await canUseVhost(accel);
       const args = nics.flatMap((nic) => [
         ...attachments.plan(vm, nic, hasVhost).netdevs.flatMap(toNetdevOption),
         ...nicDeviceOption(spec, nic, nic.slot),
@@ -102,13 +97,6 @@ export const startNetworkService = async (context: NetworkContext, options: Netw
     ...createMaintenance(context, parts),
     ...createConnectionTransfer(context, parts),
   };
-};
-
-/** Opening the device loads its kernel module. */
-const canOpenVhost = async (): Promise<boolean> => {
-  const device = await open('/dev/vhost-net', 'r+').catch(() => null);
-  await device?.close();
-  return device !== null;
 };
 
 const buildReport = async (

@@ -4,6 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { statSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
 import { z } from 'zod';
@@ -234,4 +235,14 @@ const rateLimitCommands = ({ name, rateLimitMbps }: Tap): Command[] => {
     ['tc', `qdisc add dev ${name} ingress`],
     ['tc', `filter add dev ${name} ingress protocol all u32 match u32 0 0 police ${limit} mtu 128kb drop`],
   ];
+};
+
+/** The device through which the kernel processes the queues of a virtio NIC. */
+export const VHOST_DEVICE = '/dev/vhost-net';
+
+/** Returns true if a process with this accelerator can use vhost-net. Opening the device loads its kernel module. */
+export const canUseVhost = async (accel: 'kvm' | 'tcg' | undefined): Promise<boolean> => {
+  const device = accel === 'kvm' ? await open(VHOST_DEVICE, 'r+').catch(() => null) : null;
+  await device?.close();
+  return device !== null;
 };

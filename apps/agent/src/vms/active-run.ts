@@ -11,6 +11,7 @@ import { findDifferingSlots, findDisk } from '@quorate/core/compute/vm-disks';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { FILES, isSameVmConfig } from '@quorate/qemu/arguments';
 import { findFailedDisk } from '@quorate/qemu/disks';
+import { addQemuOutput, logSize } from '@quorate/qemu/exit-report';
 import { isAwaitingKvm } from '@quorate/qemu/hardware/emulators';
 import type { QemuProcess } from '@quorate/qemu/process';
 import type { Qmp } from '@quorate/qemu/qmp';
@@ -59,6 +60,8 @@ export type ActiveRun = {
   qmp: Qmp | null;
   /** Absent until the process has started. */
   guestAgent?: GuestAgent;
+  /** QEMU's reason for the latest disk error, such as "Permission denied". QEMU reports it only in an event. */
+  diskErrorReason?: string;
   /** The size of QEMU's log when QEMU last responded. Null until then. */
   aliveAtBytes: number | null;
   /** The state to record when the process exits, or null if no stop was requested. */
@@ -81,16 +84,33 @@ export const compareWithRun = (activeRun: ActiveRun | null, spec: VmSpec, { qemu
 };
 
 /** Returns the state of a VM that QEMU has paused after a disk error, with the affected volume or pool. */
-export const describeDiskError = async (qmp: Qmp, spec: VmSpec | undefined): Promise<ObservedState> => {
+export const describeDiskError = async (qmp: Qmp, activeRun: ActiveRun | null): Promise<ObservedState> => {
   const { slot, isFull } = await findFailedDisk(qmp);
-  const volume = spec && findDisk(spec, slot)?.volume;
-  if (volume === undefined) return { state: 'io-error', detail: "one of the VM's files cannot be read", isNews: true };
+  const volume = activeRun === null ? undefined : findDisk(activeRun.run.spec, slot)?.volume;
+  const reason = activeRun?.diskErrorReason === undefined ? '' : `: ${activeRun.diskErrorReason}`;
+  if (volume === undefined)
+    return { state: 'io-error', detail: `one of the VM's files cannot be read${reason}`, isNews: true };
   if (isFull) return { state: 'out-of-space', detail: `storage pool ${volume.pool.name} is full`, isNews: true };
   return {
     state: 'io-error',
-    detail: `I/O error on volume ${volume.name} in storage pool ${volume.pool.name}`,
+    detail: `I/O error on volume ${volume.name} in storage pool ${volume.pool.name}${reason}`,
     isNews: true,
   };
+};
+
+/** Runs an operation on a VM. If it fails with `QEMU_FAILED`, adds what the VM's process has logged in the meantime. */
+export const withQemuOutput = async <T>(
+  { activeRun, dir }: { readonly activeRun: ActiveRun | null; readonly dir: string },
+  operation: () => Promise<T>,
+): Promise<T> => {
+  if (activeRun === null) return operation();
+  const fromByte = logSize(dir);
+  try {
+    return await operation();
+  } catch (error) {
+    // After a requested exit, the log may belong to a new process.
+    throw activeRun.requestedExit === null ? await addQemuOutput(error, dir, fromByte) : error;
+  }
 };
 
 /** Releases the TPM, the NICs, the claim (HA lease) and the sockets of a finished run. Failures are logged, not thrown. */

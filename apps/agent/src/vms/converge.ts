@@ -8,6 +8,7 @@ import type { ChangeResult } from '@quorate/core/compute/vm';
 import type { DesiredVm } from '@quorate/core/compute/vm-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
+import { withQemuOutput } from './active-run';
 import type { VmContext } from './deps';
 import { applyNics } from './live-nics';
 import { applyStorage } from './live-storage';
@@ -98,8 +99,10 @@ const runAttempt = async (
   await table.change(desired, signal, async (vm, lockSignal) => {
     if (power?.state === 'running' && clock.monotonic() - receivedAtMs > MAX_START_DELAY_MS) return;
     try {
-      await applyDesiredState(vm, desired, lockSignal);
-      await applyNics(vm, lockSignal);
+      await withQemuOutput(vm, async () => {
+        await applyDesiredState(vm, desired, lockSignal);
+        await applyNics(vm, lockSignal);
+      });
       await vm.trySave({ change: { id: desired.changeId, state: 'applied', error: null } });
     } catch (error) {
       if (lockSignal.aborted || !vm.isStored) throw error;

@@ -2,7 +2,9 @@
 // counts, W writes the count to disk, and D prints the count that is on disk.
 
 import { execFileSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
+import type { VmSnapshot, VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
@@ -18,6 +20,14 @@ const inspectImage = (disk: string) => {
     sizeBytes: info['virtual-size'],
     snapshots: (info.snapshots ?? []).map(({ name }: { name: string }) => name),
   };
+};
+
+const withBoard = (saved: VmSnapshot, board: string) => ({ ...saved, fits: saved.fits && { ...saved.fits, board } });
+/** QEMU opens a qcow2 image with this flag only for reading. The flag is bit 1 of `incompatible_features`. */
+const toggleCorruptFlag = (disk: string): void => {
+  const content = readFileSync(disk);
+  content.writeUInt8(content.readUInt8(79) ^ 2, 79);
+  writeFileSync(disk, content);
 };
 
 describe.skipIf(installedQemu === null)('VM snapshots', () => {
@@ -41,6 +51,51 @@ describe.skipIf(installedQemu === null)('VM snapshots', () => {
     await vm.terminal.waitFor(TINY_GREETING);
     await vm.terminal.type('D', 'disk 1');
     expect(node.reported).toEqual([]);
+  });
+
+  it.each([
+    ['saved with KVM', (saved: VmSnapshot) => ({ ...saved, accel: 'kvm' as const })],
+    ['machine type pc-i440fx-99.0', (saved: VmSnapshot) => withBoard(saved, 'pc-i440fx-99.0')],
+    ['Machine type received is', (saved: VmSnapshot) => withBoard(saved, 'pc-i440fx-6.2')],
+  ])('boots from the reverted disks if the memory cannot be loaded, and reports "%s"', async (reason, change) => {
+    const node = await openTestNode();
+    const vm = await node.boot();
+    const saved = await node.call(vmCalls.snapshot, { ...vm, name: 'before' });
+    expect(saved.accel).toBe('tcg');
+    await vm.terminal.type('CW', 'disk 1');
+    await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, snapshots: [change(saved)] } });
+    const status = await node.call(vmCalls.revert, { ...vm, ...saved });
+    expect(status).toMatchObject({ state: 'running', detail: expect.stringContaining(reason) });
+    await vm.terminal.waitFor(TINY_GREETING);
+    await vm.terminal.type('D', 'disk 0');
+  });
+
+  it('changes no disk if a volume is missing or corrupt, or if the VM cannot start', async () => {
+    const node = await openTestNode();
+    const second = node.createVm();
+    const vm = await node.boot({ hardwareVersion: 2, disks: [...node.createVm().spec.disks, ...second.spec.disks] });
+    const saved = await node.call(vmCalls.snapshot, { ...vm, name: 'before' });
+    await vm.terminal.type('CW', 'disk 1');
+    const revert = async (changes: Partial<VmSpec>, hasMemory = true) => {
+      await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, snapshots: [saved], ...changes } });
+      await node.call(vmCalls.revert, { ...vm, name: saved.name, hasMemory });
+    };
+
+    const missing = { pool: { name: 'local', type: 'dir', path: null }, name: 'lost.qcow2', format: 'qcow2' } as const;
+    await expect(revert({ seed: missing })).rejects.toThrow('lost.qcow2');
+    await expect(revert({ tpmState: missing })).rejects.toThrow('lost.qcow2');
+    await expect(node.call(vmCalls.deleteSnapshot, { ...vm, ...saved })).rejects.toThrow('lost.qcow2');
+    expect(await node.status(vm)).toMatchObject({ state: 'running', pid: vm.pid });
+
+    await expect(revert({ cpuModel: 'x86-64-v4', snapshots: [{ ...saved, accel: 'kvm' }] })).rejects.toThrow(
+      /is stopped and was not reverted: .*x86-64-v4: avx512f/,
+    );
+    toggleCorruptFlag(second.disk);
+    await expect(revert({}, false)).rejects.toThrow(/corrupt/);
+    toggleCorruptFlag(second.disk);
+    await node.call(vmCalls.start, vm);
+    await vm.terminal.waitFor(TINY_GREETING);
+    await vm.terminal.type('D', 'disk 1');
   });
 
   it('reverts memory and disk, or only the disk, and does not shrink a disk that was resized since', async () => {

@@ -1,45 +1,29 @@
-/**
- * Resizes a VM's disks, and creates, deletes and reverts the snapshots inside them. The caller must hold the VM's lock.
- */
-
-import { isDeepStrictEqual } from 'node:util';
-import { possibleMemorySizes } from '@quorate/core/compute/guest-memory';
-import { findBackendMismatch, hasOverlayNic } from '@quorate/core/compute/network-backend';
 import { isRbdVolume } from '@quorate/core/compute/rbd';
-import { getNicAddresses, type VmDisk, type VmSnapshot, type VmSpec } from '@quorate/core/compute/vm';
+import { getNicAddresses, type VmDisk, type VmSnapshot } from '@quorate/core/compute/vm';
 import {
   findDisk,
   getAllDisks,
-  getAttachedDisks,
   getAttachedSlots,
   getDiskLayout,
   type SlottedDisk,
   withChangedDisk,
-  withSnapshotDisks,
 } from '@quorate/core/compute/vm-disks';
-import {
-  decodeHardware,
-  describeHardware,
-  encodeHardware,
-  getHardware,
-  isSameHardware,
-} from '@quorate/core/compute/vm-hardware';
+import { encodeHardware, getHardware } from '@quorate/core/compute/vm-hardware';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { diskNode } from '@quorate/qemu/arguments';
 import { resolveBacking } from '@quorate/qemu/disk-chain';
 import { type Disks, findSnapshot, offlineDisks, onlineDisks } from '@quorate/qemu/disks';
-import { resumeGuest } from '@quorate/qemu/migration';
 import type { Qmp } from '@quorate/qemu/qmp';
 import { toFirmwareVm } from './firmware-sync';
 import { poolFullError, withPoolFullError } from './full-pool';
 import type { ManagedVm } from './managed-vm';
-import { acquireExclusiveUse, fencePreviousRuns, launch, requireQemu } from './power';
-import { deleteSnapshotMemory, loadSnapshotWithMemory, saveSnapshotWithMemory } from './snapshot-memory';
+import { requireQemu } from './power';
+import { deleteSnapshotMemory, saveSnapshotWithMemory } from './snapshot-memory';
 
 /** Returns access to disks that no process has open. */
-const openOffline = async ({ context, record }: ManagedVm, disks: readonly VmDisk[]): Promise<Disks> => {
+export const openOffline = async ({ context, record }: ManagedVm, disks: readonly VmDisk[]): Promise<Disks> => {
   if (disks.some(({ volume }) => isRbdVolume(volume))) await context.fencing.connect(record.spec);
   // Validate the headers first, because qemu-img also opens the files that a header names.
   for (const disk of disks) await resolveBacking(disk, context.getPath);
@@ -56,6 +40,8 @@ const openDisks = async (vm: ManagedVm): Promise<Disks> => {
   if (activeRun === null) return openOffline(vm, record.spec.disks);
   if (vm.status().state === 'unresponsive')
     vm.throwInvalidState('the disks are not accessible because QEMU is not responding');
+  // QEMU would stop responding while it waits for a Ceph pool that is full or unreachable.
+  await vm.context.fencing.connect(record.spec);
   return onlineDisks(
     vm.requireMonitor('the disks are not accessible because QEMU is not responding'),
     getAttachedSlots(activeRun.run.spec).map(diskNode),
@@ -67,7 +53,7 @@ const getOpenedSlots = ({ activeRun, record }: ManagedVm): number[] =>
   getAttachedSlots(activeRun?.run.spec ?? record.spec);
 
 /** Returns access to any attached or unused disk, the disk's index in `disks`, and the disk's current image. */
-const openDisk = async (vm: ManagedVm, disk: SlottedDisk) => {
+export const openDisk = async (vm: ManagedVm, disk: SlottedDisk) => {
   const position = getOpenedSlots(vm).indexOf(disk.slot);
   const isOnline = vm.activeRun !== null && position >= 0;
   const disks = await (isOnline ? openDisks(vm) : openOffline(vm, [disk]));
@@ -132,6 +118,7 @@ export const createSnapshot = async (vm: ManagedVm, name: string, signal: AbortS
           hardware: encodeHardware(getHardware({ ...activeRun.run.spec, memoryBytes: vm.processMemoryBytes() })),
           board: await queryMachineType(activeRun.qmp),
         },
+        accel: activeRun.run.accel,
         nics: getNicAddresses(activeRun.run.spec.nics),
         networkBackend: activeRun.run.networkBackend,
         settings: getVmSettings(activeRun.run.spec),
@@ -160,102 +147,11 @@ export const createSnapshot = async (vm: ManagedVm, name: string, signal: AbortS
 /** Deletes a snapshot from every attached or unused disk that contains it. */
 export const deleteSnapshot = async (vm: ManagedVm, name: string): Promise<void> => {
   const others = getAllDisks(vm.record.spec).filter(({ slot }) => !getOpenedSlots(vm).includes(slot));
+  const affected: Disks[] = [];
   for (const disks of [await openDisks(vm), await openOffline(vm, others)])
-    if ((await disks.query()).some((image) => findSnapshot(image, name) !== undefined))
-      await withPoolFullError(vm, () => disks.deleteSnapshot(name));
+    if ((await disks.query()).some((image) => findSnapshot(image, name) !== undefined)) affected.push(disks);
+  if (affected.length > 0) await vm.context.firmware.requireReadable(toFirmwareVm(vm));
+  for (const disks of affected) await withPoolFullError(vm, () => disks.deleteSnapshot(name));
   await deleteSnapshotMemory(vm, name);
   await withPoolFullError(vm, () => vm.context.firmware.deleteSnapshot(toFirmwareVm(vm), name));
-};
-
-/**
- * Returns the exact size of a snapshot's memory in bytes. Throws `VM_STATE` if the VM's hardware was edited since the
- * snapshot.
- */
-const snapshotMemoryBytes = (
-  spec: VmSpec,
-  { name, hardware }: { readonly name: string; readonly hardware: string },
-): number => {
-  const saved = decodeHardware(hardware);
-  const isLoadable =
-    saved !== null &&
-    isSameHardware(saved, getHardware(spec)) &&
-    possibleMemorySizes(spec.memoryBytes).includes(saved.memoryBytes);
-  if (isLoadable) return saved.memoryBytes;
-  const configuredHardware = saved === null ? hardware : describeHardware(saved, getHardware(spec));
-  throw new AppError('VM_STATE', {
-    message: `snapshot ${name} includes memory, so VM ${spec.name} must have the same hardware as when the snapshot was created (${configuredHardware})`,
-    hint: 'Set these values with "quorate vm set", then retry.',
-  });
-};
-
-/**
- * Reverts the VM to a snapshot. The current process is always terminated, because it may have panicked or have
- * different hardware. With `hasMemory`, the VM then runs in a new process, and otherwise it stays stopped. The
- * snapshot's disks are attached, and all other disks become unused and keep their data.
- *
- * @throws AppError `NOT_FOUND` if a disk lacks the snapshot, or `VM_STATE` if the saved memory needs different
- *   hardware.
- */
-export const revertToSnapshot = async (
-  vm: ManagedVm,
-  { name, hasMemory }: { readonly name: string; readonly hasMemory: boolean },
-  signal: AbortSignal,
-) => {
-  const saved = vm.record.spec.snapshots.find((entry) => entry.name === name);
-  const spec = saved === undefined ? vm.record.spec : withSnapshotDisks(vm.record.spec, saved);
-  const images = [];
-  for (const disk of getAttachedDisks(spec)) images.push((await openDisk(vm, disk)).image);
-  if (images.length === 0 || images.some((image) => image === undefined || findSnapshot(image, name) === undefined))
-    throw new AppError('NOT_FOUND', { message: `the disks of VM ${spec.name} do not contain snapshot ${name}` });
-  // Memory that was saved with other NICs is discarded. The guest in it is configured for the old network, and QEMU
-  // cannot load the state of a NIC into a NIC with another backend.
-  const hasOtherNics = saved?.nics !== undefined && !isDeepStrictEqual(saved.nics, getNicAddresses(spec.nics));
-  const { networks } = vm.context;
-  const hasOtherBackend = findBackendMismatch(spec, saved?.networkBackend, networks.backend) !== null;
-  const loadsMemory = hasMemory && !hasOtherNics && !hasOtherBackend;
-  if (hasMemory && hasOverlayNic(spec)) await networks.requireOverlays(signal);
-  const memory = loadsMemory ? saved?.fits : undefined;
-  // The memory needs the hardware version and the settings that it was saved with. The VM then shows a pending change.
-  const savedSpec = { ...spec, ...getVmSettings(saved?.settings ?? {}), startOrder: spec.startOrder };
-  // Check the hardware now, because QEMU detects a mismatch only after it has reverted the disks.
-  const memoryBytes =
-    memory === undefined ? spec.memoryBytes : snapshotMemoryBytes(savedSpec, { name, hardware: memory.hardware });
-  signal.throwIfAborted();
-  await vm.terminate({ state: 'stopped' });
-  await vm.trySave({ spec });
-  await fencePreviousRuns(vm, spec, signal);
-  await withPoolFullError(vm, () => vm.context.firmware.revert(toFirmwareVm(vm), name));
-  const revertDisks = async (disks: Disks, specs = spec.disks): Promise<void> => {
-    await withPoolFullError(vm, () => disks.revert(name));
-    // A snapshot also restores the disk size, but disks must never shrink.
-    for (const [index, image] of (await disks.query()).entries()) {
-      const sizeBytes = specs[index]?.sizeBytes ?? 0;
-      if (image['virtual-size'] < sizeBytes) await disks.resize(index, sizeBytes);
-    }
-  };
-  if (!loadsMemory) {
-    await revertDisks(await openDisks(vm));
-    vm.setTransientState(null);
-    await vm.setState({ state: 'stopped' }, { run: null });
-    if (!hasMemory) return;
-    await launch(vm, spec, { signal });
-    return vm.trySave({
-      detail: `The VM booted from the disks of snapshot ${name} without the saved memory, because its network configuration has changed.`,
-    });
-  }
-  // A running QEMU would not notice that the rollback of an RBD image has changed the image's size.
-  const rbdDisks = spec.disks.filter(({ volume }) => isRbdVolume(volume));
-  await revertDisks(await openOffline(vm, rbdDisks), rbdDisks);
-  const onStarted = async (qmp: Qmp): Promise<void> => {
-    // Reverting writes to the disks, so an HA VM needs its claim first.
-    await acquireExclusiveUse(vm, signal);
-    const disks = onlineDisks(qmp, getAttachedSlots(spec).map(diskNode));
-    await revertDisks({ ...disks, revert: () => loadSnapshotWithMemory(vm, name) });
-    await resumeGuest(qmp, signal);
-  };
-  try {
-    await launch(vm, savedSpec, { signal, board: memory?.board ?? null, memoryBytes, onStarted });
-  } finally {
-    await vm.trySave({ spec });
-  }
 };

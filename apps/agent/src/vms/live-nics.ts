@@ -81,7 +81,7 @@ const openSession = (
 ): Session => ({
   hotPlug,
   desired: listSlottedNics(vm.record.spec),
-  running: () => ({ ...activeRun.run, qmp, signal }),
+  running: () => ({ ...activeRun.run, dir: vm.dir, qmp, signal }),
   record: (slot, nic) => {
     const others = listSlottedNics(activeRun.run.spec).filter((entry) => entry.slot !== slot);
     return saveRunNics(vm, activeRun, listSlottedNics({ nics: nic === null ? others : [...others, nic] }));

@@ -36,6 +36,7 @@ import { createSampleBuffer } from './samples';
 
 const QUIT_TIMEOUT_MS = 3_000;
 const KILL_TIMEOUT_MS = 30_000;
+const MAX_REASON_LENGTH = 200;
 const STATE_EVENTS = new Set(['STOP', 'RESUME', 'SHUTDOWN', 'GUEST_PANICKED', 'SUSPEND', 'WAKEUP']);
 const StatusSchema = z.object({ status: z.string() });
 const NEVER_ABORTED = new AbortController().signal;
@@ -86,7 +87,7 @@ export class ManagedVm {
       state: reportedState,
       since,
       pid: this.activeRun?.process.pid ?? null,
-      detail: reportedState === state ? detail : null,
+      detail: reportedState === state || (move !== null && state === 'crashed') ? detail : null,
       ...compareWithRun(this.activeRun, spec, this.context),
       change: this.record.change,
       guestAgent: this.activeRun?.guestAgent?.getReport(),
@@ -275,9 +276,10 @@ export class ManagedVm {
       else if (qmp === null) await this.handleExit(activeRun);
       if (qmp === null || activeRun.tracking.signal.aborted) return null;
       activeRun.qmp = qmp;
-      qmp.listen(
-        (event) => STATE_EVENTS.has(event) && this.transientState !== 'starting' && this.refreshStateInBackground(),
-      );
+      qmp.listen((event, { reason }) => {
+        if (event === 'BLOCK_IO_ERROR') activeRun.diskErrorReason = String(reason).slice(0, MAX_REASON_LENGTH);
+        if (STATE_EVENTS.has(event) && this.transientState !== 'starting') this.refreshStateInBackground();
+      });
       // The kernel closes the monitor when the process dies, whatever the cause.
       void qmp.closed.then(async () => {
         if (activeRun.tracking.signal.aborted) return;
@@ -305,7 +307,7 @@ export class ManagedVm {
     const { status } = StatusSchema.parse(
       await qmp.run('query-status', {}, { timeoutMs: null, ...(signal === NEVER_ABORTED ? {} : { signal }) }),
     );
-    const observed = status === 'io-error' ? await describeDiskError(qmp, activeRun?.run.spec) : QEMU_STATES[status];
+    const observed = status === 'io-error' ? await describeDiskError(qmp, activeRun) : QEMU_STATES[status];
     if (activeRun === null || this.activeRun !== activeRun || activeRun.exitHandled !== null) return status;
     if (this.transientState === 'unresponsive') this.setTransientState(null);
     if (status === 'shutdown') await this.terminate(activeRun.requestedExit ?? { state: 'powered-off', isNews: true });

@@ -25,6 +25,7 @@ import type { Qmp } from '@quorate/qemu/qmp';
 import { connectSocket, listenSocket } from '@quorate/qemu/sockets';
 import type { z } from 'zod';
 import type { AgentContext, CallContext } from '../context';
+import { withQemuOutput } from './active-run';
 import { type DirectMigration, dialTarget, listenForSource } from './direct-migration';
 import { withPoolFullError } from './full-pool';
 import type { ManagedVm } from './managed-vm';
@@ -60,7 +61,8 @@ export const registerTransferCalls = (
       const end = input.isDirect
         ? requireDirect(input)
         : { signal, getMonitor: async () => requireMigrationMonitor(vm) };
-      return work({ ...call, vm, getMonitor: end.getMonitor, signal: AbortSignal.any([lockSignal, end.signal]) });
+      const step = { ...call, vm, getMonitor: end.getMonitor, signal: AbortSignal.any([lockSignal, end.signal]) };
+      return withQemuOutput(vm, () => work(step));
     });
 
   handle(migrationCalls.listen, async (input) => {

@@ -14,14 +14,15 @@ import { FILES } from '@quorate/qemu/arguments';
 import { resolveBackingVolumes } from '@quorate/qemu/disk-chain';
 import { isFilePath } from '@quorate/qemu/disk-location';
 import { findFailedDisk } from '@quorate/qemu/disks';
-import { describeExit, lastOutput } from '@quorate/qemu/exit-report';
+import { addQemuOutput, describeExit } from '@quorate/qemu/exit-report';
 import { buildQemuArguments } from '@quorate/qemu/hardware/command-line';
+import { requireCpuFeatures } from '@quorate/qemu/hardware/cpu';
 import { selectEmulator } from '@quorate/qemu/hardware/emulators';
 import { resumeGuest } from '@quorate/qemu/migration';
 import type { Qemu } from '@quorate/qemu/probe';
 import { launchQemu, waitForProcessExit } from '@quorate/qemu/process';
 import type { Qmp } from '@quorate/qemu/qmp';
-import { releaseRunResources } from './active-run';
+import { describeDiskError, releaseRunResources } from './active-run';
 import type { VmContext } from './deps';
 import { isPoolFull, poolFullError } from './full-pool';
 import { applyInitialDiskLimits, watchStorage, withBootIso } from './live-storage';
@@ -31,6 +32,8 @@ import { startSampling } from './periodic-tasks';
 const LAUNCH_TIMEOUT_MS = 60_000;
 /** The power button is pressed repeatedly, because a guest that is still booting ignores it. */
 const PRESS_EVERY_MS = 2_000;
+/** QEMU retries a failed disk request in the background, and reports only another failure. */
+const DISK_RETRY_WAIT_MS = 1_000;
 
 /**
  * Returns this node's QEMU installation.
@@ -140,6 +143,7 @@ export const launch = async (
       if (monitor === null) throw new AppError('QEMU_FAILED', { message: 'QEMU has exited' });
       return monitor;
     });
+    await requireCpuFeatures(qmp, spec);
     await context.networks.activate(run, signal);
     await applyInitialDiskLimits(qmp, spec);
     watchStorage(vm, qmp, { isReattached: false });
@@ -174,10 +178,9 @@ const explainFailure = async (
   if (!isAppError(error, 'QEMU_FAILED')) return error;
   // If QEMU is exiting by itself, it may not have written the reason yet.
   const hasExited = activeRun === null || (await waitForProcessExit(activeRun.process, 200));
-  const reason = hasExited ? await describeExit(dir, { run: run.name, aliveAtBytes: 0 }) : await lastOutput(dir);
-  return reason === null
-    ? error
-    : new AppError('QEMU_FAILED', { message: `VM ${run.spec.name} failed to start: ${reason}` });
+  if (!hasExited) return addQemuOutput(error, dir, 0);
+  const reason = await describeExit(dir, { run: run.name, aliveAtBytes: 0 });
+  return new AppError('QEMU_FAILED', { message: `VM ${run.spec.name} failed to start: ${reason}` });
 };
 
 /** Cleans up after a failed start, and returns `error` for the caller to throw. */
@@ -342,8 +345,8 @@ export const pause = async (vm: ManagedVm, signal: AbortSignal): Promise<void> =
 /**
  * Resumes a guest that was paused manually or by a disk error.
  *
- * @throws AppError `POOL_FULL` if the pool that paused the guest is still full, or `VM_STATE` if the VM cannot be
- *   resumed.
+ * @throws AppError `POOL_FULL` if the pool that paused the guest is still full, `QEMU_FAILED` if a disk error pauses
+ *   the guest again, or `VM_STATE` if the VM cannot be resumed.
  */
 export const resume = async (vm: ManagedVm, signal: AbortSignal): Promise<void> => {
   const reason =
@@ -355,6 +358,14 @@ export const resume = async (vm: ManagedVm, signal: AbortSignal): Promise<void> 
     vm.record.state === 'out-of-space' ? findDisk(vm.record.spec, (await findFailedDisk(qmp)).slot)?.volume : undefined;
   if (volume !== undefined && (await isPoolFull(vm, volume)))
     throw poolFullError(vm, `storage pool ${volume.pool.name} is still full`);
+  const hadDiskError = vm.record.state === 'out-of-space' || vm.record.state === 'io-error';
   await resumeGuest(qmp, signal);
-  await vm.refreshState(signal);
+  if (hadDiskError && (await vm.refreshState(signal)) === 'running')
+    await vm.context.clock.sleep(DISK_RETRY_WAIT_MS, signal);
+  if ((await vm.refreshState(signal)) !== 'io-error') return;
+  const { state, detail = null } = await describeDiskError(qmp, vm.activeRun);
+  await vm.trySave({ detail });
+  const message = `VM ${vm.record.spec.name} was paused again: ${detail}`;
+  if (state === 'out-of-space') throw poolFullError(vm, message);
+  throw new AppError('QEMU_FAILED', { message, hint: 'Repair the storage, then resume the VM again.' });
 };

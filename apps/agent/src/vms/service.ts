@@ -20,7 +20,7 @@ import { type FirmwareService, startFirmwareService } from '../firmware/service'
 import type { RunningVm } from '../networks/hot-plug';
 import { applyDesiredState, createConverger } from './converge';
 import type { VmContext, VmDeps } from './deps';
-import { createSnapshot, deleteSnapshot, resizeDisk, revertToSnapshot } from './disk-operations';
+import { createSnapshot, deleteSnapshot, resizeDisk } from './disk-operations';
 import { toFirmwareVm } from './firmware-sync';
 import type { GuestAgent } from './guest-agent';
 import { tryApplyNics } from './live-nics';
@@ -31,6 +31,7 @@ import { restartAfterPanic } from './panic';
 import { interruptForForcedStop, pause, reset, resume, start, stop } from './power';
 import { reattach, restartAfterReboot } from './reattach';
 import { openRecordStore } from './record';
+import { revertToSnapshot } from './revert';
 import { getBusyCpus } from './samples';
 import { createStatusReporter } from './status-reporter';
 import { createVmTable, type Fenced, type MaybeFenced, type VmTable } from './table';
@@ -130,9 +131,9 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
         ),
       ),
     listRunning: () =>
-      [...vms.values()].flatMap(({ activeRun }) =>
+      [...vms.values()].flatMap(({ activeRun, dir }) =>
         activeRun?.qmp
-          ? [{ ...activeRun.run, qmp: activeRun.qmp, signal, guestAgent: activeRun.guestAgent?.getReport() }]
+          ? [{ ...activeRun.run, dir, qmp: activeRun.qmp, signal, guestAgent: activeRun.guestAgent?.getReport() }]
           : [],
       ),
     firmware: context.firmware,

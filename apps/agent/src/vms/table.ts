@@ -1,6 +1,7 @@
 /** Looks up a node's VMs by ID, and runs changes under each VM's lock. */
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import { withQemuOutput } from './active-run';
 import type { VmContext } from './deps';
 import { ManagedVm } from './managed-vm';
 
@@ -72,7 +73,7 @@ export const createVmTable = (
             message: `the migration of VM ${vm.record.spec.name} has not finished yet`,
             data: { isFinal: false },
           });
-        return work(vm, lockSignal);
+        return withQemuOutput(vm, () => work(vm, lockSignal));
       });
     } finally {
       if (!vm.isStored && vm.isIdle) vms.delete(id);

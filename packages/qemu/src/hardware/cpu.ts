@@ -1,6 +1,9 @@
 /** Maps a VM's CPU model to QEMU's `-cpu` option, and finds the models that a host supports. */
 import { compareNatural } from '@quorate/core/cluster/natural-order';
 import { CPU_LEVELS, type CpuLevel, getVmSettings, type SomeVmSettings } from '@quorate/core/compute/vm-settings';
+import { AppError } from '@quorate/core/errors/app-error';
+import { z } from 'zod';
+import type { Qmp } from '../qmp';
 
 /**
  * The features that each level adds, by their names in /proc/cpuinfo, which QEMU also accepts. Source: x86-64 psABI,
@@ -33,16 +36,38 @@ const HYPER_V_SPINLOCKS = 'hv-spinlocks=0x1fff';
 const listFeatures = (level: CpuLevel): string[] =>
   CPU_LEVELS.slice(0, CPU_LEVELS.indexOf(level) + 1).flatMap((entry) => LEVEL_FEATURES[entry]);
 
-/** Returns the value of `-cpu` for hardware version 2. `enforce` makes QEMU fail instead of hiding a missing feature. */
+/** Returns the value of `-cpu` for hardware version 2. QEMU omits features that the host lacks. */
 export const buildCpuOption = (vm: SomeVmSettings, accel: 'kvm' | 'tcg'): string => {
   const { arch, cpuModel, profile } = getVmSettings(vm);
   // The default CPU of the `virt` board has 32 bits.
   if (arch === 'aarch64') return accel === 'kvm' ? 'host' : 'neoverse-n1';
   const enable = (features: readonly string[]) => features.map((feature) => `${feature}=on`);
   const hostModel = accel === 'kvm' ? 'host' : 'max';
-  const model = cpuModel === 'host' ? [hostModel] : ['qemu64', ...enable([...listFeatures(cpuModel), 'enforce'])];
+  const model = cpuModel === 'host' ? [hostModel] : ['qemu64', ...enable(listFeatures(cpuModel))];
   const hyperV = profile === 'windows' && accel === 'kvm' ? [...enable(HYPER_V_FEATURES), HYPER_V_SPINLOCKS] : [];
   return [...model, ...hyperV].join(',');
+};
+
+/**
+ * Checks that a new QEMU process provides all features of the VM's CPU level. QEMU's option `enforce` is too strict,
+ * because it also requires flags that QEMU adds for the topology, such as `cmp-legacy`.
+ *
+ * @throws AppError `NODE_UNSCHEDULABLE` with the missing features.
+ */
+export const requireCpuFeatures = async (qmp: Qmp, vm: SomeVmSettings): Promise<void> => {
+  const { arch, cpuModel } = getVmSettings(vm);
+  if (arch !== 'x86_64' || cpuModel === 'host') return;
+  const [cpu] = z.array(z.object({ 'qom-path': z.string() })).parse(await qmp.run('query-cpus-fast'));
+  const unavailable = await qmp.run('qom-get', { path: cpu?.['qom-path'], property: 'unavailable-features' });
+  const missing = z
+    .array(z.string())
+    .parse(unavailable)
+    .filter((feature) => listFeatures(cpuModel).includes(feature.replace(/[.-]/g, '_')));
+  if (missing.length > 0)
+    throw new AppError('NODE_UNSCHEDULABLE', {
+      message: `this node lacks these features of the CPU model ${cpuModel}: ${missing.join(', ')}`,
+      hint: 'Choose a lower CPU model with "quorate vm set", or migrate the VM to another node.',
+    });
 };
 
 /** Returns the CPU levels that an x86-64 host can give its guests. `cpuInfo` is the content of /proc/cpuinfo. */

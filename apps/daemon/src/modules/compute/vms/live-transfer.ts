@@ -6,7 +6,9 @@ import type { Duplex } from 'node:stream';
 import { findChannelBlocker, tryDirectConnection, withNodeChannel } from '@quorate/agent/client/node-channel';
 import { migrationCalls, migrationStreams } from '@quorate/core/compute/migration-calls';
 import { describeRelay } from '@quorate/core/compute/migration-report';
+import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { withTimeout } from '@quorate/kit/abort';
 import { joinStreams } from '@quorate/kit/wire-stream';
 import type { z } from 'zod';
 import type { JobRun } from '../../jobs/job-kind';
@@ -26,8 +28,36 @@ export type TransferMeasurements = { readonly relayReason: string | null; readon
 /** Connects the two nodes through this replica for a disk, or for the memory if `disk` is null. */
 type Relay = (disk: number | null) => Promise<void>;
 
+/** The target needs a moment to notice an exit. The wait is short, because the guest may be paused. */
+const EXIT_REPORT = { delayMs: 300, timeoutMs: 2_000 };
+
 /** Resolves when the target has all of the VM's state. The guest is then paused on both nodes. */
 export const transferLive = async (deps: Deps, transfer: LiveTransfer): Promise<TransferMeasurements> => {
+  try {
+    return await connectAndTransfer(deps, transfer);
+  } catch (error) {
+    // If the target's QEMU rejects the memory and exits, the source sees only a closed connection.
+    const isFromQemu = isAppError(error, 'QEMU_FAILED') || isAppError(error, 'VM_STATE');
+    const reason = isFromQemu ? await readTargetExitReason(deps, transfer).catch(() => null) : null;
+    if (reason === null) throw error;
+    throw new AppError('QEMU_FAILED', {
+      message: `node ${transfer.to} failed to receive the VM: ${reason}`,
+      cause: error,
+    });
+  }
+};
+
+const readTargetExitReason = async (
+  { clock, links }: Deps,
+  { to, step, run }: LiveTransfer,
+): Promise<string | null> => {
+  const signal = withTimeout(run.signal, EXIT_REPORT.timeoutMs);
+  await clock.sleep(EXIT_REPORT.delayMs, signal);
+  const { vms } = await links.call({ node: to, call: vmCalls.specs }, { id: step.id }, { signal });
+  return vms[0]?.status.detail ?? null;
+};
+
+const connectAndTransfer = async (deps: Deps, transfer: LiveTransfer): Promise<TransferMeasurements> => {
   const { links } = deps;
   const { from, to, step, run } = transfer;
   const { signal } = run;

@@ -33,8 +33,12 @@ export const createSnapshotOperations = (deps: VmsDeps) => {
     }),
     revert: defineOperation('vm.revert', async (record, { snapshot }: VmSnapshotInput, signal) => {
       const { hasMemory } = requireSnapshot(record.spec, snapshot);
-      if (hasMemory && record.wanted === 'stopped')
-        await (await readPlacementState(deps, signal)).place({ ...getRequirements(record.spec), node: record.node });
+      if (hasMemory) {
+        // A running VM already has its memory and its place, but the new process also needs the pools and the bridges.
+        const ifRunning = { memoryBytes: 0, ignoresRules: true, acceptsOfflineNode: true };
+        const requirements = { ...getRequirements(record.spec), ...(record.wanted !== 'stopped' && ifRunning) };
+        await (await readPlacementState(deps, signal)).place({ ...requirements, node: record.node });
+      }
       return { payload: { snapshot, hasMemory } };
     }),
     deleteSnapshot: defineOperation('vm.delete-snapshot', ({ spec }, { snapshot }: VmSnapshotInput) => ({

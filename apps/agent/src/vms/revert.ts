@@ -1,0 +1,224 @@
+/** Reverts a VM to a snapshot. A revert cannot be undone, so all checks precede the first change. See DESIGN.md. */
+import { isDeepStrictEqual } from 'node:util';
+import { possibleMemorySizes } from '@quorate/core/compute/guest-memory';
+import { findBackendMismatch, hasOverlayNic } from '@quorate/core/compute/network-backend';
+import { isRbdVolume } from '@quorate/core/compute/rbd';
+import { getNicAddresses, type VmDisk, type VmSnapshot, type VmSpec } from '@quorate/core/compute/vm';
+import { getAttachedDisks, getAttachedSlots, withSnapshotDisks } from '@quorate/core/compute/vm-disks';
+import { decodeHardware, describeHardware, getHardware, isSameHardware } from '@quorate/core/compute/vm-hardware';
+import { getVmSettings } from '@quorate/core/compute/vm-settings';
+import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { diskNode } from '@quorate/qemu/arguments';
+import { resolveBackingVolumes } from '@quorate/qemu/disk-chain';
+import { type Disks, findSnapshot, onlineDisks, requireWritable } from '@quorate/qemu/disks';
+import { selectEmulator, supportsMachineType } from '@quorate/qemu/hardware/emulators';
+import { resumeGuest } from '@quorate/qemu/migration';
+import { findKvmDeviceProblem } from '@quorate/qemu/probe';
+import type { Qmp } from '@quorate/qemu/qmp';
+import type { VmContext } from './deps';
+import { openDisk, openOffline } from './disk-operations';
+import { toFirmwareVm } from './firmware-sync';
+import { isPoolFull, poolFullError, withPoolFullError } from './full-pool';
+import type { ManagedVm } from './managed-vm';
+import { acquireExclusiveUse, fencePreviousRuns, launch, requireQemu } from './power';
+import { loadSnapshotWithMemory } from './snapshot-memory';
+
+type RevertRequest = { readonly name: string; readonly hasMemory: boolean };
+/** The process that runs after a revert. `board` and `memoryBytes` are set if it loads the saved memory. */
+type NewProcess = { readonly spec: VmSpec; readonly board?: string | null; readonly memoryBytes?: number };
+type RevertPlan = {
+  readonly name: string;
+  /** The VM's spec with the snapshot's disks attached. */
+  readonly spec: VmSpec;
+  /** Null if the VM stays stopped. */
+  readonly process: NewProcess | null;
+  /** Why the guest boots instead of continuing with the saved memory, or null. */
+  readonly bootReason: string | null;
+};
+
+/**
+ * Reverts the VM to a snapshot. The caller must hold the VM's lock. The current process is always terminated, because
+ * it may have panicked or have different hardware. With `hasMemory`, the VM then runs in a new process, and otherwise
+ * it stays stopped. The snapshot's disks are attached, and all other disks become unused and keep their data.
+ *
+ * @throws AppError `NOT_FOUND` if a disk lacks the snapshot, `VM_STATE` if the saved memory needs different hardware,
+ *   `POOL_FULL`, or an error of `launch`. If the VM was stopped or changed, the message says so.
+ */
+export const revertToSnapshot = async (vm: ManagedVm, request: RevertRequest, signal: AbortSignal): Promise<void> => {
+  const plan = await prepareRevert(vm, request, signal);
+  const { name } = plan.spec;
+  signal.throwIfAborted();
+  await vm.terminate({ state: 'stopped' });
+  await checkStoppedVm(vm, plan, signal).catch(rethrowWith(`VM ${name} is stopped and was not reverted`));
+  await applyRevert(vm, plan, signal).catch(
+    rethrowWith(`VM ${name} is stopped and may be partly reverted, so repeat the revert before you start the VM`),
+  );
+};
+
+const rethrowWith =
+  (outcome: string) =>
+  (error: unknown): never => {
+    const { code, message, hint, data, cause } = toAppError(error);
+    throw new AppError(code, { message: `${outcome}: ${message}`, hint, data, cause });
+  };
+
+/** Runs the checks that are possible while the guest keeps running. */
+const prepareRevert = async (
+  vm: ManagedVm,
+  { name, hasMemory }: RevertRequest,
+  signal: AbortSignal,
+): Promise<RevertPlan> => {
+  const { context, record } = vm;
+  const saved = record.spec.snapshots.find((entry) => entry.name === name);
+  const spec = saved === undefined ? record.spec : withSnapshotDisks(record.spec, saved);
+  const images = [];
+  for (const disk of getAttachedDisks(spec)) images.push((await openDisk(vm, disk)).image);
+  if (images.length === 0 || images.some((image) => image === undefined || findSnapshot(image, name) === undefined))
+    throw new AppError('NOT_FOUND', { message: `the disks of VM ${spec.name} do not contain snapshot ${name}` });
+  for (const { volume } of spec.disks)
+    if (await isPoolFull(vm, volume))
+      throw poolFullError(vm, `cannot revert VM ${spec.name}: storage pool ${volume.pool.name} is full`);
+  await context.firmware.requireReadable(toFirmwareVm(vm));
+  if (!hasMemory) return { name, spec, process: null, bootReason: null };
+
+  // The memory needs the hardware version and the settings that it was saved with. The VM then shows a pending change.
+  const savedSpec = { ...spec, ...getVmSettings(saved?.settings ?? {}), startOrder: spec.startOrder };
+  const bootReason = await findBootReason(context, { spec: savedSpec, saved }, signal);
+  const process = bootReason === null ? planMemoryProcess(savedSpec, saved) : { spec };
+  await requireStartable(context, process.spec, signal);
+  return { name, spec, process, bootReason };
+};
+
+/** Returns why this node cannot load the saved memory, or null if no reason is known. */
+const findBootReason = async (
+  context: VmContext,
+  { spec, saved }: { readonly spec: VmSpec; readonly saved: VmSnapshot | undefined },
+  signal: AbortSignal,
+): Promise<string | null> => {
+  // The guest in the memory is configured for the old network, and QEMU cannot load the state of a NIC into a NIC with
+  // another backend.
+  const hasOtherNics = saved?.nics !== undefined && !isDeepStrictEqual(saved.nics, getNicAddresses(spec.nics));
+  if (hasOtherNics || findBackendMismatch(spec, saved?.networkBackend, context.networks.backend) !== null)
+    return 'its network configuration has changed';
+  const qemu = selectEmulator(requireQemu(context), spec);
+  if (saved?.accel === 'kvm' && qemu.accel === 'tcg') return 'the memory was saved with KVM and the VM is now emulated';
+  if (saved?.accel === 'tcg' && qemu.accel === 'kvm') return 'the memory was saved without KVM and the VM now uses KVM';
+  if (saved?.fits !== undefined && !(await supportsMachineType(qemu, saved.fits.board, signal)))
+    return `QEMU ${qemu.version} does not support the machine type ${saved.fits.board}`;
+  return null;
+};
+
+const planMemoryProcess = (spec: VmSpec, saved: VmSnapshot | undefined): NewProcess => {
+  if (saved?.fits === undefined) return { spec, board: null, memoryBytes: spec.memoryBytes };
+  const { board, hardware } = saved.fits;
+  return { spec, board, memoryBytes: snapshotMemoryBytes(spec, { name: saved.name, hardware }) };
+};
+
+/**
+ * Returns the exact size of a snapshot's memory in bytes. Throws `VM_STATE` if the VM's hardware was edited since the
+ * snapshot.
+ */
+const snapshotMemoryBytes = (
+  spec: VmSpec,
+  { name, hardware }: { readonly name: string; readonly hardware: string },
+): number => {
+  const saved = decodeHardware(hardware);
+  const isLoadable =
+    saved !== null &&
+    isSameHardware(saved, getHardware(spec)) &&
+    possibleMemorySizes(spec.memoryBytes).includes(saved.memoryBytes);
+  if (isLoadable) return saved.memoryBytes;
+  const configuredHardware = saved === null ? hardware : describeHardware(saved, getHardware(spec));
+  throw new AppError('VM_STATE', {
+    message: `snapshot ${name} includes memory, so VM ${spec.name} must have the same hardware as when the snapshot was created (${configuredHardware})`,
+    hint: 'Set these values with "quorate vm set", then retry.',
+  });
+};
+
+const requireStartable = async (context: VmContext, spec: VmSpec, signal: AbortSignal): Promise<void> => {
+  const kvmProblem = selectEmulator(requireQemu(context), spec).accel === 'kvm' ? await findKvmDeviceProblem() : null;
+  if (kvmProblem !== null)
+    throw new AppError('NODE_UNSCHEDULABLE', {
+      message: `cannot revert VM ${spec.name}, because KVM is not available: ${kvmProblem}`,
+      hint: 'Repair KVM on the node, or set node.accel to tcg.',
+    });
+  if (hasOverlayNic(spec)) await context.networks.requireOverlays(signal);
+  await resolveBackingVolumes(spec, context.getPath);
+  await context.firmware.requireSupport(spec);
+};
+
+/** Runs the checks that need the locks, the ports and the claim of the VM's previous process. */
+const checkStoppedVm = async (vm: ManagedVm, { spec, process }: RevertPlan, signal: AbortSignal): Promise<void> => {
+  await fencePreviousRuns(vm, spec, signal);
+  if (process !== null) {
+    const current = vm.record.spec;
+    // Only a real start finds every reason why QEMU cannot start. The guest does not run.
+    const onStarted = () => acquireExclusiveUse(vm, signal);
+    await launch(vm, process.spec, { ...process, signal, onStarted }).finally(() => vm.trySave({ spec: current }));
+    await vm.terminate({ state: 'stopped' });
+  }
+  await requireWritable(await openOffline(vm, spec.disks));
+  await vm.context.firmware.requireWritable(toFirmwareVm(vm));
+  signal.throwIfAborted();
+};
+
+const applyRevert = async (vm: ManagedVm, plan: RevertPlan, signal: AbortSignal): Promise<void> => {
+  const { name, spec, process, bootReason } = plan;
+  await vm.trySave({ spec });
+  await withPoolFullError(vm, () => vm.context.firmware.revert(toFirmwareVm(vm), name));
+  if (process !== null && bootReason === null) {
+    const failure = await loadMemory(vm, { ...plan, process }, signal);
+    // QEMU reverts the disks before it validates the memory, so the revert can only be completed without the memory.
+    if (failure !== null) await applyRevert(vm, { ...plan, bootReason: failure }, signal);
+    return;
+  }
+  await revertOffline(vm, name, spec.disks);
+  vm.setTransientState(null);
+  await vm.setState({ state: 'stopped' }, { run: null });
+  if (process === null) return;
+  await launch(vm, spec, { signal });
+  await vm.trySave({
+    detail: `The VM booted from the disks of snapshot ${name} without the saved memory, because ${bootReason}.`,
+  });
+};
+
+/** Reverts the disks, and continues the guest in a new process. Returns QEMU's reason if that fails, and otherwise null. */
+const loadMemory = async (
+  vm: ManagedVm,
+  { name, spec, process }: RevertPlan & { readonly process: NewProcess },
+  signal: AbortSignal,
+): Promise<string | null> => {
+  // A running QEMU would not notice that the rollback of an RBD image has changed the image's size.
+  const rbdDisks = spec.disks.filter(({ volume }) => isRbdVolume(volume));
+  await revertOffline(vm, name, rbdDisks);
+  const onStarted = async (qmp: Qmp): Promise<void> => {
+    // Reverting writes to the disks, so an HA VM needs its claim first.
+    await acquireExclusiveUse(vm, signal);
+    await withPoolFullError(vm, () => loadSnapshotWithMemory(vm, name));
+    await restoreSizes(onlineDisks(qmp, getAttachedSlots(spec).map(diskNode)), spec.disks);
+    await resumeGuest(qmp, signal);
+  };
+  try {
+    await launch(vm, process.spec, { ...process, signal, onStarted });
+    return null;
+  } catch (error) {
+    if (signal.aborted || !isAppError(error, 'QEMU_FAILED')) throw error;
+    return error.message;
+  } finally {
+    await vm.trySave({ spec });
+  }
+};
+
+const revertOffline = async (vm: ManagedVm, name: string, specs: readonly VmDisk[]): Promise<void> => {
+  const disks = await openOffline(vm, specs);
+  await withPoolFullError(vm, () => disks.revert(name));
+  await restoreSizes(disks, specs);
+};
+
+/** A snapshot also restores the size of a disk, but disks must never shrink. */
+const restoreSizes = async (disks: Disks, specs: readonly VmDisk[]): Promise<void> => {
+  for (const [index, image] of (await disks.query()).entries()) {
+    const sizeBytes = specs[index]?.sizeBytes ?? 0;
+    if (image['virtual-size'] < sizeBytes) await disks.resize(index, sizeBytes);
+  }
+};
