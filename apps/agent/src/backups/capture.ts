@@ -170,6 +170,7 @@ export const withIdleDisk = async <T>(
   disk: Pick<VmDisk, 'volume' | 'image'>,
   use: UseContent<T>,
 ): Promise<T> => {
+  await context.pools.getDriver(disk.volume.pool).requireReadable?.();
   await resolveBacking(disk, context.pools.getPath);
   return withDiskServer(context, { ...context.pools.locate(disk.volume), isWritable: false }, (server) =>
     use({ sizeBytes: server.sizeBytes, read: server.read, allocated: server.listExtents() }),

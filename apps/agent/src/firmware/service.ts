@@ -195,7 +195,7 @@ const createSnapshotOperations = ({ getPath, getTools, tpms }: Context) => {
   return {
     /** Throws if a firmware volume is missing or corrupt. Call this before changing the VM's disks. */
     requireReadable: async (vm: LockedVm): Promise<void> => {
-      await (await openStore(vm))?.query();
+      await openStore(vm);
       if (vm.spec.tpmState !== undefined) await tpms.readState(vm, vm.spec.tpmState);
     },
     /** Throws if a firmware volume of a VM that has no process cannot be written. The contents stay the same. */

@@ -32,6 +32,8 @@ export type PoolDriver = {
   readonly getPath: (name: string) => string;
   /** Returns the name and the format with which QEMU opens a volume. */
   readonly locate: (volume: PoolEntry) => DiskLocation;
+  /** Throws `POOL_FULL` if QEMU cannot read volumes now. Only drivers whose reads need free space have this method. */
+  readonly requireReadable?: () => Promise<void>;
   /** Creates a disk atomically, without a temporary copy. An existing disk is kept. Throws `POOL_FULL`. */
   readonly createDisk: (disk: NewDisk, signal: AbortSignal) => Promise<void>;
   /** Provides a volume as a read-only file in the volume's format while `use` runs. The file may be a temporary copy. */

@@ -152,6 +152,7 @@ const mergeDisk = async ({ getDriver, tool, workspace, path, report, signal }: I
   const driver = getDriver(volume.pool);
   if ((await driver.fileSize(volume.name)) === null)
     throw new AppError('NOT_FOUND', { message: `volume ${volume.name} does not exist` });
+  await driver.requireReadable?.();
   const from = { ...volume, ...driver.locate(volume) };
   await validateDiskHeader(from);
   await requireIdleVolume(driver, volume, signal);

@@ -9,7 +9,7 @@
 import { open } from 'node:fs/promises';
 import { LOCAL_POOL } from '@quorate/core/api/pools';
 import { poolCalls, poolStreams, VOLUMES_PER_PAGE, volumeCalls } from '@quorate/core/compute/pool-calls';
-import { isRbdVolume, testRbdPoolCall } from '@quorate/core/compute/rbd';
+import { cephDaemonsCall, isRbdVolume, testRbdPoolCall } from '@quorate/core/compute/rbd';
 import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { untilAborted } from '@quorate/kit/abort';
@@ -23,6 +23,7 @@ import { type PoolDriver, requireIdleVolume } from './driver';
 import { createHealthProbe } from './health-probe';
 import { registerImageBackups } from './image-backup';
 import { registerImageImport } from './image-import';
+import { readDaemons } from './rbd/ceph-status';
 import { createCephTools } from './rbd/ceph-tools';
 import { createCephConnections } from './rbd/connections';
 import { createRbdDriver, testRbdPool } from './rbd/driver';
@@ -62,9 +63,13 @@ export const createPoolService = (context: PoolContext, proxySettings: ProxySett
     connections.withTemporaryLogin(connection, async (login) => {
       const ceph = createCephTools(pool, context.searchPath, () => login);
       await testRbdPool(pool, ceph);
-      return { fsid: await ceph.readFsid() };
+      return { fsid: await ceph.readFsid(), daemons: await readDaemons(ceph) };
     }),
   );
+  context.handle(cephDaemonsCall, async ({ pool }) => {
+    await connections.refresh(pool);
+    return readDaemons(createCephTools(pool, context.searchPath, () => connections.getLogin(pool)));
+  });
   registerPoolCalls(context, deps);
   registerVolumeStreams(context, { ...deps, requireIdle });
   registerImageBackups(context, { ...deps, proxySettings });
@@ -228,6 +233,7 @@ const copyRbdVolume: typeof copyVolume = async (
     await source.copy({ from: from.name, to: to.name }, signal);
     return {};
   }
+  await source.requireReadable?.();
   const disk = source.locate(from);
   await validateDiskHeader({ ...from, ...disk });
   const [sizeBytes, needsBytes] = await Promise.all([tool.readSize(disk, signal), tool.measure(disk, signal)]);

@@ -184,7 +184,7 @@ export const checkDestination = (
   );
   if (isProtected && !matching.some((rule) => rule.isAllowed && rule.firstPort > 0))
     return deny(
-      `This port of the control plane, the object store or NFS is protected. See "quorate network set-rules".`,
+      `This port of the control plane, the object store, Ceph or NFS is protected. See "quorate network set-rules".`,
     );
   if (matching[0] === undefined)
     return { isAllowed: true, message: `No rule of network ${network} denies this destination.`, rule: null };

@@ -33,6 +33,16 @@ export const CephConnectionSchema = z.object({
 });
 export type CephConnection = z.infer<typeof CephConnectionSchema>;
 
+/** The IPv4 addresses of a Ceph cluster's daemons, and all ports on which any of them listens. */
+export const CephDaemonsSchema = z.object({
+  hosts: z.array(z.ipv4()).max(4_096),
+  ports: z.array(z.number().int().min(1).max(65_535)).max(4_096),
+});
+export type CephDaemons = z.infer<typeof CephDaemonsSchema>;
+
+/** Asks the monitors of a pool where Ceph's daemons listen. Throws `POOL_UNUSABLE`. */
+export const cephDaemonsCall = nodeCall('pool.ceph-daemons', z.object({ pool: PoolLocationSchema }), CephDaemonsSchema);
+
 /** Returns the context with which a pool's key is encrypted. */
 export const cephSecretContext = (pool: string): string => `ceph/${pool}`;
 
@@ -43,7 +53,7 @@ export const cephSecretContext = (pool: string): string => `ceph/${pool}`;
 export const testRbdPoolCall = nodeCall(
   'pool.test-rbd',
   z.object({ pool: PoolLocationSchema, connection: CephConnectionSchema }),
-  z.object({ fsid: z.guid() }),
+  z.object({ fsid: z.guid(), daemons: CephDaemonsSchema }),
 );
 
 /** Returns the settings of an RBD pool to one of the pool's nodes. Throws `NOT_FOUND` for any other node. */

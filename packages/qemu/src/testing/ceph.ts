@@ -1,4 +1,4 @@
-/** Starts a real Ceph cluster for tests: one monitor, one manager and one OSD on loopback, with cephx. */
+/** Starts a real Ceph cluster for tests: one monitor, one manager and OSDs on loopback, with cephx. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -22,7 +22,7 @@ const findFreePort = async (): Promise<number> => {
   return port;
 };
 
-const renderConfig = (dir: string, monitor: string): string => `[global]
+const renderConfig = (dir: string, monitor: string, copies: number): string => `[global]
 fsid = ${randomUUID()}
 mon_host = v2:${monitor}
 keyring = ${dir}/keyring
@@ -31,7 +31,7 @@ crash_dir = ${dir}
 admin_socket =
 log_file = ${dir}/$name.log
 mon_cluster_log_to_file = false
-osd_pool_default_size = 1
+osd_pool_default_size = ${copies}
 osd_pool_default_pg_autoscale_mode = off
 osd_crush_chooseleaf_type = 0
 [mon]
@@ -46,13 +46,19 @@ mgr_module_path = ${dir}/mgr
 [osd]
 public_addr = 127.0.0.1
 cluster_addr = 127.0.0.1
-osd_data = ${dir}/osd
-osd_objectstore = memstore
+osd_data = ${dir}/osd$id
+osd_objectstore = ${copies === 1 ? 'memstore' : 'bluestore'}
+bluestore_block_size = ${2 ** 30}
 memstore_device_bytes = ${4 * 2 ** 30}
 `;
 
-/** Starts the cluster with an RBD pool. `connection` is that of a user with only `profile rbd`. Call `stop` afterward. */
-export const startTestCeph = async () => {
+/**
+ * Starts the cluster with an RBD pool. `connection` is that of a user with only `profile rbd`. Call `stop` afterward.
+ *
+ * @param copies - The number of OSDs and of copies. Several OSDs use BlueStore, which reports space as in production.
+ */
+export const startTestCeph = async (copies = 1) => {
+  const osds = Array.from({ length: copies }, (_, id) => String(id));
   const dir = await mkdtemp(join(tmpdir(), 'quorate-ceph-'));
   const config = join(dir, 'ceph.conf');
   const keyring = join(dir, 'keyring');
@@ -64,8 +70,9 @@ export const startTestCeph = async () => {
     if (code !== 0) throw new Error(`${program} ${args.join(' ')} failed: ${stderr}`);
     return stdout.trim();
   };
+  // Debian 13's OSDs load their classes from a path that is relative to the root directory.
   const startDaemon = (program: string, id: string) =>
-    daemons.push(spawn(program, ['--conf', config, '-f', '-i', id], { stdio: 'ignore' }));
+    daemons.push(spawn(program, ['--conf', config, '-f', '-i', id], { stdio: 'ignore', cwd: '/' }));
   /** Sends a signal to all of Ceph's daemons. */
   const signal = (name: NodeJS.Signals): void => {
     for (const daemon of daemons) daemon.kill(name);
@@ -84,25 +91,28 @@ export const startTestCeph = async () => {
     };
   };
   try {
-    for (const name of ['mon', 'mgr', 'osd']) await mkdir(join(dir, name));
-    await writeFile(config, renderConfig(dir, monitor));
+    for (const name of ['mon', 'mgr', ...osds.map((id) => `osd${id}`)]) await mkdir(join(dir, name));
+    await writeFile(config, renderConfig(dir, monitor, copies));
     await run('ceph-authtool', '--create-keyring', keyring);
     const allowAll = ['mon', 'mgr', 'osd'].flatMap((service) => ['--cap', service, 'allow *']);
-    for (const name of ['mon.', 'mgr.a', 'osd.0', 'client.admin'])
+    for (const name of ['mon.', 'mgr.a', ...osds.map((id) => `osd.${id}`), 'client.admin'])
       await run('ceph-authtool', keyring, '--gen-key', '-n', name, ...allowAll);
     await run('ceph-mon', '-i', 'a', '--mkfs');
     startDaemon('ceph-mon', 'a');
-    const osdId = randomUUID();
-    await run('ceph', 'osd', 'new', osdId);
-    await run('ceph-osd', '-i', '0', '--mkfs', '--osd-uuid', osdId, '--no-mon-config');
     startDaemon('ceph-mgr', 'a');
-    startDaemon('ceph-osd', '0');
+    for (const id of osds) {
+      const uuid = randomUUID();
+      await run('ceph', 'osd', 'new', uuid);
+      await run('ceph-osd', '-i', id, '--mkfs', '--osd-uuid', uuid, '--no-mon-config');
+      startDaemon('ceph-osd', id);
+    }
     await run('ceph', 'osd', 'pool', 'create', POOL, '4');
     await run('rbd', 'pool', 'init', POOL);
     // The manager reports a new pool with a delay.
     for (let attempt = 0; attempt < 200; attempt += 1)
       if (/"max_avail":[1-9]/.test(await run('ceph', 'df', '--format=json'))) break;
-    return { pool: POOL, connection: await createUser('quorate'), createUser, run, signal, stop };
+    const stopLastOsd = () => daemons.at(-1)?.kill('SIGTERM');
+    return { pool: POOL, connection: await createUser('quorate'), createUser, run, signal, stop, stopLastOsd };
   } catch (error) {
     await stop();
     throw error;

@@ -18,11 +18,14 @@ const HINTS = {
   install: 'Install the Ceph client on the node, for example with "apt install ceph-common qemu-block-extra".',
   network: 'Check "ceph status", and check that the node can reach the monitors and the OSDs.',
   key: 'Check the user and its key with "ceph auth get". To change them, use "quorate pool set".',
+  upgrade: "Upgrade the node's Ceph packages, including librbd1 and librados2, to the release of the Ceph cluster.",
   pool: 'Create it with "ceph osd pool create" and "rbd pool init", or with "rbd namespace create".',
   permissions: `Give the user the capabilities mon 'profile rbd' and osd 'profile rbd pool=POOL' with "ceph auth caps".`,
 };
 /** The first match applies. A client whose key is rejected keeps retrying, so it also reports a timeout. */
 const KNOWN_FAILURES = [
+  // A key starts with its type, and type 2 (aes256k) is "Ag" in base64.
+  [/failed to decode key '?Ag/, "this node's Ceph client is too old for keys of the type aes256k", HINTS.upgrade],
   [/handle_auth_bad_method|failed to decode key/, 'Ceph rejected the user or its key', HINTS.key],
   [/error opening pool|namespace .* does not exist/, 'the Ceph pool or namespace does not exist', HINTS.pool],
   [/not permitted|access denied|permission denied/i, 'the Ceph user lacks a required permission', HINTS.permissions],
@@ -34,16 +37,17 @@ const KNOWN_FAILURES = [
 ] as const;
 
 const StatusSchema = z.object({ watchers: z.array(z.object({ address: z.string() })) });
-const PoolStatsSchema = z.object({ stored: z.number(), max_avail: z.number(), quota_bytes: z.number() });
-const UsageSchema = z.object({ pools: z.array(z.object({ name: z.string(), stats: PoolStatsSchema })) });
 
 /** Returns a volume's name in Ceph. RBD reserves "@" for snapshots, and no image is in qcow2 format. */
 export const toImageName = (volume: string): string => volume.replaceAll('@', '=').replace(/\.qcow2$/, '.rbd');
 /** The inverse of `toImageName`. */
 export const toVolumeName = (image: string): string => image.replaceAll('=', '@').replace(/\.rbd$/, '.qcow2');
 
-/** Jobs retry while Ceph is unavailable, because Ceph can start later than Quorate after a power failure. */
-const unusableError = (pool: PoolLocation, reason: string, hint: string): AppError =>
+/**
+ * Creates a `POOL_UNUSABLE` error. Jobs retry while Ceph is unavailable, because Ceph can start later than
+ * Quorate after a power failure.
+ */
+export const unusableError = (pool: PoolLocation, reason: string, hint: string): AppError =>
   new AppError('POOL_UNUSABLE', {
     message: `cannot use storage pool ${pool.name}: ${reason}`,
     hint,
@@ -104,19 +108,12 @@ export const createCephTools = (pool: PoolLocation, searchPath: string, getLogin
     rados: (args: readonly string[], options?: RunOptions) =>
       run('rados', ['--pool', cephPool, ...(namespace ? ['--namespace', namespace] : []), ...args], options),
     readFsid: async (): Promise<string> => (await run('ceph', ['fsid'])).trim(),
-    /** Returns the space for data after replication, within the pool's quota. */
-    readSpace: async () => {
-      const { pools } = UsageSchema.parse(JSON.parse(await run('ceph', ['df', 'detail', '--format=json'])));
-      const stats = pools.find(({ name }) => name === cephPool)?.stats;
-      if (stats === undefined)
-        throw unusableError(
-          pool,
-          `Ceph reports no statistics for pool ${cephPool}`,
-          'Check "ceph df" and "ceph status".',
-        );
-      const totalBytes = Math.min(stats.stored + stats.max_avail, stats.quota_bytes || Number.POSITIVE_INFINITY);
-      return { totalBytes, freeBytes: Math.max(0, totalBytes - stats.stored) };
-    },
+    pool,
+    /** The name of the pool in Ceph, without the namespace. */
+    cephPool,
+    /** Runs a `ceph` command, and parses its JSON output. */
+    query: async <S extends z.ZodType>(args: readonly string[], schema: S): Promise<z.output<S>> =>
+      schema.parse(JSON.parse(await run('ceph', [...args, '--format=json']))),
     /** Returns the addresses of the clients that have a volume open. Ceph drops a silent client after 30 seconds. */
     listWatchers: async (name: string): Promise<string[]> => {
       const output = await rbd(['status', '--format=json', toSpec(name)], { allowsMissing: true });

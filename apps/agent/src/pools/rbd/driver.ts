@@ -6,6 +6,7 @@ import { randomHex } from '@quorate/kit/ids';
 import { findStandaloneQcow2Problem } from '@quorate/qemu/disk-header';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
 import type { DriverContext, PoolDriver } from '../driver';
+import { readSpace, requireNotFull } from './ceph-status';
 import { type CephTools, createCephTools } from './ceph-tools';
 import type { CephConnections } from './connections';
 import type { RbdFencing } from './fencing';
@@ -38,11 +39,12 @@ type Context = RbdContext & ImageContext;
 /** An address from a range for documentation (RFC 5737), which no real client has. */
 const UNUSED_CLIENT_ADDRESS = '192.0.2.1:0/1';
 
-/** Verifies that this node can write to the pool and can blocklist a client. Throws `POOL_UNUSABLE`. */
+/** Verifies that this node can write to the pool and can blocklist a client. Throws `POOL_UNUSABLE` or `POOL_FULL`. */
 export const testRbdPool = async (pool: PoolLocation, ceph: CephTools): Promise<void> => {
   await ceph.requireQemuDriver();
   // The timeout is shorter than the replica's, so that the user learns that Ceph is the cause.
   await ceph.rbd(['ls', `${pool.path}`], { timeoutMs: 15_000 });
+  await requireNotFull(ceph);
   const object = `quorate.test.${randomHex(8)}`;
   await ceph.rados(['setomapval', object, 'test', '1']);
   await ceph.rados(['rm', object]);
@@ -61,6 +63,7 @@ export const createRbdDriver = (pool: PoolLocation, rbdContext: RbdContext): Poo
   return {
     getPath: ceph.getPath,
     locate,
+    requireReadable: () => withPool(() => requireNotFull(ceph)),
     mark: () => withPool(() => testRbdPool(pool, ceph).then(() => true)),
     unmark: () => connections.forget(pool),
     space: () =>
@@ -68,7 +71,7 @@ export const createRbdDriver = (pool: PoolLocation, rbdContext: RbdContext): Poo
         await ceph.requireQemuDriver();
         // The monitors report the space even if no OSD responds, so an object is read too.
         await ceph.rados(['stat', 'rbd_directory'], { allowsMissing: true });
-        return ceph.readSpace();
+        return readSpace(ceph);
       }),
     requireSpace: (bytes) => withPool(() => requireSpace(context, bytes)),
     names: () => withPool(() => listNames(context)),
@@ -87,6 +90,7 @@ export const createRbdDriver = (pool: PoolLocation, rbdContext: RbdContext): Poo
       withPool(() => staging.scratch((path) => fill(path).then(() => overwriteImage(context, path, name)))),
     withFile: (volume, use, signal) =>
       withPool(async () => {
+        await requireNotFull(ceph);
         const from = locate(volume);
         const exportAndUse = async (path: string) => {
           await tool.convert({ from, to: { path, format: volume.format }, base: null }, { signal });
@@ -127,6 +131,7 @@ const overwriteImage = async (context: Context, path: string, name: string): Pro
   const { ceph, staging, tool, signal } = context;
   const info = await readInfo(context, name);
   if (info === null) return importFile(context, path, name);
+  await requireNotFull(ceph);
   await staging.scratch(async (raw) => {
     await tool.convert({ from: await toSource(path, name), to: { path: raw, format: 'raw' }, base: null }, { signal });
     const sizeBytes = Math.max(info.size, (await stat(raw)).size);

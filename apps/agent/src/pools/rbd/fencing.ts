@@ -6,6 +6,7 @@ import { isRbdVolume, listRbdVolumes } from '@quorate/core/compute/rbd';
 import { getOwnedVolumes, type PoolLocation, type VmSpec, type Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { AgentContext } from '../../context';
+import { requireNotFull } from './ceph-status';
 import { type CephTools, createCephTools } from './ceph-tools';
 import type { CephConnections } from './connections';
 import { EXITED_CLIENT_SECONDS } from './images';
@@ -61,7 +62,7 @@ const fenceClient = async (client: Client, spec: VmSpec): Promise<void> => {
   await forgetClient(client, spec);
 };
 
-/** Creates the fencing operations. They do nothing for a VM without RBD volumes, and throw `POOL_UNUSABLE`. */
+/** Creates the fencing operations. They affect only RBD volumes, and throw `POOL_UNUSABLE` or `POOL_FULL`. */
 export const createRbdFencing = (
   { clock, logger, searchPath, signal }: FencingContext,
   connections: CephConnections,
@@ -73,6 +74,9 @@ export const createRbdFencing = (
   };
   const listClients = async (spec: VmSpec): Promise<Client[]> =>
     (await Promise.all(listPools(spec).map(async (pool) => readClients(await connect(pool), spec)))).flat();
+  const requireWritablePools = async (spec: VmSpec): Promise<void> => {
+    for (const pool of listPools(spec)) await requireNotFull(await connect(pool));
+  };
 
   /** QEMU does not report its address, so its client is identified as the only new watcher of the image. */
   const watchVolume = async ({ name: run, spec }: Run, { pool, name: volume }: Volume) => {
@@ -93,15 +97,16 @@ export const createRbdFencing = (
   };
 
   return {
-    /** Fetches the current keys of the VM's pools, and checks that Ceph responds. */
-    connect: async (spec: VmSpec): Promise<void> => void (await listClients(spec)),
+    /** Fetches the current keys of the VM's pools, and checks that Ceph responds and is not full. */
+    connect: async (spec: VmSpec): Promise<void> =>
+      void (await Promise.all([listClients(spec), requireWritablePools(spec)])),
     /**
      * Blocklists all recorded clients of a VM that has no process on this node. For an HA VM, `confirm` must throw
      * unless this node may run the VM. For another VM, a client that is still connected causes `IN_USE`.
      */
     fence: async (spec: VmSpec, confirm: () => Promise<void>): Promise<void> => {
       await releases.get(spec.id);
-      const clients = await listClients(spec);
+      const [clients] = await Promise.all([listClients(spec), requireWritablePools(spec)]);
       if (clients.length === 0) return;
       // The list is read first, so that a node that is delayed here cannot blocklist a later process.
       if (spec.ha) await confirm();
@@ -127,6 +132,8 @@ export const createRbdFencing = (
       const releaseClient = async (client: Client): Promise<void> => {
         // A killed process would keep its lock and its watch for 30 seconds.
         if (await isConnected(client)) await client.ceph.blocklist(client.address, EXITED_CLIENT_SECONDS);
+        // The deletion of a volume waits for this release, which must therefore not wait for free space.
+        await requireNotFull(client.ceph);
         await forgetClient(client, spec);
       };
       const done: Promise<unknown> = listClients(spec)

@@ -6,6 +6,7 @@ import { formatBytes } from '@quorate/core/text/format';
 import { randomHex } from '@quorate/kit/ids';
 import { z } from 'zod';
 import type { NewDisk } from '../driver';
+import { readSpace } from './ceph-status';
 import { type CephTools, toVolumeName } from './ceph-tools';
 
 export type ImageContext = { readonly pool: PoolLocation; readonly ceph: CephTools; readonly nowMs: () => number };
@@ -114,7 +115,7 @@ export const sweepImages = async (context: ImageContext): Promise<void> => {
 
 /** Implements `PoolDriver.requireSpace`. */
 export const requireSpace = async ({ ceph, pool }: ImageContext, needsBytes: number): Promise<void> => {
-  const { freeBytes } = await ceph.readSpace();
+  const { freeBytes } = await readSpace(ceph);
   if (freeBytes < needsBytes + RESERVE_BYTES)
     throw new AppError('POOL_FULL', {
       message: `storage pool ${pool.name} has ${formatBytes(freeBytes)} free, but this operation requires ${formatBytes(needsBytes + RESERVE_BYTES)}`,

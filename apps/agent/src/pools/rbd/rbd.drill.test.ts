@@ -1,10 +1,16 @@
+import { writeFile } from 'node:fs/promises';
 import { poolCalls, volumeCalls } from '@quorate/core/compute/pool-calls';
-import { testRbdPoolCall } from '@quorate/core/compute/rbd';
+import { cephDaemonsCall, testRbdPoolCall } from '@quorate/core/compute/rbd';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { hasCeph, startTestCeph, type TestCeph } from '@quorate/qemu/testing/ceph';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { openPoolNode, testVms, testVolumes } from '../../testing/pool-suite';
 import { createCephTools } from './ceph-tools';
+
+const MIB = 2 ** 20;
+const POLL = { timeout: 90_000, interval: 2_000 };
+/** The type 2, a creation time, the length 32, and the secret. */
+const AES256K_KEY = Buffer.from(`0200${'01'.repeat(8)}2000${'07'.repeat(32)}`, 'hex').toString('base64');
 
 describe.runIf(hasCeph)('an RBD pool', { timeout: 120_000 }, () => {
   let ceph: TestCeph;
@@ -52,6 +58,7 @@ describe.runIf(hasCeph)('an RBD pool', { timeout: 120_000 }, () => {
     await Promise.all([
       expectFailure({ secret: reader.secret }, 'Ceph rejected the user or its key'),
       expectFailure({ secret: 'Z'.repeat(40) }, 'Ceph rejected the user or its key'),
+      expectFailure({ secret: AES256K_KEY }, 'client is too old'),
       expectFailure({ monitors: ['127.0.0.1:1'] }, 'no Ceph monitor responded'),
       expectFailure(reader, 'lacks a required permission'),
       expectFailure({}, 'does not exist', 'missing'),
@@ -59,6 +66,14 @@ describe.runIf(hasCeph)('an RBD pool', { timeout: 120_000 }, () => {
     ]);
     const withoutPackages = createCephTools(pool, '/nonexistent', () => ({ conf: '', user: '' }));
     await expect(withoutPackages.rbd(['ls'])).rejects.toMatchObject(unusable('rbd is not installed'));
+  });
+
+  it('reports the ports of the monitor, the manager and the OSD', async () => {
+    const { hosts, ports } = await (await open()).call(cephDaemonsCall, { pool });
+    expect(hosts).toEqual(['127.0.0.1']);
+    const { active_addr: manager } = JSON.parse(await ceph.run('ceph', 'mgr', 'dump'));
+    for (const address of [`${ceph.connection.monitors}`, manager, await ceph.run('ceph', 'osd', 'find', '0')])
+      expect(ports).toContain(Number(/127\.0\.0\.1:(\d+)/.exec(address)?.[1]));
   });
 
   it('fails starts and health checks while Ceph is frozen, and loses no write of a running guest', async () => {
@@ -75,5 +90,43 @@ describe.runIf(hasCeph)('an RBD pool', { timeout: 120_000 }, () => {
     expect(terminal.text()).not.toContain('disk 1');
     ceph.signal('SIGCONT');
     await terminal.type('D', 'disk 1\r\ndisk 1');
+  });
+});
+
+describe.runIf(hasCeph)('the capacity of an RBD pool', { timeout: 240_000 }, () => {
+  it('stays the same while an OSD is down, and is zero while the cluster is full', async () => {
+    const ceph = await startTestCeph(2);
+    onTestFinished(ceph.stop);
+    const pool = { name: 'ceph', type: 'rbd', path: ceph.pool } as const;
+    const { call, createVm, driver, newVolume } = await openPoolNode(pool, () => ceph.connection);
+    const vm = await createVm();
+    await driver.create('data.raw', (path) => writeFile(path, Buffer.alloc(32 * MIB, 1)));
+    const readStored = async (): Promise<number> => {
+      const { pools } = JSON.parse(await ceph.run('ceph', 'df', '--format=json'));
+      return pools.find(({ name }: { name: string }) => name === ceph.pool).stats.stored;
+    };
+    await expect.poll(readStored, POLL).toBeGreaterThan(32 * MIB);
+    const healthy = await driver.space();
+
+    ceph.stopLastOsd();
+    await expect.poll(readStored, POLL).toBeGreaterThan(60 * MIB);
+    const degraded = await driver.space();
+    expect(degraded.freeBytes / healthy.freeBytes).toBeCloseTo(1, 1);
+    expect((degraded.totalBytes - degraded.freeBytes) / (32 * MIB)).toBeCloseTo(1, 1);
+
+    for (const limit of ['nearfull', 'backfillfull', 'full'])
+      await ceph.run('ceph', 'osd', `set-${limit}-ratio`, '0.01');
+    await expect.poll(() => ceph.run('ceph', 'osd', 'pool', 'ls', 'detail'), POLL).toMatch(/,full/);
+    expect(await call(poolCalls.health, { pool })).toMatchObject({ freeBytes: 0 });
+    const local = { ...newVolume(), pool: { name: 'local', type: 'dir', path: null } } as const;
+    const operations = [
+      () => call(vmCalls.start, vm),
+      () => call(vmCalls.snapshot, { ...vm, name: 'full' }),
+      () => call(vmCalls.resizeDisk, { ...vm, disk: 0, sizeBytes: 8 * MIB }),
+      () => call(volumeCalls.copy, { from: vm.volume, to: local }),
+      () => call(testRbdPoolCall, { pool, connection: ceph.connection }),
+    ];
+    for (const operation of operations) await expect(operation()).rejects.toMatchObject({ code: 'POOL_FULL' });
+    await call(volumeCalls.remove, { volume: vm.volume });
   });
 });

@@ -13,14 +13,24 @@ import { localIpv4Networks } from '@quorate/host/local-addresses';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
-import { type ObjectStoreAddress, planNodeEndpoints, planProtection } from './protected-endpoints';
+import { poolResource } from '../pools/store';
+import { type ObjectStoreAddress, planCephEndpoints, planNodeEndpoints, planProtection } from './protected-endpoints';
 import type { NetworkRulesStore } from './rules-store';
 import type { ReportingNode } from './topology';
 
 /** The part of the service context that the update loop uses. */
 export type FilterUpdatesContext = Pick<
   ServiceContext,
-  'clock' | 'clusterId' | 'config' | 'generation' | 'logger' | 'observer' | 'self' | 'signal' | 'untilServing'
+  | 'clock'
+  | 'clusterId'
+  | 'config'
+  | 'generation'
+  | 'logger'
+  | 'observer'
+  | 'resources'
+  | 'self'
+  | 'signal'
+  | 'untilServing'
 >;
 /** The other services that the update loop uses. */
 export type FilterSources = {
@@ -80,7 +90,8 @@ export const startFilterUpdates = (
       objectStore: bucket,
     });
     const tunnels = new Map(listNodes().map(({ name, overlay }) => [name, overlay?.identity?.endpoint]));
-    endpoints.push(...planNodeEndpoints(allNodes, tunnels));
+    const pools = (await context.resources.of(poolResource).read(runSignal)).all().map(({ value }) => value);
+    endpoints.push(...planNodeEndpoints(allNodes, tunnels), ...planCephEndpoints(pools));
     const networks = [...byNetwork].map(([network, rules]) => ({ network, ...rules }));
     return {
       replica: selfName,

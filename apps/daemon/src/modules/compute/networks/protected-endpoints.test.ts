@@ -1,6 +1,7 @@
+import { checkDestination, compileFilter } from '@quorate/core/compute/network-rules';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { expect, it } from 'vitest';
-import { planNodeEndpoints, planProtection } from './protected-endpoints';
+import { planCephEndpoints, planNodeEndpoints, planProtection } from './protected-endpoints';
 
 it('protects the management ports on all hosts, the advertised URLs and the object store', () => {
   const { endpoints } = planProtection({
@@ -47,4 +48,18 @@ it('protects the transfer ports and the WireGuard port of each node', () => {
   expect(planNodeEndpoints(nodes, new Map([['a', { host: '203.0.113.1', port: 61_820 }]]))).toEqual([
     { service: 'cluster', hosts: ['192.0.2.1/32', '203.0.113.1'], ports: [61_000, 61_001, 61_002, 61_820] },
   ]);
+});
+
+it.each(['default', 'default.shop'])('protects the Ceph ports of a pool from the guests of network %s', (network) => {
+  const ceph = { fsid: '', user: 'quorate', monitors: ['192.0.2.1:4000', '192.0.2.2', '[2001:db8::1]:3300'] };
+  const filter = compileFilter(
+    planCephEndpoints([{}, { ceph, cephDaemons: { hosts: ['192.0.2.3'], ports: [9_000] } }]),
+    [],
+  );
+  const listOpen = (address: string) =>
+    [443, 3_300, 4_000, 6_789, 6_800, 7_568, 9_000].filter(
+      (port) => checkDestination(filter, { network, address, port }).isAllowed,
+    );
+  for (const address of ['192.0.2.1', '192.0.2.2', '192.0.2.3']) expect(listOpen(address)).toEqual([443]);
+  expect(listOpen('192.0.2.4')).toHaveLength(7);
 });

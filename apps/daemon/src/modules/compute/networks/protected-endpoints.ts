@@ -10,6 +10,7 @@ import type { S3Config } from '@quorate/core/config/off-site-schema';
 import type { Config } from '@quorate/core/config/schema';
 import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
 import type { KnownMember } from '@quorate/core/join/known-member';
+import type { PoolRecord } from '../pools/store';
 
 export type ObjectStoreAddress = Pick<S3Config, 'bucket' | 'endpoint' | 'path_style'>;
 type ProtectionInput = {
@@ -91,7 +92,24 @@ export const planNodeEndpoints = (
   return [...byPorts.values()];
 };
 
-/** Expands FIRST-LAST. Any other text has no ports. */
+/**
+ * Lists the Ceph ports on the hosts of each RBD pool's cluster. Ceph's default ports are always included, because an OSD
+ * or a manager takes another port when it restarts (`ms_bind_port_min` to `ms_bind_port_max`).
+ */
+export const planCephEndpoints = (pools: readonly Pick<PoolRecord, 'ceph' | 'cephDaemons'>[]): Endpoints[] =>
+  pools.flatMap(({ ceph, cephDaemons }) => {
+    if (ceph === undefined) return [];
+    const hosts = new Set(cephDaemons?.hosts);
+    const ports = new Set([3_300, 6_789, ...listPorts('6800-7568'), ...(cephDaemons?.ports ?? [])]);
+    for (const monitor of ceph.monitors.filter((address) => !address.startsWith('['))) {
+      const [host = '', port = ''] = monitor.split(':');
+      hosts.add(host);
+      for (const number of listPorts(port)) ports.add(number);
+    }
+    return [{ service: 'ceph', hosts: [...hosts], ports: [...ports] }];
+  });
+
+/** Expands PORT or FIRST-LAST. Any other text has no ports. */
 const listPorts = (range: string): number[] => {
   const { firstPort = 1, lastPort = 0 } = parseDestination(`0.0.0.0:${range}`) ?? {};
   return Array.from({ length: lastPort - firstPort + 1 }, (_, offset) => firstPort + offset);

@@ -1,23 +1,30 @@
 /** Verifies the connection settings of Ceph RBD pools, encrypts their keys, and gives the keys to the pools' nodes. */
+
+import { isDeepStrictEqual } from 'node:util';
 import type { EditPoolInput } from '@quorate/core/api/pools';
 import {
   type CephConnection,
   cephConnectionRequest,
+  cephDaemonsCall,
   cephSecretContext,
   testRbdPoolCall,
 } from '@quorate/core/compute/rbd';
 import { AppError } from '@quorate/core/errors/app-error';
 import { findMembersWithoutFeature, requireFeature } from '@quorate/core/versions/features';
 import { withTimeout } from '@quorate/kit/abort';
+import { runLoop } from '@quorate/kit/loop';
+import type { Resource } from '../../../platform/resources/resource-store';
+import { commit } from '../../../platform/store/txn';
 import { formatNames, listPools, type PoolsDeps, poolNotFoundError } from './deps';
 import { withNodeName } from './probe';
 import type { PoolRecord } from './store';
 
 /** The fields that only the record of an RBD pool has. */
-export type CephFields = Pick<PoolRecord, 'ceph' | 'encryptedSecret'>;
+export type CephFields = Pick<PoolRecord, 'ceph' | 'cephDaemons' | 'encryptedSecret'>;
 type RbdPool = Pick<PoolRecord, 'place' | 'nodes'> & CephFields;
 
 const TEST_TIMEOUT_MS = 25_000;
+const DISCOVER_EVERY_MS = 60_000;
 
 const requireCipher = ({ clusterKey }: PoolsDeps) => {
   const key = clusterKey();
@@ -43,6 +50,37 @@ export const serveCephConnections = (deps: PoolsDeps): void =>
     if (pool?.ceph === undefined || !pool.nodes.includes(node)) throw poolNotFoundError(name);
     return resolveConnection(deps, pool);
   });
+
+/** Keeps `cephDaemons` of each RBD pool current, so that new Ceph hosts are protected from guests. */
+export const startCephDiscovery = (deps: PoolsDeps): void => {
+  const { clock, links, logger, signal, store } = deps;
+  let round = 0;
+  const discover = async ({ value, modRevision }: Resource<PoolRecord>): Promise<void> => {
+    const nodes = links.connectedNodes().filter((name) => value.nodes.includes(name));
+    // The nodes take turns, because one of them may be unable to reach Ceph.
+    const node = nodes[round % nodes.length];
+    if (value.ceph === undefined || node === undefined) return;
+    const options = { signal: withTimeout(signal, TEST_TIMEOUT_MS) };
+    const cephDaemons = await links.call({ node, call: cephDaemonsCall }, { pool: value.place }, options);
+    if (isDeepStrictEqual(cephDaemons, value.cephDaemons)) return;
+    const compares = [store.pools.unchanged(value.place.name, modRevision)];
+    await commit(deps, { compares, then: [store.pools.put({ ...value, cephDaemons })] }, options);
+  };
+  const run = (): Promise<unknown> => {
+    round += 1;
+    return Promise.all(store.pools.cache.all().map(discover));
+  };
+  const everyMs = DISCOVER_EVERY_MS;
+  runLoop({
+    name: 'ceph-discovery',
+    everyMs,
+    backoff: { baseMs: everyMs, maxMs: everyMs },
+    clock,
+    logger,
+    signal,
+    run,
+  });
+};
 
 const requireSupport = async (deps: PoolsDeps, nodes: readonly string[], signal: AbortSignal): Promise<void> => {
   requireFeature('rbd-pools', deps.observer.feed.get().members);
@@ -91,6 +129,7 @@ export const verifyRbdPool = async (
   const { secret, ...settings } = connection;
   return {
     ceph: { fsid, ...settings },
+    cephDaemons: results[0]?.daemons,
     encryptedSecret: requireCipher(deps).encrypt(secret, cephSecretContext(place.name)),
   };
 };

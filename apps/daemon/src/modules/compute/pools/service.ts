@@ -17,7 +17,7 @@ import { deleteImage, importImage } from './image-jobs';
 import { createImagesApi, type EnsureImageRequest, ensureImage } from './images';
 import { importDisk } from './node-import';
 import { createPools } from './pools';
-import { serveCephConnections } from './rbd';
+import { serveCephConnections, startCephDiscovery } from './rbd';
 import type { ReadyImage } from './ready-image';
 import { reconnectPool } from './reconnect';
 import { scanPool } from './scan';
@@ -37,6 +37,7 @@ export const createPoolsService = (context: PoolsContext, services: PoolsService
   };
   const { links } = deps;
   serveCephConnections(deps);
+  startCephDiscovery(deps);
   const { usable, getFreeBytes, ...pools } = createPools(deps);
   const provider = createImageProvider(deps);
   return {

@@ -5,6 +5,7 @@
 import { Sha256Schema } from '@quorate/core/api/files';
 import { ImageDefaultsSchema, ImageFormatSchema, SourceFormatSchema } from '@quorate/core/api/images';
 import { PoolSchema } from '@quorate/core/api/pools';
+import { CephDaemonsSchema } from '@quorate/core/compute/rbd';
 import { PoolLocationSchema, VolumeSchema } from '@quorate/core/compute/vm';
 import type { Compare, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
@@ -25,6 +26,8 @@ const PoolRecordSchema = z.object({
   isShared: z.boolean(),
   locksHold: z.boolean().nullable(),
   ceph: PoolSchema.shape.ceph,
+  /** Where the daemons of an RBD pool's cluster listen. Guests must not reach these endpoints. */
+  cephDaemons: CephDaemonsSchema.optional(),
   /** The cephx key of an RBD pool, encrypted with the cluster key. */
   encryptedSecret: z.string().optional(),
   createdAt: z.string(),

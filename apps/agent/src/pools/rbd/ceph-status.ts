@@ -1,0 +1,77 @@
+/** Reads a Ceph cluster's capacity and addresses from its monitors. The capability `profile rbd` is sufficient. */
+import type { CephDaemons } from '@quorate/core/compute/rbd';
+import { AppError } from '@quorate/core/errors/app-error';
+import { z } from 'zod';
+import { type CephTools, unusableError } from './ceph-tools';
+
+const PoolsSchema = z.array(z.object({ pool_name: z.string(), size: z.number(), flags_names: z.string() }));
+const PoolStatsSchema = z.object({
+  stored_raw: z.number(),
+  avail_raw: z.number(),
+  quota_bytes: z.number(),
+});
+const UsageSchema = z.object({ pools: z.array(z.object({ name: z.string(), stats: PoolStatsSchema })) });
+const AddressesSchema = z.object({ addrvec: z.array(z.object({ addr: z.string() })) });
+const MonitorsSchema = z.object({ mons: z.array(z.object({ public_addrs: AddressesSchema })) });
+const ManagerSchema = z.object({ active_addrs: AddressesSchema });
+const OsdSchema = z.object({
+  public_addrs: AddressesSchema,
+  cluster_addrs: AddressesSchema,
+  heartbeat_back_addrs: AddressesSchema,
+  heartbeat_front_addrs: AddressesSchema,
+});
+
+/** Ceph sets the flag `full` if the pool has reached its quota, or if one of its OSDs has reached the full ratio. */
+const readPool = async ({ query, cephPool }: CephTools) => {
+  const found = (await query(['osd', 'pool', 'ls', 'detail'], PoolsSchema)).find((pool) => pool.pool_name === cephPool);
+  return found && { copies: found.size, isFull: found.flags_names.split(',').includes('full') };
+};
+
+/** Throws `POOL_FULL` if Ceph blocks writes to the pool. QEMU would then wait indefinitely, even to read an image. */
+export const requireNotFull = async (ceph: CephTools): Promise<void> => {
+  if ((await readPool(ceph))?.isFull)
+    throw new AppError('POOL_FULL', {
+      message: `storage pool ${ceph.pool.name} is full, so Ceph blocks all writes`,
+      hint: 'Check "ceph health detail". Add capacity, raise the quota of the Ceph pool, or delete VMs or disks.',
+    });
+};
+
+/**
+ * Returns the space for data after replication in bytes, within the pool's quota. A full pool has no free space.
+ *
+ * Ceph computes `stored` and `max_avail` by dividing raw bytes by the number of copies that are up, so both are too high
+ * while an OSD is down. This function divides by the configured number. Source: `PGMapDigest::dump_object_stat_sum`.
+ */
+export const readSpace = async (ceph: CephTools) => {
+  const [pool, usage] = await Promise.all([readPool(ceph), ceph.query(['df', 'detail'], UsageSchema)]);
+  const stats = usage.pools.find(({ name }) => name === ceph.cephPool)?.stats;
+  if (pool === undefined || stats === undefined)
+    throw unusableError(
+      ceph.pool,
+      `Ceph reports no statistics for pool ${ceph.cephPool}`,
+      'Check "ceph df" and "ceph status".',
+    );
+  const storedBytes = Math.round(stats.stored_raw / pool.copies);
+  const capacityBytes = storedBytes + Math.floor(stats.avail_raw / pool.copies);
+  const totalBytes = Math.min(capacityBytes, stats.quota_bytes || Number.POSITIVE_INFINITY);
+  return { totalBytes, freeBytes: pool.isFull ? 0 : Math.max(0, totalBytes - storedBytes) };
+};
+
+/** Returns the IPv4 addresses and the ports of the monitors, the OSDs and the active manager. */
+export const readDaemons = async ({ query }: CephTools): Promise<CephDaemons> => {
+  const [{ mons }, { osds }, manager] = await Promise.all([
+    query(['mon', 'dump'], MonitorsSchema),
+    query(['osd', 'dump'], z.object({ osds: z.array(OsdSchema) })),
+    query(['mgr', 'dump'], ManagerSchema),
+  ]);
+  const hosts = new Set<string>();
+  const ports = new Set<number>();
+  for (const { addrvec } of [...mons, ...osds, manager].flatMap((daemon) => Object.values(daemon)))
+    for (const { addr } of addrvec) {
+      const [, host, port] = /^([1-9][\d.]+):([1-9]\d*)$/.exec(addr) ?? [];
+      if (host === undefined) continue;
+      hosts.add(host);
+      ports.add(Number(port));
+    }
+  return { hosts: [...hosts].sort(), ports: [...ports].sort((a, b) => a - b) };
+};
