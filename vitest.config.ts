@@ -1,5 +1,5 @@
-// Defines the test projects: unit tests, integration tests with a real etcd, browser tests of dashboard pages, the
-// end-to-end cluster lifecycle ("story"), etcd version tests, and long tests on real clusters ("drills").
+// Defines the test projects: unit tests, integration tests with a real etcd, the end-to-end cluster lifecycle
+// ("story"), etcd version tests, and long tests on real clusters ("drills"). Browser tests are in playwright.config.ts.
 //
 // Modules have no global state, so test files share processes (`isolate: false`). Starting a process for each file
 // would take longer than most unit tests.
@@ -8,7 +8,14 @@ import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { smallProgramsForVite } from './apps/daemon/small-programs.mjs';
 
-const alwaysExcluded = ['**/node_modules/**', '**/dist/**', '**/out/**', '**/.next/**', '**/.quorate/**'];
+const alwaysExcluded = [
+  '**/node_modules/**',
+  '**/dist/**',
+  '**/out/**',
+  '**/.next/**',
+  '**/.quorate/**',
+  'e2e/src/ui/**',
+];
 const alias = { '@/': `${fileURLToPath(new URL('./apps/web/src', import.meta.url))}/` };
 const plugins = [smallProgramsForVite];
 const minuteMs = 60_000;
@@ -48,14 +55,13 @@ const EXCLUSIVE_DRILLS = ['e2e/src/drills/slow-hosts.e2e.ts'];
 const LONGEST = [
   /\/daemon\/src\/(?:main|cli)\/.*\.int\.test\.ts$/,
   /\/model\.int\.test\.ts$/,
-  /\/(?:dialogs|pages)\.page\.test\.ts$/,
   /\/story\//,
   /\/drills\/(?:join-concurrent|lab|quorum-lost|real-guests|restore|restore-crash|upgrade)\.e2e\.ts$/,
 ];
 
 /**
  * Runs the slowest test files first, so that none of them runs alone at the end. Vitest orders files by size, but the
- * slowest files are those that start replicas or visit every page, and they can be small.
+ * slowest files are those that start replicas, and they can be small.
  */
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -82,7 +88,7 @@ export default defineConfig({
           tags,
           expect: expectOptions,
           include: ['**/*.test.{ts,tsx,mjs}'],
-          exclude: [...alwaysExcluded, '**/*.{int,page,drill}.test.ts'],
+          exclude: [...alwaysExcluded, '**/*.{int,drill}.test.ts'],
           isolate: false,
           // A third worker uses the CPU while other tests wait for timers and child processes.
           maxWorkers: 3,
@@ -111,21 +117,6 @@ export default defineConfig({
           teardownTimeout: minuteMs,
         },
       },
-      {
-        test: {
-          name: 'pages',
-          tags,
-          expect: expectOptions,
-          include: ['e2e/src/ui/*.page.test.ts'],
-          exclude: alwaysExcluded,
-          // All files share one browser.
-          globalSetup: 'e2e/src/ui/testing/shared-browser.ts',
-          setupFiles: 'e2e/src/ui/testing/keep-traces.ts',
-          isolate: false,
-          testTimeout: 3 * minuteMs,
-          hookTimeout: minuteMs,
-        },
-      },
       { test: { ...clusterTestOptions, name: 'story', include: STORY, exclude: alwaysExcluded } },
       // The tests that a different etcd version could break.
       {
@@ -144,7 +135,6 @@ export default defineConfig({
           ...clusterTestOptions,
           ...threeWorkers,
           name: 'drills',
-          setupFiles: 'e2e/src/ui/testing/keep-traces.ts',
           include: ['**/*.e2e.ts', '**/*.drill.test.ts'],
           exclude: [...alwaysExcluded, 'e2e/src/story/**', ...EXCLUSIVE_DRILLS],
           isolate: false,

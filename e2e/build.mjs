@@ -51,4 +51,13 @@ if (entryFiles.length > 0) {
     entryPoints: ['../apps/agent/src/testing/simulated-nodes.ts'],
     plugins: [simulateProcesses],
   });
+  // Page tests load this bundle, so that Playwright's workers do not each load hundreds of the daemon's source files.
+  await build({
+    ...options,
+    entryPoints: ['../apps/daemon/src/api/testing/fake-replica/fake-replica.ts'],
+    // Playwright would parse the large source map in every worker.
+    sourcemap: false,
+    // The replica must recognize an `AppError` that a test's service throws, so both use the same class.
+    external: ['@quorate/core/errors/app-error'],
+  });
 }

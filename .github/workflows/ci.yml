@@ -38,7 +38,7 @@ jobs:
         uses: actions/upload-artifact@v4
         with:
           name: playwright-traces
-          path: .quorate/test/traces
+          path: .quorate/test/**/trace.zip
           include-hidden-files: true
           if-no-files-found: ignore
           retention-days: 14

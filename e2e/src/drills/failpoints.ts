@@ -1,7 +1,8 @@
-// Helpers for drills that crash a daemon at a failpoint and then retry the interrupted operation.
+// Helpers for drills that crash a daemon at a failpoint and then retry the interrupted operation. Both Vitest and
+// Playwright load this file, so it uses the assertions of Node.js.
 
+import assert from 'node:assert/strict';
 import type { CreateJoinTokenOutput } from '@quorate/core/api/join-tokens';
-import { expect } from 'vitest';
 import type { Cluster } from '../harness/cluster';
 import type { Replica } from '../harness/replica';
 import { describeExit } from '../harness/replica-process';
@@ -39,7 +40,11 @@ export const expectJoinedOnce = async (
   const first = cluster.replica(0);
   await cluster.waitVoters(first, [first.name, joiner.name]);
   const token = (await cluster.tokens(first)).find((candidate) => candidate.id === joinToken.token.id);
-  expect(token).toMatchObject({ state: 'exhausted', uses: [{ memberName: joiner.name }] });
+  assert.equal(token?.state, 'exhausted');
+  assert.deepEqual(
+    token.uses.map(({ memberName }) => memberName),
+    [joiner.name],
+  );
   await waitFor(async () => (await cluster.status(first)).joins.length === 0, {
     timeoutMs: 20_000,
     description: 'the cluster to have no pending join',
@@ -70,5 +75,6 @@ export const expectKilled = async (replica: Replica, timeoutMs = 30_000): Promis
     },
     { timeoutMs, description: `${replica.name} to crash at its failpoint` },
   );
-  expect(describeExit(replica.exit()), replica.logTail(10)).toBe('SIGKILL');
+  const exit = describeExit(replica.exit());
+  assert.equal(exit, 'SIGKILL', `expected SIGKILL, but got ${exit}\n${replica.logTail(10)}`);
 };

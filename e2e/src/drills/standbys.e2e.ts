@@ -4,10 +4,8 @@
  */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { LOCAL_BINARIES, withEtcd } from '../harness/binaries';
-import { chromiumPath, launchBrowser, saveScreenshot } from '../harness/browser';
-import { expectPage } from '../harness/expect-page';
 import { findEtcdVersion } from '../harness/other-etcd';
 import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
@@ -86,37 +84,6 @@ describe('a standby', () => {
       description: 'the defragmentation to finish',
     });
   });
-
-  it.runIf(chromiumPath() !== null)(
-    'serves the dashboard, which shows its replacement policy and the consequences of a demotion',
-    async () => {
-      const standby = getCluster().replica(3);
-      const browser = await launchBrowser(chromiumPath() ?? '');
-      onTestFinished(() => browser.close());
-      const { page } = await browser.openPage({ width: 1500 });
-      const press = (name: string) => page.getByRole('button', { name, exact: true }).last().click();
-      await page.goto(`${standby.publicUrl}/replicas#token=${getCluster().adminToken()}`);
-      await expectPage(page.getByText('3 voters, 1 standby').first()).toBeVisible({ timeout: 20_000 });
-      await saveScreenshot(page, 'standby-members');
-      await press(standby.name);
-      await press(`Change role ${standby.name}: details`);
-      await page.getByLabel('Replace a failed voter').selectOption('After 10m');
-      await saveScreenshot(page, 'standby-role');
-      await press('Change role');
-      await expect
-        .poll(async () => (await getCluster().members(standby)).members.at(-1)?.replacesAfterMs, { timeout: 20_000 })
-        .toBe(600_000);
-      await page.goto(`${standby.publicUrl}/replicas`);
-      await press('quorate-1');
-      await press('Demote quorate-1: details');
-      await expectPage(page.getByRole('list', { name: 'Consequences' })).toContainText('would tolerate none afterward');
-      await expectPage(page.getByRole('button', { name: 'Demote quorate-1', exact: true })).toBeDisabled();
-      await saveScreenshot(page, 'standby-demote');
-      await page.goto(`${standby.publicUrl}/certificates`);
-      await expectPage(page.getByRole('main')).toContainText('Issuing CA');
-      await saveScreenshot(page, 'standby-certificates');
-    },
-  );
 
   it('stays a standby after a restart and replaces a dead leader, which returns as a standby', async () => {
     const { replica, replicas, leader, events } = getCluster();

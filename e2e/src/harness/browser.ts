@@ -1,17 +1,19 @@
-// Launches Chromium through Playwright and opens pages for dashboard tests, screenshots and benchmarks.
+// Finds and configures Chromium. Screenshots and benchmarks launch it from here, and Playwright's runner launches it for
+// tests with the same options.
 
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import {
   type BrowserContext,
+  type BrowserContextOptions,
   type Browser as Chromium,
   type ConsoleMessage,
   chromium,
+  type LaunchOptions,
   type Page,
 } from '@playwright/test';
 import { testDir } from './paths';
-import { saveTraceBeforeClose, startTrace } from './traces';
 
 export type PageOptions = {
   readonly colorScheme?: 'light' | 'dark';
@@ -23,9 +25,15 @@ export type PageOptions = {
   readonly storageState?: Awaited<ReturnType<BrowserContext['storageState']>>;
 };
 
+/** A page in its own browser context. */
+export type BrowserSession = {
+  readonly page: Page;
+  /** The page's console errors and uncaught exceptions so far. */
+  readonly problems: readonly string[];
+};
+
 export type Browser = {
-  /** Opens a page in a new browser context. `problems` collects the page's console errors and uncaught exceptions. */
-  readonly openPage: (options?: PageOptions) => Promise<{ readonly page: Page; readonly problems: readonly string[] }>;
+  readonly openPage: (options?: PageOptions) => Promise<BrowserSession>;
   readonly close: () => Promise<void>;
 };
 
@@ -49,81 +57,50 @@ export const CHROMIUM_FLAGS = [
   '--disable-sync',
 ];
 
+/** The default options of every browser context. */
+export const CONTEXT_OPTIONS = {
+  viewport: { width: 1280, height: 900 },
+  // Without a GPU, the CPU would repaint spinners 60 times per second.
+  reducedMotion: 'reduce',
+  permissions: ['clipboard-read', 'clipboard-write'],
+} satisfies BrowserContextOptions;
+
 /** Returns `CHROME_PATH` or the path of the system's Chromium, or null if neither exists. */
 export const chromiumPath = (): string | null =>
   [process.env['CHROME_PATH'], ...CHROMIUM_PATHS].find((file) => file !== undefined && existsSync(file)) ?? null;
 
-/** Launches a headless Chromium. */
-export const launchBrowser = async (executablePath: string, flags: readonly string[] = []): Promise<Browser> => {
-  const home = createHomeDir();
-  const browser = await chromium.launch({
-    ...buildLaunchOptions(executablePath, home),
-    args: [...CHROMIUM_FLAGS, ...flags],
-  });
-  return wrapBrowser(browser, () => removeHomeDir(home));
-};
-
-/** Launches a Chromium server that several test files share. Pass `endpoint` to `connectToBrowser`. */
-export const launchBrowserServer = async (
-  executablePath: string,
-): Promise<{ readonly endpoint: string; readonly close: () => Promise<void> }> => {
-  const home = createHomeDir();
-  const server = await chromium.launchServer(buildLaunchOptions(executablePath, home));
-  return {
-    endpoint: server.wsEndpoint(),
-    close: async () => {
-      await server.close();
-      removeHomeDir(home);
-    },
-  };
-};
-
-/** Connects to a Chromium server. The process that launched the server is responsible for stopping it. */
-export const connectToBrowser = async (endpoint: string): Promise<Browser> =>
-  wrapBrowser(await chromium.connect(endpoint), () => undefined);
-
-const createHomeDir = (): string => mkdtempSync(path.join(tmpdir(), 'quorate-chromium-'));
-const removeHomeDir = (home: string): void => rmSync(home, { recursive: true, force: true, maxRetries: 5 });
-
-const buildLaunchOptions = (executablePath: string, home: string) => ({
+/** Returns the options for a Chromium that writes its caches to `home` instead of the user's home directory. */
+export const buildLaunchOptions = (executablePath: string, home: string): LaunchOptions => ({
   executablePath,
-  headless: true,
-  args: [...CHROMIUM_FLAGS],
-  env: { ...process.env, HOME: home } as Record<string, string>,
+  args: CHROMIUM_FLAGS,
+  env: { ...process.env, HOME: home },
 });
 
-const wrapBrowser = (browser: Chromium, onClosed: () => void): Browser => {
-  const contexts: BrowserContext[] = [];
+/** Launches a headless Chromium outside of tests. */
+export const launchBrowser = async (executablePath: string): Promise<Browser> => {
+  const home = mkdtempSync(path.join(tmpdir(), 'quorate-chromium-'));
+  const browser = await chromium.launch(buildLaunchOptions(executablePath, home));
+  const { viewport } = CONTEXT_OPTIONS;
   return {
-    openPage: async ({ colorScheme = 'light', width = 1280, height = 900, timezoneId, storageState } = {}) => {
-      const context = await browser.newContext({
-        colorScheme,
-        viewport: { width, height },
-        // Without a GPU, the CPU would repaint spinners 60 times per second.
-        reducedMotion: 'reduce',
-        permissions: ['clipboard-read', 'clipboard-write'],
-        ...(timezoneId ? { timezoneId } : {}),
-        ...(storageState ? { storageState } : {}),
-      });
-      contexts.push(context);
-      await startTrace(context);
-      const page = await context.newPage();
-      const problems: string[] = [];
-      page.on('console', (message) => {
-        if (message.type() === 'error' && !isOtherReplicaUnreachableError(message, page)) problems.push(message.text());
-      });
-      page.on('pageerror', (error) => problems.push(String(error)));
-      return { page, problems };
-    },
+    openPage: ({ width = viewport.width, height = viewport.height, ...options } = {}) =>
+      openSession(browser, { ...CONTEXT_OPTIONS, ...options, viewport: { width, height } }),
     close: async () => {
-      for (const context of contexts) {
-        await saveTraceBeforeClose(context);
-        await context.close();
-      }
       await browser.close();
-      onClosed();
+      rmSync(home, { recursive: true, force: true, maxRetries: 5 });
     },
   };
+};
+
+/** Opens a page in a new browser context. In a test, the options default to those of the configuration and `test.use`. */
+export const openSession = async (browser: Chromium, options?: BrowserContextOptions): Promise<BrowserSession> => {
+  const context = await browser.newContext(options);
+  const page = await context.newPage();
+  const problems: string[] = [];
+  page.on('console', (message) => {
+    if (message.type() === 'error' && !isOtherReplicaUnreachableError(message, page)) problems.push(message.text());
+  });
+  page.on('pageerror', (error) => problems.push(String(error)));
+  return { page, problems };
 };
 
 /**

@@ -4,12 +4,13 @@
  */
 import { cpSync, existsSync, mkdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
-import { FIRST_HOST, type ReplicaAddress, replicaAddress } from './addresses';
+import { FIRST_HOST, findFreeBlock, hasWholeLoopback, type ReplicaAddress, replicaAddress } from './addresses';
 import { createAdministrator } from './administrator';
 import type { Binaries } from './binaries';
 import { createNamespaces, type Namespaces } from './namespaces';
 import { type NodeNetworks, startNodeNetworks } from './node-networks';
 import { createOperator, type Operator } from './operator';
+import { testDir } from './paths';
 import { createProcessGroup } from './processes';
 import { createReplica, formatPeerUrl, type Replica, type ReplicaSpec } from './replica';
 import { expectSuccess } from './run-command';
@@ -56,6 +57,17 @@ export type Cluster = Operator & {
   readonly logs: (linesEach: number) => string;
   /** Kills all processes, including VMs, and removes the files unless `keepFiles` is set. */
   readonly close: (options?: { readonly keepFiles?: boolean }) => Promise<void>;
+};
+
+export type NamedClusterOptions = Omit<ClusterOptions, 'dir' | 'wholeLoopback'> & { readonly name: string };
+
+/** Prepares a test's cluster in `.quorate/test/NAME`. If the address block is in use, a spare block is chosen. */
+export const createNamedCluster = async ({ name, ...options }: NamedClusterOptions): Promise<Cluster> => {
+  const wholeLoopback = await hasWholeLoopback();
+  const block = options.isolated
+    ? options.block
+    : await findFreeBlock({ ...options, first: options.first ?? FIRST_HOST, wholeLoopback });
+  return createCluster({ ...options, block, dir: testDir(path.basename(name)), wholeLoopback });
 };
 
 /** Prepares the directories, addresses and network namespaces of a cluster. No replica is started yet. */

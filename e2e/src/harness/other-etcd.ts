@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
-import versions from '../../../scripts/lib/etcd-versions.json';
+import versions from '../../../scripts/lib/etcd-versions.json' with { type: 'json' };
 import { repoRoot } from './paths';
 
 /**

@@ -35,6 +35,8 @@ export const childEnv = (extra: Readonly<Record<string, string>> = {}): NodeJS.P
   ...process.env,
   // Only the harness reads this variable. A daemon would treat it as an unknown setting.
   QUORATE_PICTURES: undefined,
+  // Playwright sets this variable in its workers, but tests compare the plain output of commands.
+  FORCE_COLOR: undefined,
   PATH: [process.env['TEST_ETCD_DIR'] ?? path.join(repoRoot(), '.quorate/tools/bin'), process.env['PATH'] ?? ''].join(
     path.delimiter,
   ),

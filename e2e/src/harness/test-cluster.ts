@@ -1,13 +1,10 @@
-import { basename } from 'node:path';
 import { afterAll, beforeAll, onTestFailed } from 'vitest';
-import { FIRST_HOST, findFreeBlock, hasWholeLoopback } from './addresses';
-import { type Cluster, type ClusterOptions, createCluster } from './cluster';
-import { testDir } from './paths';
+import { type Cluster, createNamedCluster, type NamedClusterOptions } from './cluster';
 
 /** How many lines of each replica's log a failed test shows. */
 const LOG_LINES = 40;
 
-export type TestClusterOptions = Omit<ClusterOptions, 'dir' | 'wholeLoopback'> & {
+export type TestClusterOptions = Omit<NamedClusterOptions, 'name'> & {
   /** Marks the tests as steps of one scenario. After a step fails, the remaining steps fail immediately. */
   readonly story?: boolean;
 };
@@ -25,11 +22,7 @@ export const useCluster = (name: string, options: TestClusterOptions): (() => Cl
     return cluster;
   };
   beforeAll(async () => {
-    const wholeLoopback = await hasWholeLoopback();
-    const block = options.isolated
-      ? options.block
-      : await findFreeBlock({ ...options, first: options.first ?? FIRST_HOST, wholeLoopback });
-    cluster = await createCluster({ ...options, block, dir: testDir(basename(name)), wholeLoopback });
+    cluster = await createNamedCluster({ ...options, name });
   }, 30_000);
   afterAll(async () => {
     await cluster?.close({ keepFiles: failed });

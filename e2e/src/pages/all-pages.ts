@@ -2,8 +2,7 @@
  * Lists every dashboard page that requires sign-in, and provides client-side navigation between pages.
  * `ui/pages.page.test.ts` runs the same checks on each entry of the list.
  */
-import type { Page } from '@playwright/test';
-import { expectPage } from '../harness/expect-page';
+import { expect, type Page } from '@playwright/test';
 
 /** A dashboard page, and what tests expect to find on it. */
 export type PageSpec = {
@@ -213,6 +212,6 @@ export const goTo = (page: Page, url: string): Promise<void> =>
 export const resetAndGoTo = async (page: Page, url: string): Promise<void> => {
   await goTo(page, '/account');
   // If a dialog of the Account page is still open, the heading is hidden from the accessibility tree.
-  await expectPage(page.getByRole('heading', { level: 1, name: 'Account', includeHidden: true })).toBeVisible();
+  await expect(page.getByRole('heading', { level: 1, name: 'Account', includeHidden: true })).toBeVisible();
   await goTo(page, url);
 };

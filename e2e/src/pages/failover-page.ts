@@ -3,9 +3,8 @@
  * without a reload. These helpers inject the failure, check the switch and measure how long it took.
  */
 import { performance } from 'node:perf_hooks';
-import type { Locator, Page, Response } from '@playwright/test';
+import { expect, type Locator, type Page, type Response } from '@playwright/test';
 import type { Cluster } from '../harness/cluster';
-import { expectPage } from '../harness/expect-page';
 import type { Replica } from '../harness/replica';
 import { waitFor } from '../harness/wait-for';
 import { createDashboardPage } from './dashboard-page';
@@ -40,23 +39,23 @@ export type FailoverPage = {
 };
 
 /** Creates the locators and assertions for dashboard failover. */
-export const createFailoverPage = (page: Page, getCluster: () => Cluster): FailoverPage => {
+export const createFailoverPage = (page: Page, cluster: Cluster): FailoverPage => {
   const banner = page.getByRole('status').filter({ hasText: /Now served by|Served by .* again/ });
   const servedBy = page.getByText('Served by', { exact: true }).locator('..');
   const expectFailoverFrom: FailoverPage['expectFailoverFrom'] = async (
     failedReplica,
     timeoutMs = FAILOVER_TIMEOUT_MS,
   ) => {
-    await expectPage(banner).toContainText(failedReplica.name, { timeout: timeoutMs });
-    await expectPage(createDashboardPage(page).streamStatus).toContainText('Live', { timeout: timeoutMs });
-    await expectPage(servedBy).not.toContainText(failedReplica.name, { timeout: timeoutMs });
+    await expect(banner).toContainText(failedReplica.name, { timeout: timeoutMs });
+    await expect(createDashboardPage(page).streamStatus).toContainText('Live', { timeout: timeoutMs });
+    await expect(servedBy).not.toContainText(failedReplica.name, { timeout: timeoutMs });
   };
   return {
     banner,
     noQuorum: page.getByRole('alert').filter({ hasText: 'Quorum lost: the cluster is read-only' }),
     getServingReplica: async () => {
       const text = (await servedBy.textContent()) ?? '';
-      const replica = getCluster().replicas.find((replica) => text.includes(replica.name));
+      const replica = cluster.replicas.find((replica) => text.includes(replica.name));
       if (!replica) throw new Error(`the dashboard does not name a serving replica: ${text}`);
       return replica;
     },

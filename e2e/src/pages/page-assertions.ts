@@ -1,13 +1,12 @@
 /** Assertions that apply to every dashboard page: accessibility, responsive layout and keyboard order. */
-import type { Page } from '@playwright/test';
-import { expect, TestRunner } from 'vitest';
-import { saveScreenshot } from '../harness/browser';
+import { expect, type Page } from '@playwright/test';
+import { CONTEXT_OPTIONS, saveScreenshot } from '../harness/browser';
 import { expectAccessible } from './expect-accessible';
 
 /** The viewport of a small phone. */
 export const NARROW_VIEWPORT = { width: 360, height: 780 };
 /** The viewport that pages are opened with. */
-export const DEFAULT_VIEWPORT = { width: 1280, height: 900 };
+export const DEFAULT_VIEWPORT = CONTEXT_OPTIONS.viewport;
 const WIDE_VIEWPORT = { width: 2560, height: 1300 };
 /** Matches open dialogs. It excludes the account menu, a popover that stays in the DOM while it is closed. */
 const OPEN_DIALOG = '[role="dialog"]:not([popover]), [role="alertdialog"]';
@@ -31,14 +30,14 @@ export const expectLoaded = async (page: Page): Promise<void> => {
  * Asserts that the page is accessible in both color schemes, and does not scroll horizontally in a narrow or a wide
  * viewport. Takes a screenshot of each variant, and then restores the light scheme and the default viewport.
  *
- * If a dialog is open, the wide viewport is skipped, because it does not change the dialog's width. A run without
- * the `extended` tests checks only the light scheme in the default viewport.
+ * If a dialog is open, the wide viewport is skipped, because it does not change the dialog's width. A run with
+ * `TEST_EXTENDED=0` checks only the light scheme in the default viewport.
  *
  * @param name - The name of the page in screenshot file names and failure messages.
  */
 export const expectAccessibleAndResponsive = async (page: Page, name: string): Promise<void> => {
   await expectLoaded(page);
-  if (!TestRunner.matchesTags(['extended'])) return expectAccessible(page);
+  if (process.env['TEST_EXTENDED'] === '0') return expectAccessible(page);
   for (const colorScheme of ['light', 'dark'] as const) {
     await page.emulateMedia({ colorScheme });
     await saveScreenshot(page, `page-${name}-${colorScheme}`);

@@ -1,6 +1,5 @@
 /** The page object that browser tests use for the VM pages, including the serial console and the VNC console. */
-import type { Page } from '@playwright/test';
-import { expectPage } from '../harness/expect-page';
+import { expect, type Page } from '@playwright/test';
 
 /** Creates the locators and actions for the VM pages. */
 export const createVmsPage = (page: Page) => {
@@ -31,7 +30,7 @@ export const createVmsPage = (page: Page) => {
       }),
     /** Checks that the confirm button starts out disabled, types the resource's name, and clicks the button. */
     confirm: async (name: string, buttonLabel: string): Promise<void> => {
-      await expectPage(page.getByRole('button', { name: buttonLabel, exact: true })).toBeDisabled();
+      await expect(page.getByRole('button', { name: buttonLabel, exact: true })).toBeDisabled();
       await page.getByRole('alertdialog').getByRole('textbox').fill(name);
       await press(buttonLabel);
     },

@@ -4,51 +4,47 @@
  * displayed as plain text, without side effects.
  */
 import { createServer, type Server } from 'node:http';
-import type { Page } from '@playwright/test';
+import { expect } from '@playwright/test';
 import { ListJoinTokensOutputSchema } from '@quorate/core/api/join-tokens';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { expectPage } from '../harness/expect-page';
 import { type HttpResponse, parseJsonBody } from '../harness/http';
 import { expectStatus } from '../harness/operator';
 import { createDashboardPage } from '../pages/dashboard-page';
 import { createSignInPage } from '../pages/sign-in-page';
-import { hasBrowser, useFakeReplica } from './testing/use-fake-replica';
+import { type TestReplica, test } from './testing/page-fixtures';
 
 /**
  * A name that creates an `<img>` element if the dashboard does not escape it. It also contains non-ASCII characters.
  */
 const MARKUP = '<img src=x onerror="document.title=1"> & Ünï 木 \u{1F511}';
 
-describe.runIf(hasBrowser)('malicious input', () => {
-  const fake = useFakeReplica({ voters: 1, hasSampleData: false });
-  let page: Page;
+test.describe('malicious input', () => {
+  test.describe.configure({ mode: 'serial' });
+  test.use({ replicaOptions: { voters: 1, hasSampleData: false } });
   let attackerServer: Server;
 
-  beforeAll(async () => {
-    ({ page } = await fake.signIn());
+  test.beforeAll(async () => {
     attackerServer = createServer((_request, response) =>
       response.setHeader('content-type', 'text/html').end('<!doctype html><title>another site</title>'),
     );
     // Use a different host name, because a different port alone does not make a request cross-site.
     await new Promise<void>((resolve) => attackerServer.listen(0, 'localhost', resolve));
   });
-  afterAll(() => void attackerServer?.close());
+  test.afterAll(() => void attackerServer?.close());
 
-  const replicaUrl = () => fake.replica().url;
   const attackerUrl = () => {
     const address = attackerServer.address();
     return `http://localhost:${typeof address === 'object' && address !== null ? address.port : 0}/`;
   };
   const getErrorCode = (response: HttpResponse) => (parseJsonBody(response) as { code?: string } | null)?.code;
-  const countTokens = async () =>
+  const countTokens = async (replica: TestReplica) =>
     ListJoinTokensOutputSchema.parse(
-      expectStatus('listing the join tokens', await fake.call({ path: '/v1/nodes/join-tokens' }), 200),
+      expectStatus('listing the join tokens', await replica.call({ path: '/v1/nodes/join-tokens' }), 200),
     ).tokens.length;
 
-  it('blocks cross-site reads and writes from the browser of a signed-in user', async () => {
+  test('blocks cross-site reads and writes from the browser of a signed-in user', async ({ page, replica }) => {
     const attackerPage = await page.context().newPage();
     await attackerPage.goto(attackerUrl());
-    const before = await countTokens();
+    const before = await countTokens(replica);
     const results = await attackerPage.evaluate(async (url) => {
       const tryFetch = async (path: string, init: RequestInit) =>
         await fetch(`${url}${path}`, { credentials: 'include', ...init }).then(
@@ -76,34 +72,37 @@ describe.runIf(hasBrowser)('malicious input', () => {
         await tryFetch('/v1/session/end', { method: 'POST', body: '{}', headers: { 'content-type': 'text/plain' } }),
         await tryFetch('/v1/cluster', {}),
       ];
-    }, replicaUrl());
+    }, replica.url);
     // Cross-Origin-Resource-Policy blocks even the opaque response to the `no-cors` request.
     expect(results).toEqual(['blocked', 'blocked', 'blocked', 'blocked', 'blocked']);
     // A form submission needs no script and is not subject to CORS, so the server itself must reject it.
     await attackerPage.setContent(
-      `<form method="post" action="${replicaUrl()}/v1/session/end"><button>send</button></form>`,
+      `<form method="post" action="${replica.url}/v1/session/end"><button>send</button></form>`,
     );
     const formResponse = attackerPage.waitForResponse((response) => response.url().endsWith('/v1/session/end'));
     await attackerPage.getByRole('button').click();
     expect((await formResponse).status()).toBeGreaterThanOrEqual(400);
     await attackerPage.close();
-    expect(await countTokens()).toBe(before);
+    expect(await countTokens(replica)).toBe(before);
     await page.reload();
-    await expectPage(createDashboardPage(page).tolerance).toBeVisible();
+    await expect(createDashboardPage(page).tolerance).toBeVisible();
   });
 
-  it('rejects the session cookie from another origin, for API calls and after sign-out', async () => {
-    const [cookie] = await page.context().cookies(replicaUrl());
+  test('rejects the session cookie from another origin, for API calls and after sign-out', async ({
+    page,
+    replica,
+  }) => {
+    const [cookie] = await page.context().cookies(replica.url);
     if (!cookie) throw new Error('the browser has no cookie');
     const headers = { cookie: `${cookie.name}=${cookie.value}` };
-    const crossSiteResponse = await fake.call({
+    const crossSiteResponse = await replica.call({
       method: 'POST',
       path: '/v1/session/refresh',
       token: '',
       headers: { ...headers, origin: 'https://quorate.example' },
     });
     expect([crossSiteResponse.status, getErrorCode(crossSiteResponse)]).toEqual([403, 'CROSS_SITE']);
-    const createResponse = await fake.call({
+    const createResponse = await replica.call({
       method: 'POST',
       path: '/v1/nodes/join-tokens',
       token: '',
@@ -111,10 +110,10 @@ describe.runIf(hasBrowser)('malicious input', () => {
       body: { kind: 'cluster' },
     });
     expect([createResponse.status, getErrorCode(createResponse)]).toEqual([401, 'UNAUTHENTICATED']);
-    const [currentCookie] = await page.context().cookies(replicaUrl());
+    const [currentCookie] = await page.context().cookies(replica.url);
     await createSignInPage(page).signOut();
-    await expectPage(createSignInPage(page).heading).toBeVisible();
-    const replayed = await fake.call({
+    await expect(createSignInPage(page).heading).toBeVisible();
+    const replayed = await replica.call({
       method: 'POST',
       path: '/v1/session/refresh',
       token: '',
@@ -123,11 +122,13 @@ describe.runIf(hasBrowser)('malicious input', () => {
     expect(replayed.status).toBe(401);
   });
 
-  it('returns an error code for an oversized, malformed or non-JSON body, and does not reflect the URL', async () => {
+  test('returns an error code for an oversized, malformed or non-JSON body, and does not reflect the URL', async ({
+    replica,
+  }) => {
     const path = '/v1/nodes/join-tokens';
-    const token = fake.replica().apiToken;
+    const token = replica.apiToken;
     const send = (body: string, type = 'application/json') =>
-      fetch(`${replicaUrl()}${path}`, {
+      fetch(`${replica.url}${path}`, {
         method: 'POST',
         body,
         headers: { authorization: `Bearer ${token}`, 'content-type': type },
@@ -149,24 +150,24 @@ describe.runIf(hasBrowser)('malicious input', () => {
       statuses.push(response.status);
     }
     expect(statuses).toEqual(cases.map(({ status }) => status));
-    const notFoundResponse = await fetch(`${replicaUrl()}/<script>alert(1)</script>?q=<script>`, {
+    const notFoundResponse = await fetch(`${replica.url}/<script>alert(1)</script>?q=<script>`, {
       headers: { accept: 'text/html' },
     });
     expect(await notFoundResponse.text()).not.toContain('alert(1)');
   });
 
-  it('displays markup in names as text on every page', async () => {
+  test('displays markup in names as text on every page', async ({ page, replica }) => {
     const post = async (path: string, body: object) =>
-      expectStatus(path, await fake.call({ method: 'POST', path, body }), 201);
+      expectStatus(path, await replica.call({ method: 'POST', path, body }), 201);
     await post('/v1/nodes/join-tokens', { kind: 'cluster', name: MARKUP });
     await post('/v1/users', { userName: 'una', displayName: MARKUP, role: 'viewer' });
     await post('/v1/api-tokens', { name: MARKUP, role: 'viewer' });
-    await createSignInPage(page).signIn(replicaUrl(), fake.replica().administrator);
-    await expectPage(createDashboardPage(page).tolerance).toBeVisible();
+    await createSignInPage(page).signIn(replica.url, replica.administrator);
+    await expect(createDashboardPage(page).tolerance).toBeVisible();
     for (const path of ['/?show=tokens', '/join', '/access', '/access?tab=tokens', '/events?tab=audit']) {
-      await page.goto(`${replicaUrl()}${path}`);
-      await expectPage(page.getByRole('heading', { level: 1 })).toBeVisible();
-      if (!path.startsWith('/events')) await expectPage(page.getByText(MARKUP).first()).toBeVisible();
+      await page.goto(`${replica.url}${path}`);
+      await expect(page.getByRole('heading', { level: 1 })).toBeVisible();
+      if (!path.startsWith('/events')) await expect(page.getByText(MARKUP).first()).toBeVisible();
       expect(await page.locator('img[src="x"]').count()).toBe(0);
       expect(await page.title()).toContain('Quorate');
     }

@@ -3,14 +3,11 @@
  * chunk. The tests run against a fake replica, and intercept the request to simulate a frozen replica (the request
  * hangs) or a dead replica (the connection is refused).
  */
-// @module-tag extended
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import type { Page, Route } from '@playwright/test';
-import { describe, expect, it } from 'vitest';
-import { expectPage } from '../harness/expect-page';
+import { expect, type Page, type Route } from '@playwright/test';
 import { repoRoot } from '../harness/paths';
-import { hasBrowser, useFakeReplica } from './testing/use-fake-replica';
+import { type TestReplica, test } from './testing/page-fixtures';
 
 /** Returns the file name of the built chunk that contains the "Create job" dialog, found by the dialog's text. */
 const findDialogChunk = (): string => {
@@ -26,14 +23,16 @@ const findDialogChunk = (): string => {
 const hang = (): void => undefined;
 const refuseConnection = (route: Route): Promise<void> => route.abort('connectionrefused');
 
-describe.runIf(hasBrowser)('loading a chunk when the origin replica does not respond', () => {
-  const fake = useFakeReplica();
+test.describe('loading a chunk when the origin replica does not respond', { tag: '@extended' }, () => {
   /** Opens the Jobs page, and passes requests for the dialog's chunk from `origin` (a URL or glob) to `handler`. */
-  const openJobs = async (origin: string, handler: (route: Route) => unknown): Promise<Page> => {
-    const { page } = await fake.browser().openPage();
+  const openJobs = async (
+    page: Page,
+    replica: TestReplica,
+    origin: string,
+    handler: (route: Route) => unknown,
+  ): Promise<void> => {
     await page.route(`${origin}/_next/static/chunks/${findDialogChunk()}`, handler);
-    await page.goto(`${fake.replica().url}/jobs#token=${fake.replica().apiToken}`);
-    return page;
+    await page.goto(`${replica.url}/jobs#token=${replica.apiToken}`);
   };
   const clickCreateJob = (page: Page) =>
     page
@@ -42,25 +41,29 @@ describe.runIf(hasBrowser)('loading a chunk when the origin replica does not res
       .click();
   const dialog = (page: Page) => page.getByRole('dialog', { name: 'Create job' });
 
-  it.each([
+  for (const [state, handler] of [
     ['frozen', hang],
     ['dead', refuseConnection],
-  ] as const)('loads the dialog from another replica when the origin is %s', async (_state, handler) => {
-    const page = await openJobs(fake.replica().url, handler);
-    const fallbackRequest = page.waitForRequest(
-      (request) => request.url().endsWith(findDialogChunk()) && !request.url().startsWith(fake.replica().url),
-    );
-    await clickCreateJob(page);
-    await expectPage(dialog(page)).toBeVisible();
-    expect(new URL((await fallbackRequest).url()).hostname).toMatch(/^quorate-\d\.localhost$/);
-  });
+  ] as const) {
+    test(`loads the dialog from another replica when the origin is ${state}`, async ({ openPage, replica }) => {
+      const { page } = await openPage();
+      await openJobs(page, replica, replica.url, handler);
+      const fallbackRequest = page.waitForRequest(
+        (request) => request.url().endsWith(findDialogChunk()) && !request.url().startsWith(replica.url),
+      );
+      await clickCreateJob(page);
+      await expect(dialog(page)).toBeVisible();
+      expect(new URL((await fallbackRequest).url()).hostname).toMatch(/^quorate-\d\.localhost$/);
+    });
+  }
 
-  it('shows a loading indicator until a replica serves the chunk', async () => {
-    const page = await openJobs('**', hang);
+  test('shows a loading indicator until a replica serves the chunk', async ({ openPage, replica }) => {
+    const { page } = await openPage();
+    await openJobs(page, replica, '**', hang);
     await clickCreateJob(page);
     // Match by role, because the hidden account menu also shows "Loading…" while it waits for its code.
-    await expectPage(page.getByRole('status').filter({ hasText: 'Loading…' })).toBeVisible();
+    await expect(page.getByRole('status').filter({ hasText: 'Loading…' })).toBeVisible();
     await page.unroute(`**/_next/static/chunks/${findDialogChunk()}`);
-    await expectPage(dialog(page)).toBeVisible();
+    await expect(dialog(page)).toBeVisible();
   });
 });

@@ -2,40 +2,42 @@
  * Tests token sign-in and the Overview page in Chromium against a fake replica, for a single replica and for a cluster
  * with slow or unreachable replicas.
  */
-import type { Page } from '@playwright/test';
-import { beforeAll, describe, expect, it } from 'vitest';
+
+import { expect } from '@playwright/test';
 import { saveScreenshot } from '../harness/browser';
-import { expectPage } from '../harness/expect-page';
-import { createDashboardPage, type DashboardPage } from '../pages/dashboard-page';
+import { createDashboardPage } from '../pages/dashboard-page';
 import { expectAccessible } from '../pages/expect-accessible';
-import { hasBrowser, useFakeReplica } from './testing/use-fake-replica';
+import { test } from './testing/page-fixtures';
 
-describe.runIf(hasBrowser)('the dashboard of a single replica', () => {
-  const fake = useFakeReplica({ voters: 1, hasSampleData: false });
+test.describe('the dashboard of a single replica', () => {
+  test.use({ replicaOptions: { voters: 1, hasSampleData: false } });
 
-  it('rejects an invalid API token, and signs in with a valid one', async () => {
-    const { url, apiToken } = fake.replica();
-    const { page } = await fake.browser().openPage({ colorScheme: 'dark' });
+  test('rejects an invalid API token, and signs in with a valid one', async ({ openPage, replica }) => {
+    const { url, apiToken } = replica;
+    const { page } = await openPage({ colorScheme: 'dark' });
     await page.goto(`${url}/#token=qrt_api_false`);
-    await expectPage(page.getByRole('heading', { name: 'Sign in to Quorate' })).toBeVisible();
-    await expectPage(page.getByRole('status').filter({ hasText: 'UNAUTHENTICATED' })).toBeVisible();
+    await expect(page.getByRole('heading', { name: 'Sign in to Quorate' })).toBeVisible();
+    await expect(page.getByRole('status').filter({ hasText: 'UNAUTHENTICATED' })).toBeVisible();
     await saveScreenshot(page, 'sign-in-dark');
     await expectAccessible(page);
     await page.getByRole('button', { name: 'Use an API token' }).click();
     await expectAccessible(page);
     await page.getByLabel('API token').fill(apiToken);
     await page.getByRole('button', { name: 'Sign in' }).click();
-    await expectPage(createDashboardPage(page).tolerance).toContainText('no redundancy');
+    await expect(createDashboardPage(page).tolerance).toContainText('no redundancy');
   });
 
-  it('signs in with a token link, removes the token from the URL and suggests adding replicas', async () => {
-    const { page, problems } = await fake.browser().openPage();
+  test('signs in with a token link, removes the token from the URL and suggests adding replicas', async ({
+    openPage,
+    replica,
+  }) => {
+    const { page, problems } = await openPage();
     const dashboard = createDashboardPage(page);
-    await dashboard.open(fake.replica().url, fake.replica().apiToken);
-    await expectPage(dashboard.tolerance).toContainText('no redundancy');
-    await expectPage(dashboard.streamStatus).toContainText('Live');
+    await dashboard.open(replica.url, replica.apiToken);
+    await expect(dashboard.tolerance).toContainText('no redundancy');
+    await expect(dashboard.streamStatus).toContainText('Live');
     expect(page.url()).not.toContain('qrt_');
-    await expectPage(page.getByRole('heading', { name: 'Add replicas for high availability' })).toBeVisible();
+    await expect(page.getByRole('heading', { name: 'Add replicas for high availability' })).toBeVisible();
     await saveScreenshot(page, 'alone-light');
     await expectAccessible(page);
     const { invitation, command } = await dashboard.createToken({ note: 'two more', uses: 2 });
@@ -46,35 +48,32 @@ describe.runIf(hasBrowser)('the dashboard of a single replica', () => {
   });
 });
 
-describe.runIf(hasBrowser)('the dashboard of three replicas', () => {
-  const fake = useFakeReplica({ hasSampleData: false });
-  let page: Page;
-  let dashboard: DashboardPage;
+test.describe('the dashboard of three replicas', () => {
+  test.use({ replicaOptions: { hasSampleData: false } });
 
-  beforeAll(async () => {
-    ({ page } = await fake.signIn());
-    dashboard = createDashboardPage(page);
-  });
-
-  it('reports slow replicas, and keeps actions enabled', async () => {
-    fake.replica().setSlow('quorate-1', 'quorate-2');
-    await expectPage(
+  test('reports slow replicas, and keeps actions enabled', async ({ page, dashboard, replica }) => {
+    replica.setSlow('quorate-1', 'quorate-2');
+    await expect(
       page
         .getByRole('status')
         .filter({ hasText: /Several replicas are responding slowly: quorate-1(,| and) quorate-2/ }),
     ).toBeVisible();
-    await expectPage(dashboard.replicaRow('quorate-2')).toContainText('Slow');
-    await expectPage(dashboard.tolerance).toContainText('Survives 1 more failure');
-    await expectPage(page.getByRole('button', { name: 'Add replica' }).first()).toBeEnabled();
+    await expect(dashboard.replicaRow('quorate-2')).toContainText('Slow');
+    await expect(dashboard.tolerance).toContainText('Survives 1 more failure');
+    await expect(page.getByRole('button', { name: 'Add replica' }).first()).toBeEnabled();
     await saveScreenshot(page, 'slow-light');
     await expectAccessible(page);
-    fake.replica().setSlow();
+    replica.setSlow();
   });
 
-  it('shows an unreachable replica, dismisses a health check, and reports lost quorum after a second failure', async () => {
-    fake.replica().setUnreachable('quorate-2');
-    await expectPage(dashboard.replicaRow('quorate-2')).toContainText('Unreachable');
-    await expectPage(dashboard.tolerance).toContainText('Does not survive another failure');
+  test('shows an unreachable replica, dismisses a health check, and reports lost quorum after a second failure', async ({
+    page,
+    dashboard,
+    replica,
+  }) => {
+    replica.setUnreachable('quorate-2');
+    await expect(dashboard.replicaRow('quorate-2')).toContainText('Unreachable');
+    await expect(dashboard.tolerance).toContainText('Does not survive another failure');
     await saveScreenshot(page, 'degraded-light');
     await expectAccessible(page);
     const dismiss = page.getByRole('button', { name: 'Dismiss: ' });
@@ -82,15 +81,15 @@ describe.runIf(hasBrowser)('the dashboard of three replicas', () => {
     const initialCounts = [await dismiss.count(), await healthChecks.count()] as const;
     expect(initialCounts[0]).toBeGreaterThan(0);
     await dismiss.first().click();
-    await expectPage(healthChecks).toHaveCount(initialCounts[1] - 1);
+    await expect(healthChecks).toHaveCount(initialCounts[1] - 1);
     await saveScreenshot(page, 'dismissed-light');
     await page.getByRole('button', { name: 'Show again' }).click();
-    await expectPage(healthChecks).toHaveCount(initialCounts[1]);
-    fake.replica().setUnreachable('quorate-1', 'quorate-2');
-    await expectPage(page.getByRole('alert').filter({ hasText: 'Quorum lost' })).toBeVisible();
+    await expect(healthChecks).toHaveCount(initialCounts[1]);
+    replica.setUnreachable('quorate-1', 'quorate-2');
+    await expect(page.getByRole('alert').filter({ hasText: 'Quorum lost' })).toBeVisible();
     await saveScreenshot(page, 'no-quorum-light');
     await expectAccessible(page);
-    fake.replica().setUnreachable();
-    await expectPage(dashboard.tolerance).toContainText('Survives 1 more failure');
+    replica.setUnreachable();
+    await expect(dashboard.tolerance).toContainText('Survives 1 more failure');
   });
 });

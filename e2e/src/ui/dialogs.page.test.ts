@@ -2,9 +2,8 @@
  * Opens every drawer and dialog of the dashboard in Chromium against a fake replica. Each must open without errors, and
  * be accessible in both color schemes and on a narrow screen.
  */
-import type { Page } from '@playwright/test';
-import { beforeAll, describe, expect, it } from 'vitest';
-import { expectPage } from '../harness/expect-page';
+
+import { expect, type Page, type Request } from '@playwright/test';
 import { selectAction } from '../pages/action-menu';
 import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessible } from '../pages/expect-accessible';
@@ -14,8 +13,8 @@ import {
   measureHorizontalOverflow,
   NARROW_VIEWPORT,
 } from '../pages/page-assertions';
+import { type TestReplica, test } from './testing/page-fixtures';
 import { withSampleHardware } from './testing/sample-hardware';
-import { hasBrowser, useFakeReplica } from './testing/use-fake-replica';
 
 /** A dialog or drawer, and how to open it. */
 type DialogSpec = {
@@ -158,62 +157,71 @@ const MAIN_DIALOGS = DIALOGS.filter(
     dialog.name.startsWith('restore') || dialog === DIALOGS.find((other) => getPagePath(other) === getPagePath(dialog)),
 );
 
-describe.runIf(hasBrowser)('dialogs and drawers', () => {
-  const fake = useFakeReplica({ services: ({ vms }) => ({ vms: withSampleHardware(vms) }) });
-  let page: Page;
-  let problems: readonly string[];
+test.describe('dialogs and drawers', () => {
+  test.use({ replicaOptions: { services: ({ vms }) => ({ vms: withSampleHardware(vms) }) } });
 
-  const streams: string[] = [];
-
-  beforeAll(async () => {
-    await fake.call({ method: 'PUT', path: '/v1/image-catalogs/rocky', body: { url: 'https://mirror.example/rocky' } });
-    ({ page, problems } = await fake.signIn());
-    page.on('request', (request) => {
-      if (request.headers()['accept'] === 'text/event-stream') streams.push(new URL(request.url()).pathname);
+  test.beforeAll(async ({ replica }) => {
+    await replica.call({
+      method: 'PUT',
+      path: '/v1/image-catalogs/rocky',
+      body: { url: 'https://mirror.example/rocky' },
     });
   });
 
-  it('opens a drawer when its URL is loaded directly', async () => {
-    await page.goto(`${fake.replica().url}/jobs?id=01jobofphase2runn`);
-    await expectPage(page.getByRole('dialog', { name: 'exec.command' })).toBeVisible();
+  test('opens a drawer when its URL is loaded directly', async ({ page, replica }) => {
+    await page.goto(`${replica.url}/jobs?id=01jobofphase2runn`);
+    await expect(page.getByRole('dialog', { name: 'exec.command' })).toBeVisible();
   });
 
-  const openDialog = async ({ path, button, menu, expectedText }: DialogSpec): Promise<void> => {
-    await resetAndGoTo(page, path.replace(SNAPSHOT, fake.replica().snapshot));
+  const openDialog = async (
+    page: Page,
+    replica: TestReplica,
+    { path, button, menu, expectedText }: DialogSpec,
+  ): Promise<void> => {
+    await resetAndGoTo(page, path.replace(SNAPSHOT, replica.snapshot));
     if (button !== undefined) await page.getByRole('button', { name: button, exact: true }).first().click();
     if (menu !== undefined) await selectAction(page, ...menu);
-    await expectPage(page.getByText(expectedText).first()).toBeVisible();
+    await expect(page.getByText(expectedText).first()).toBeVisible();
   };
 
-  it.each(MAIN_DIALOGS)('$name: opens without errors', async (dialog) => {
-    const problemCount = problems.length;
-    await openDialog(dialog);
-    expect(problems.slice(problemCount)).toEqual([]);
-  });
-
-  it.each(DIALOGS)(
-    '$name: is accessible in both themes and on a narrow screen',
-    { tags: ['extended'] },
-    async (dialog) => {
+  for (const dialog of MAIN_DIALOGS) {
+    test(`${dialog.name}: opens without errors`, async ({ page, replica, problems }) => {
       const problemCount = problems.length;
-      streams.length = 0;
-      await openDialog(dialog);
+      await openDialog(page, replica, dialog);
+      expect(problems.slice(problemCount)).toEqual([]);
+    });
+  }
+
+  for (const dialog of DIALOGS) {
+    test(`${dialog.name}: is accessible in both themes and on a narrow screen`, { tag: '@extended' }, async ({
+      page,
+      replica,
+      problems,
+    }) => {
+      const problemCount = problems.length;
+      const streams: string[] = [];
+      const recordStream = (request: Request): void => {
+        if (request.headers()['accept'] === 'text/event-stream') streams.push(new URL(request.url()).pathname);
+      };
+      page.on('request', recordStream);
+      await openDialog(page, replica, dialog);
       await expectAccessibleAndResponsive(page, dialog.name);
+      page.off('request', recordStream);
       expect(problems.slice(problemCount)).toEqual([]);
       expect(streams.length, `streams that were opened: ${streams.join(', ')}`).toBeLessThanOrEqual(MAX_STREAMS);
-    },
-  );
+    });
+  }
 
-  it.each([
+  for (const { where, key, selector } of [
     { where: 'a page', key: 'Escape', selector: 'main h1' },
     { where: 'a dialog', key: '?', selector: '[role="dialog"] dl' },
-  ])(
-    'the checks detect defects in $where that appear only in dark mode or only on a narrow screen',
-    { tags: ['extended'] },
-    async ({ key, selector }) => {
+  ]) {
+    test(`the checks detect defects in ${where} that appear only in dark mode or only on a narrow screen`, {
+      tag: '@extended',
+    }, async ({ page }) => {
       await resetAndGoTo(page, '/account');
       await page.keyboard.press(key);
-      await expectPage(page.locator(selector)).toBeVisible();
+      await expect(page.locator(selector)).toBeVisible();
       await page.evaluate((selector) => {
         const sheet = new CSSStyleSheet();
         sheet.replaceSync(
@@ -225,9 +233,7 @@ describe.runIf(hasBrowser)('dialogs and drawers', () => {
         await expectAccessible(page, 'colors');
         expect(await measureHorizontalOverflow(page)).toBe(0);
         await page.emulateMedia({ colorScheme: 'dark' });
-        await expect(expectAccessible(page, 'colors')).rejects.toMatchObject({
-          actual: [expect.stringContaining('color-contrast')],
-        });
+        await expect(expectAccessible(page, 'colors')).rejects.toThrow('color-contrast');
         await page.setViewportSize(NARROW_VIEWPORT);
         expect(await measureHorizontalOverflow(page)).toBeGreaterThan(0);
       } finally {
@@ -238,34 +244,37 @@ describe.runIf(hasBrowser)('dialogs and drawers', () => {
         await page.setViewportSize(DEFAULT_VIEWPORT);
         await page.keyboard.press('Escape');
       }
-    },
-  );
+    });
+  }
 
-  it('shows a banner for a suspended cluster, and removes it after a takeover', { tags: ['extended'] }, async () => {
+  test('shows a banner for a suspended cluster, and removes it after a takeover', { tag: '@extended' }, async ({
+    page,
+    replica,
+  }) => {
     const hold = {
       why: 'restored',
       what: 'restored from quorate-20260606T031500Z.db on quorate-0',
       sinceMs: Date.now() - 60_000,
     } as const;
-    fake.replica().setFacts({ suspension: { hold, contested: null, waiting: { schedules: 1, jobs: 14 } } });
+    replica.setFacts({ suspension: { hold, contested: null, waiting: { schedules: 1, jobs: 14 } } });
     await resetAndGoTo(page, '/jobs');
     const banner = page
       .getByText('This cluster may be a clone, so jobs, schedules, alerts and S3 uploads are suspended.')
       .first();
-    await expectPage(banner).toBeVisible();
+    await expect(banner).toBeVisible();
     await expectAccessibleAndResponsive(page, 'held');
     await page.getByRole('button', { name: 'Take over…' }).click();
     await page.getByRole('alertdialog').getByRole('textbox').fill('take over');
     await expectAccessibleAndResponsive(page, 'take-over');
     await page.getByRole('button', { name: 'Take over', exact: true }).click();
-    await expectPage(banner).toBeHidden();
+    await expect(banner).toBeHidden();
   });
 
-  it('the Disaster recovery page is accessible after the quorum is lost', async () => {
-    fake.replica().setUnreachable('quorate-1', 'quorate-2');
+  test('the Disaster recovery page is accessible after the quorum is lost', async ({ page, replica }) => {
+    replica.setUnreachable('quorate-1', 'quorate-2');
     await resetAndGoTo(page, '/recovery');
-    await expectPage(page.getByRole('button', { name: 'Recover from quorate-0' })).toBeVisible();
+    await expect(page.getByRole('button', { name: 'Recover from quorate-0' })).toBeVisible();
     await expectAccessibleAndResponsive(page, 'recovery-lost');
-    fake.replica().setUnreachable();
+    replica.setUnreachable();
   });
 });

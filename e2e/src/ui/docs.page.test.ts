@@ -2,36 +2,33 @@
  * Tests the documentation site that every replica serves, and the dashboard's links to it, in Chromium against a fake
  * replica.
  */
-// @module-tag extended
-import { beforeAll, describe, expect, it } from 'vitest';
-import { expectPage } from '../harness/expect-page';
+
+import { expect } from '@playwright/test';
 import { createDashboardPage } from '../pages/dashboard-page';
 import { expectAccessibleAndResponsive } from '../pages/page-assertions';
-import { hasBrowser, useFakeReplica } from './testing/use-fake-replica';
+import { test } from './testing/page-fixtures';
 
-describe.runIf(hasBrowser)('the documentation pages', () => {
-  const fake = useFakeReplica();
-  let session: Awaited<ReturnType<ReturnType<typeof fake.browser>['openPage']>>;
-
-  beforeAll(async () => {
-    session = await fake.browser().openPage();
-  });
-
-  it.each([
+test.describe('the documentation pages', { tag: '@extended' }, () => {
+  for (const [docsPath, heading] of [
     ['docs', 'Quorate documentation'],
     ['docs/getting-started/install', 'Install Quorate'],
     ['docs/concepts/architecture', 'Architecture'],
-  ])('serve /%s without sign-in, accessibly in both themes and at every width', async (docsPath, heading) => {
-    const { page, problems } = session;
-    await page.goto(`${fake.replica().url}/${docsPath}`);
-    await expectPage(page.getByRole('heading', { level: 1, name: heading })).toBeVisible();
-    await expectAccessibleAndResponsive(page, docsPath.replaceAll('/', '-'));
-    expect(problems).toEqual([]);
-  });
+  ] as const) {
+    test(`serve /${docsPath} without sign-in, accessibly in both themes and at every width`, async ({
+      openPage,
+      replica,
+    }) => {
+      const { page, problems } = await openPage();
+      await page.goto(`${replica.url}/${docsPath}`);
+      await expect(page.getByRole('heading', { level: 1, name: heading })).toBeVisible();
+      await expectAccessibleAndResponsive(page, docsPath.replaceAll('/', '-'));
+      expect(problems).toEqual([]);
+    });
+  }
 
-  it('have a sidebar that lists all sections and marks the current page', async () => {
-    const { page } = session;
-    await page.goto(`${fake.replica().url}/docs/guides/virtual-ip`);
+  test('have a sidebar that lists all sections and marks the current page', async ({ openPage, replica }) => {
+    const { page } = await openPage();
+    await page.goto(`${replica.url}/docs/guides/virtual-ip`);
     const sidebar = page.getByRole('navigation', { name: 'Documentation' });
     const sections = [
       'Getting started',
@@ -42,67 +39,69 @@ describe.runIf(hasBrowser)('the documentation pages', () => {
       'Benchmarks',
       'Glossary',
     ];
-    await expectPage(sidebar.locator('summary, :scope > a')).toHaveText(sections);
-    await expectPage(sidebar.locator('[aria-current="page"]')).toHaveText('Virtual IP (VIP)');
-    await expectPage(sidebar.locator('[aria-current="page"]')).toBeInViewport();
+    await expect(sidebar.locator('summary, :scope > a')).toHaveText(sections);
+    await expect(sidebar.locator('[aria-current="page"]')).toHaveText('Virtual IP (VIP)');
+    await expect(sidebar.locator('[aria-current="page"]')).toBeInViewport();
     await sidebar.getByText('Concepts').click();
     await sidebar.getByRole('link', { name: 'Architecture' }).click();
-    await expectPage(page.getByRole('heading', { level: 1 })).toHaveText('Architecture');
+    await expect(page.getByRole('heading', { level: 1 })).toHaveText('Architecture');
   });
 
-  it.each([
+  for (const [query, target] of [
     ['live migration', 'concepts/virtual-machines#live-migration'],
     ['2FA', 'guides/authentication'],
     ['NO_QUORUM', 'reference/errors#NO_QUORUM'],
     ['virtual ip', 'guides/virtual-ip'],
     ['disaster recovry', 'guides/disaster-recovery'],
-  ])('find "%s" among the first five search results', async (query, target) => {
-    const { page } = session;
-    await page.goto(`${fake.replica().url}/docs`);
-    await page.getByRole('searchbox').fill(query);
-    const links = page.getByRole('list', { name: 'Search results' }).getByRole('link');
-    await links.first().waitFor();
-    const urls = await links.evaluateAll((elements) => elements.map((link) => link.getAttribute('href')));
-    expect(urls.slice(0, 5)).toContain(`${fake.replica().url}/docs/${target}`);
-  });
+  ] as const) {
+    test(`find "${query}" among the first five search results`, async ({ openPage, replica }) => {
+      const { page } = await openPage();
+      await page.goto(`${replica.url}/docs`);
+      await page.getByRole('searchbox').fill(query);
+      const links = page.getByRole('list', { name: 'Search results' }).getByRole('link');
+      await links.first().waitFor();
+      const urls = await links.evaluateAll((elements) => elements.map((link) => link.getAttribute('href')));
+      expect(urls.slice(0, 5)).toContain(`${replica.url}/docs/${target}`);
+    });
+  }
 
-  it('can be searched with the keyboard alone', async () => {
-    const { page, problems } = session;
-    await page.goto(`${fake.replica().url}/docs/concepts/jobs`);
+  test('can be searched with the keyboard alone', async ({ openPage, replica }) => {
+    const { page, problems } = await openPage();
+    await page.goto(`${replica.url}/docs/concepts/jobs`);
     await page.keyboard.press('/');
     await page.keyboard.type('xyzzyq');
-    await expectPage(page.getByRole('status')).toHaveText('No results for "xyzzyq".');
+    await expect(page.getByRole('status')).toHaveText('No results for "xyzzyq".');
     await page.keyboard.press('Escape');
-    await expectPage(page.getByRole('status')).toBeHidden();
+    await expect(page.getByRole('status')).toBeHidden();
 
     await page.keyboard.type('fencing token');
     const first = page.getByRole('list', { name: 'Search results' }).getByRole('link').first();
-    await expectPage(first.locator('strong')).toContainText(/› Fencing token/);
-    await expectPage(first.locator('span mark').first()).toHaveText(/fencing|token/i);
+    await expect(first.locator('strong')).toContainText(/› Fencing token/);
+    await expect(first.locator('span mark').first()).toHaveText(/fencing|token/i);
     await expectAccessibleAndResponsive(page, 'docs-search');
     await page.keyboard.press('ArrowDown');
-    await expectPage(first).toBeFocused();
+    await expect(first).toBeFocused();
     await page.keyboard.press('Enter');
-    await expectPage(page).toHaveURL(/#fencing-token/);
-    await expectPage(page.getByRole('status')).toBeHidden();
+    await expect(page).toHaveURL(/#fencing-token/);
+    await expect(page.getByRole('status')).toBeHidden();
     expect(problems).toEqual([]);
   });
 
-  it('report a search index that failed to load, and retry the download', async () => {
-    const { page } = await fake.browser().openPage();
+  test('report a search index that failed to load, and retry the download', async ({ openPage, replica }) => {
+    const { page } = await openPage();
     await page.route('**/search.json', (route) => route.abort());
-    await page.goto(`${fake.replica().url}/docs/`);
+    await page.goto(`${replica.url}/docs/`);
     await page.getByRole('searchbox').fill('quorum');
-    await expectPage(page.getByRole('status')).toContainText('Failed to load the search index');
+    await expect(page.getByRole('status')).toContainText('Failed to load the search index');
     await page.unrouteAll();
     await page.getByRole('searchbox').fill('lost quorum');
-    await expectPage(page.getByRole('status')).toContainText(/\d+ results/);
+    await expect(page.getByRole('status')).toContainText(/\d+ results/);
   });
 
-  it('have no broken internal links', async () => {
-    const { page } = session;
+  test('have no broken internal links', async ({ openPage, replica }) => {
+    const { page } = await openPage();
     const visited = new Set<string>();
-    const pending = [`${fake.replica().url}/docs/`];
+    const pending = [`${replica.url}/docs/`];
     for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
       if (visited.has(next)) continue;
       visited.add(next);
@@ -112,14 +111,13 @@ describe.runIf(hasBrowser)('the documentation pages', () => {
       const links = [...(await response.text()).matchAll(/(?:href|src)="([^"#]+)/g)].map(
         ([, href = '']) => new URL(href, next).href,
       );
-      pending.push(...links.filter((href) => href.startsWith(fake.replica().url)));
+      pending.push(...links.filter((href) => href.startsWith(replica.url)));
     }
     expect(visited.size).toBeGreaterThan(40);
   });
 
-  it('are linked from the dashboard at the relevant topic', async () => {
-    const { page } = await fake.signIn();
-    await expectPage(createDashboardPage(page).streamStatus).toContainText('Live');
+  test('are linked from the dashboard at the relevant topic', async ({ page }) => {
+    await expect(createDashboardPage(page).streamStatus).toContainText('Live');
     const openHelpLink = async (name: RegExp) => {
       const [popup] = await Promise.all([page.waitForEvent('popup'), page.getByRole('link', { name }).first().click()]);
       await popup.waitForLoadState();

@@ -3,21 +3,21 @@
  * learner, creating a token while the quorum is lost, and watching a join. The first test starts the cluster.
  */
 
-import type { Page } from '@playwright/test';
+import { expect, type Page } from '@playwright/test';
 import { ListAuditOutputSchema } from '@quorate/core/api/audit';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { dieAt, expectKilled } from '../drills/failpoints';
 import { ADMINISTRATOR, readPassword } from '../harness/administrator';
-import { type Browser, chromiumPath, launchBrowser, saveScreenshot } from '../harness/browser';
-import { expectPage } from '../harness/expect-page';
+import { saveScreenshot } from '../harness/browser';
+import type { Cluster } from '../harness/cluster';
 import { expectStatus } from '../harness/operator';
 import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
-import { useCluster } from '../harness/test-cluster';
 import { openAction } from '../pages/action-menu';
 import { createDashboardPage } from '../pages/dashboard-page';
 import { createFailoverPage } from '../pages/failover-page';
 import { createSignInPage } from '../pages/sign-in-page';
+import type { OpenPage } from './testing/browser-fixtures';
+import { test } from './testing/drill-fixtures';
 
 const UPDATE_TIMEOUT_MS = 20_000;
 const JOIN_TIMEOUT_MS = 45_000;
@@ -25,39 +25,35 @@ const JOIN_TIMEOUT_MS = 45_000;
 const WRITE_BUTTON_LABEL =
   /^(Add|Adopt|Change|Create|Delete|Demote|Disable|Enable|Evict|Invite|Issue|Make|Mint|New|Promote|Pull|Remove|Renew|Replace|Reset|Revoke|Rotate|Save|Set|Unlock)\b/;
 const PAGES = ['Overview', 'Replicas', 'Add replica', 'Access control', 'Certificates', 'Settings'];
-const executablePath = chromiumPath();
 
-describe.runIf(executablePath !== null)('dashboard operations during replica failures', () => {
-  const getCluster = useCluster('survival-changes', { count: 4, founders: 3, block: 43, story: true });
-  let browser: Browser;
+test.use({ clusterOptions: { name: 'survival-changes', count: 4, founders: 3, block: 43 } });
 
-  beforeAll(async () => {
-    browser = await launchBrowser(executablePath ?? '');
-  }, 30_000);
-  afterAll(() => browser?.close(), 30_000);
+test.describe('dashboard operations during replica failures', () => {
+  test.describe.configure({ mode: 'serial' });
+  test.use({ viewport: { width: 1500, height: 900 } });
 
-  const openDashboard = async (url: string) => {
-    const { page } = await browser.openPage({ width: 1500 });
+  const openDashboard = async (openPage: OpenPage, cluster: Cluster, url: string) => {
+    const { page } = await openPage();
     await page.goto(url);
     await page.evaluate(() => Object.assign(window, { notReloaded: true }));
-    return { page, dashboard: createDashboardPage(page), surviving: createFailoverPage(page, getCluster) };
+    return { page, dashboard: createDashboardPage(page), failover: createFailoverPage(page, cluster) };
   };
-  const adminTokenFragment = () => `#token=${getCluster().adminToken()}`;
+  const adminTokenFragment = (cluster: Cluster) => `#token=${cluster.adminToken()}`;
   const restart = async (replica: Replica) => {
     replica.start();
     await replica.waitReady();
   };
-  const listAuditEntries = async (via: Replica, action: string) => {
-    const response = await via.call({ path: '/v1/audit?limit=200', token: getCluster().adminToken() });
+  const listAuditEntries = async (cluster: Cluster, via: Replica, action: string) => {
+    const response = await via.call({ path: '/v1/audit?limit=200', token: cluster.adminToken() });
     return ListAuditOutputSchema.parse(expectStatus('reading the audit log', response, 200)).entries.filter(
       (entry) => entry.action === action,
     );
   };
 
-  it('evicts a learner exactly once when the replica crashes between the write and the response', {
-    timeout: 180_000,
-  }, async () => {
-    const cluster = getCluster();
+  test('evicts a learner exactly once when the replica crashes between the write and the response', async ({
+    openPage,
+    cluster,
+  }) => {
     const first = await cluster.bootstrap();
     const failingReplica = cluster.replica(1);
     const learner = cluster.replica(3);
@@ -68,19 +64,19 @@ describe.runIf(executablePath !== null)('dashboard operations during replica fai
     await failingReplica.stop();
     failingReplica.start(dieAt('once:ran'));
     await failingReplica.waitReady();
-    const {
-      page,
-      dashboard,
-      surviving: failover,
-    } = await openDashboard(`${failingReplica.publicUrl}/replicas${adminTokenFragment()}`);
+    const { page, dashboard, failover } = await openDashboard(
+      openPage,
+      cluster,
+      `${failingReplica.publicUrl}/replicas${adminTokenFragment(cluster)}`,
+    );
     await page.getByRole('button', { name: 'Evict quorate-3…' }).click({ timeout: UPDATE_TIMEOUT_MS });
     await dashboard.dialog.getByRole('textbox').fill('quorate-3');
     await dashboard.dialog.getByRole('button', { name: 'Evict quorate-3' }).click();
-    await expectPage(page.getByRole('status').filter({ hasText: 'quorate-3 was evicted.' })).toBeVisible({
+    await expect(page.getByRole('status').filter({ hasText: 'quorate-3 was evicted.' })).toBeVisible({
       timeout: UPDATE_TIMEOUT_MS,
     });
-    await expectPage(dashboard.dialog).toHaveCount(0);
-    await expectPage(dashboard.replicaRow('quorate-3')).toHaveCount(0, { timeout: UPDATE_TIMEOUT_MS });
+    await expect(dashboard.dialog).toHaveCount(0);
+    await expect(dashboard.replicaRow('quorate-3')).toHaveCount(0, { timeout: UPDATE_TIMEOUT_MS });
     expect(failingReplica.isRunning()).toBe(false);
     await failover.expectFailoverFrom(failingReplica);
     await saveScreenshot(page, 'evicted-over-a-death-light');
@@ -88,71 +84,65 @@ describe.runIf(executablePath !== null)('dashboard operations during replica fai
       ({ type }) => type === 'learner.evicted' || type === 'member.removed',
     );
     expect(removalEvents).toHaveLength(1);
-    expect((await listAuditEntries(first, 'cluster.removeMember')).map(({ result }) => result)).toEqual(['done']);
+    expect((await listAuditEntries(cluster, first, 'cluster.removeMember')).map(({ result }) => result)).toEqual([
+      'done',
+    ]);
     learner.wipe();
     await restart(failingReplica);
     await cluster.waitVoters(first, ['quorate-0', 'quorate-1', 'quorate-2'], UPDATE_TIMEOUT_MS);
-    await page.close();
   });
 
-  it('is read-only without a quorum, explains why, and recovers without a reload', {
-    timeout: 180_000,
-  }, async () => {
-    const cluster = getCluster();
+  test('is read-only without a quorum, explains why, and recovers without a reload', async ({ openPage, cluster }) => {
     const first = cluster.replica(0);
     const lostReplicas = [cluster.replica(1), cluster.replica(2)];
-    const { page, dashboard, surviving: failover } = await openDashboard('about:blank');
+    const { page, dashboard, failover } = await openDashboard(openPage, cluster, 'about:blank');
     await createSignInPage(page).signIn(first.publicUrl, { name: ADMINISTRATOR, password: readPassword(first) });
-    await expectPage(dashboard.tolerance).toContainText('Survives 1 more failure');
+    await expect(dashboard.tolerance).toContainText('Survives 1 more failure');
     await page.evaluate(() => Object.assign(window, { notReloaded: true }));
     await page.getByRole('button', { name: 'Add replica' }).first().click();
     await dashboard.dialog.getByLabel('Description').fill('in flight');
     const create = dashboard.dialog.getByRole('button', { name: 'Create token' });
     const killed = Promise.all(lostReplicas.map((replica) => replica.killAll()));
     // Match by text, because the open dialog hides the banner from the accessibility tree.
-    const bannerVisible = expectPage(
-      page.getByText('Quorum lost: the cluster is read-only', { exact: true }),
-    ).toBeVisible({
+    const bannerVisible = expect(page.getByText('Quorum lost: the cluster is read-only', { exact: true })).toBeVisible({
       timeout: UPDATE_TIMEOUT_MS,
     });
     await create.click();
-    await expectPage(dashboard.dialog.getByRole('alert')).toContainText('NO_QUORUM', { timeout: UPDATE_TIMEOUT_MS });
+    await expect(dashboard.dialog.getByRole('alert')).toContainText('NO_QUORUM', { timeout: UPDATE_TIMEOUT_MS });
     await saveScreenshot(page, 'click-without-quorum-light');
     await Promise.all([killed, bannerVisible]);
-    await expectPage(create).toBeDisabled();
-    await expectPage(create).toHaveAccessibleDescription(/lost quorum/);
+    await expect(create).toBeDisabled();
+    await expect(create).toHaveAccessibleDescription(/lost quorum/);
     await dashboard.dialog.getByRole('button', { name: 'Cancel' }).click();
     for (const name of PAGES) {
       await goTo(page, name);
-      await expectPage(failover.noQuorum).toBeVisible();
+      await expect(failover.noQuorum).toBeVisible();
       expect(await listEnabledWriteButtons(page), `enabled on ${name}`).toEqual([]);
     }
     await saveScreenshot(page, 'read-only-light');
     await goTo(page, 'Replicas');
-    await expectPage(await openAction(page, 'quorate-1', 'Drain…')).toBeDisabled();
-    await expectPage(page.getByRole('menuitem', { disabled: false })).toHaveCount(0);
+    await expect(await openAction(page, 'quorate-1', 'Drain…')).toBeDisabled();
+    await expect(page.getByRole('menuitem', { disabled: false })).toHaveCount(0);
     await page.keyboard.press('Escape');
     await goTo(page, 'Settings');
     for (const replica of lostReplicas) replica.start();
     for (const replica of lostReplicas) await replica.waitReady();
     await goTo(page, 'Overview');
-    await expectPage(failover.noQuorum).toHaveCount(0, { timeout: UPDATE_TIMEOUT_MS });
-    await expectPage(dashboard.tolerance).toContainText('Survives 1 more failure', { timeout: UPDATE_TIMEOUT_MS });
+    await expect(failover.noQuorum).toHaveCount(0, { timeout: UPDATE_TIMEOUT_MS });
+    await expect(dashboard.tolerance).toContainText('Survives 1 more failure', { timeout: UPDATE_TIMEOUT_MS });
     await dashboard.createToken({ note: 'afterwards', uses: 1 });
     await dashboard.dialog.getByRole('button', { name: 'Done' }).click();
     expect(await page.evaluate(() => 'notReloaded' in window)).toBe(true);
-    await page.close();
   });
 
-  it('tracks a join without interruption when the serving replica fails', {
-    timeout: 180_000,
-  }, async () => {
-    const cluster = getCluster();
+  test('tracks a join without interruption when the serving replica fails', async ({ openPage, cluster }) => {
     const first = cluster.replica(0);
     const failingReplica = cluster.replica(1);
     const joiner = cluster.replica(3);
-    const { page, surviving: failover } = await openDashboard(
-      `${failingReplica.publicUrl}/join${adminTokenFragment()}`,
+    const { page, failover } = await openDashboard(
+      openPage,
+      cluster,
+      `${failingReplica.publicUrl}/join${adminTokenFragment(cluster)}`,
     );
     await page.getByLabel('Description').fill('watched');
     await page.getByRole('button', { name: 'Create invitation' }).click();
@@ -164,16 +154,16 @@ describe.runIf(executablePath !== null)('dashboard operations during replica fai
     const joiningHost = page
       .getByRole('list', { name: 'Hosts that used this invitation' })
       .getByRole('listitem', { name: joiner.name, exact: true });
-    await expectPage(joiningHost).toContainText('Joining', { timeout: UPDATE_TIMEOUT_MS });
+    await expect(joiningHost).toContainText('Joining', { timeout: UPDATE_TIMEOUT_MS });
     await watchForGaps(page, joiner.name);
     await failover.failOver(failingReplica, {
       label: 'killed during a join',
       inject: failingReplica.killAll,
     });
-    await expectPage(joiningHost).toContainText('Joining');
+    await expect(joiningHost).toContainText('Joining');
     await saveScreenshot(page, 'join-over-a-death-light');
     joiner.start();
-    await expectPage(joiningHost).toContainText('Joined', { timeout: JOIN_TIMEOUT_MS });
+    await expect(joiningHost).toContainText('Joined', { timeout: JOIN_TIMEOUT_MS });
     expect(await page.evaluate(() => 'hadGap' in window), 'the joining host briefly disappeared from the list').toBe(
       false,
     );

@@ -2,82 +2,77 @@
  * Tests the structure of the dashboard in Chromium against a fake replica: how many clicks the main tasks take from the
  * Overview page, and whether tables show all their data and actions.
  */
-// @module-tag extended
-import type { Page } from '@playwright/test';
-import { beforeAll, describe, expect, it } from 'vitest';
+
+import { expect, type Page } from '@playwright/test';
 import { saveScreenshot } from '../harness/browser';
-import { expectPage } from '../harness/expect-page';
 import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessible } from '../pages/expect-accessible';
-import { hasBrowser, useFakeReplica } from './testing/use-fake-replica';
+import { test } from './testing/page-fixtures';
 
 const DESKTOP = { width: 1440, height: 900 };
 const PHONE = { width: 390, height: 844 };
 
-describe.runIf(hasBrowser)('the structure of the dashboard', () => {
-  const fake = useFakeReplica();
-  let page: Page;
-  let problems: readonly string[];
-  beforeAll(async () => {
-    ({ page, problems } = await fake.signIn(DESKTOP));
-  });
-  const navLink = (name: string) =>
+test.describe('the structure of the dashboard', { tag: '@extended' }, () => {
+  test.use({ viewport: DESKTOP });
+  const navLink = (page: Page, name: string) =>
     page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name, exact: true });
-  const button = (name: string) => page.getByRole('button', { name, exact: true });
+  const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true });
 
-  it.each([
+  for (const { task, clicks, result } of [
     {
       task: 'voters and learners',
-      clicks: () => [navLink('Replicas')],
-      result: () => page.getByRole('row', { name: 'quorate-3' }).filter({ hasText: /Learner/ }),
+      clicks: (page: Page) => [navLink(page, 'Replicas')],
+      result: (page: Page) => page.getByRole('row', { name: 'quorate-3' }).filter({ hasText: /Learner/ }),
     },
     {
       task: 'the list of join tokens',
-      clicks: () => [button('Join tokens')],
-      result: () => page.getByRole('row', { name: 'first rack' }),
+      clicks: (page: Page) => [button(page, 'Join tokens')],
+      result: (page: Page) => page.getByRole('row', { name: 'first rack' }),
     },
     {
       task: 'creating a join token',
-      clicks: () => [button('Add replica')],
-      result: () => page.getByRole('dialog').getByLabel('Uses'),
+      clicks: (page: Page) => [button(page, 'Add replica')],
+      result: (page: Page) => page.getByRole('dialog').getByLabel('Uses'),
     },
     {
       task: 'the guided join',
-      clicks: () => [navLink('Add replica')],
-      result: () => page.getByRole('button', { name: /invitation/ }).first(),
+      clicks: (page: Page) => [navLink(page, 'Add replica')],
+      result: (page: Page) => page.getByRole('button', { name: /invitation/ }).first(),
     },
     {
       task: 'evicting a learner',
-      clicks: () => [navLink('Replicas'), button('Evict quorate-3…')],
-      result: () => page.getByRole('alertdialog', { name: 'Evict quorate-3?' }),
+      clicks: (page: Page) => [navLink(page, 'Replicas'), button(page, 'Evict quorate-3…')],
+      result: (page: Page) => page.getByRole('alertdialog', { name: 'Evict quorate-3?' }),
     },
     {
       task: 'browsing a snapshot',
-      clicks: () => [page.getByRole('link', { name: 'Browse latest' })],
-      result: () => page.getByText('schedules/nightly').first(),
+      clicks: (page: Page) => [page.getByRole('link', { name: 'Browse latest' })],
+      result: (page: Page) => page.getByText('schedules/nightly').first(),
     },
-  ])('reaches $task within two clicks from the overview', async ({ clicks, result }) => {
-    await resetAndGoTo(page, '/');
-    expect(clicks().length).toBeLessThanOrEqual(2);
-    for (const target of clicks()) await target.click();
-    await expectPage(result()).toBeVisible();
-  });
+  ]) {
+    test(`reaches ${task} within two clicks from the overview`, async ({ page }) => {
+      await resetAndGoTo(page, '/');
+      expect(clicks(page).length).toBeLessThanOrEqual(2);
+      for (const target of clicks(page)) await target.click();
+      await expect(result(page)).toBeVisible();
+    });
+  }
 
-  it('operates a row menu by keyboard, and returns the focus to the menu button', async () => {
+  test('operates a row menu by keyboard, and returns the focus to the menu button', async ({ page, problems }) => {
     await resetAndGoTo(page, '/replicas');
-    await button('Actions for quorate-1').focus();
+    await button(page, 'Actions for quorate-1').focus();
     await page.keyboard.press('Enter');
-    await expectPage(page.getByRole('menuitem', { name: 'Make leader…' })).toBeFocused();
+    await expect(page.getByRole('menuitem', { name: 'Make leader…' })).toBeFocused();
     await expectAccessible(page, 'colors');
     await page.keyboard.press('ArrowDown');
     await page.keyboard.press('Enter');
-    await expectPage(page.getByRole('dialog', { name: 'Drain quorate-1?' }).getByLabel('Reason')).toBeFocused();
+    await expect(page.getByRole('dialog', { name: 'Drain quorate-1?' }).getByLabel('Reason')).toBeFocused();
     await page.keyboard.press('Escape');
-    await expectPage(button('Actions for quorate-1')).toBeFocused();
+    await expect(button(page, 'Actions for quorate-1')).toBeFocused();
     expect(problems).toEqual([]);
   });
 
-  it.each([
+  for (const { name, path, text } of [
     { name: 'overview', path: '/', text: 'Browse latest' },
     { name: 'vms', path: '/vms', text: 'web1' },
     { name: 'vm-summary', path: '/vms?name=web1', text: 'Last backup' },
@@ -86,18 +81,20 @@ describe.runIf(hasBrowser)('the structure of the dashboard', () => {
     { name: 'storage', path: '/storage', text: 'Yes, but locking does not work' },
     { name: 'vm-backups', path: '/vm-backups', text: 'Restore…' },
     { name: 'settings', path: '/settings', text: 'Changed from the default' },
-  ])('$name: fits a desktop and a phone without hiding data or row actions', async ({ name, path, text }) => {
-    await resetAndGoTo(page, path);
-    const tables = page.locator('main section:has(> table [data-actions])');
-    const hiddenPixels = () =>
-      tables.evaluateAll((elements) =>
-        Math.max(0, ...elements.map(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth)),
-      );
-    for (const size of [PHONE, DESKTOP]) {
-      await page.setViewportSize(size);
-      await expectPage(page.getByRole('main').getByText(text).first()).toBeVisible();
-      await saveScreenshot(page, `layout-${name}-${size.width}`);
-      await expect.poll(hiddenPixels, { message: `pixels hidden at ${size.width}` }).toBe(0);
-    }
-  });
+  ]) {
+    test(`${name}: fits a desktop and a phone without hiding data or row actions`, async ({ page }) => {
+      await resetAndGoTo(page, path);
+      const tables = page.locator('main section:has(> table [data-actions])');
+      const hiddenPixels = () =>
+        tables.evaluateAll((elements) =>
+          Math.max(0, ...elements.map(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth)),
+        );
+      for (const size of [PHONE, DESKTOP]) {
+        await page.setViewportSize(size);
+        await expect(page.getByRole('main').getByText(text).first()).toBeVisible();
+        await saveScreenshot(page, `layout-${name}-${size.width}`);
+        await expect.poll(hiddenPixels, { message: `pixels hidden at ${size.width}` }).toBe(0);
+      }
+    });
+  }
 });

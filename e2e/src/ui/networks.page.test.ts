@@ -1,17 +1,15 @@
 /** Tests network diagrams, security groups, load balancers and a VM's networking in Chromium against a fake replica. */
-import type { Page } from '@playwright/test';
+
+import { expect, type Page } from '@playwright/test';
 import type { NetworkTopology } from '@quorate/core/api/networks';
-import { afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { expectPage } from '../harness/expect-page';
 import { openAction, selectAction } from '../pages/action-menu';
 import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessibleAndResponsive, expectTabOrder } from '../pages/page-assertions';
 import { createSignInPage } from '../pages/sign-in-page';
 import { createVmsPage } from '../pages/vms-page';
+import { test } from './testing/page-fixtures';
 import { withSampleHardware } from './testing/sample-hardware';
-import { hasBrowser, useFakeReplica } from './testing/use-fake-replica';
 
-const EXTENDED = { tags: ['extended'] };
 const NODE_COUNT = 20;
 const FAILED_PROBES = [
   { node: 'node-1', result: 'unreachable' },
@@ -53,7 +51,7 @@ const enlarge = ({ network }: NetworkTopology): NetworkTopology => ({
   ],
 });
 
-describe.runIf(hasBrowser)('networking in the dashboard', () => {
+test.describe('networking in the dashboard', () => {
   const inputs: object[] = [];
   const record =
     <Input extends object, Context, Output>(call: (input: Input, context: Context) => Output) =>
@@ -61,106 +59,106 @@ describe.runIf(hasBrowser)('networking in the dashboard', () => {
       inputs.push(input);
       return call(input, context);
     };
-  const fake = useFakeReplica({
-    services: ({ vms, nodes, networks, securityGroups, loadBalancers }) => ({
-      vms: { ...withSampleHardware(vms), edit: record(vms.edit) },
-      nodes: {
-        ...nodes,
-        list: async (...args) => ({
-          nodes: (await nodes.list(...args)).nodes.map((node) =>
-            node.name === 'quorate-1'
-              ? { ...node, network: { mode: 'user', missing: ['dnsmasq'], problems: [] } }
-              : node,
-          ),
-        }),
-      },
-      networks: {
-        ...networks,
-        topology: async (...args) => {
-          const topology = await networks.topology(...args);
-          return topology.network.isBuiltIn ? enlarge(topology) : topology;
+  test.use({
+    replicaOptions: {
+      services: ({ vms, nodes, networks, securityGroups, loadBalancers }) => ({
+        vms: { ...withSampleHardware(vms), edit: record(vms.edit) },
+        nodes: {
+          ...nodes,
+          list: async (...args) => ({
+            nodes: (await nodes.list(...args)).nodes.map((node) =>
+              node.name === 'quorate-1'
+                ? { ...node, network: { mode: 'user', missing: ['dnsmasq'], problems: [] } }
+                : node,
+            ),
+          }),
         },
-      },
-      securityGroups: {
-        ...securityGroups,
-        create: record(securityGroups.create),
-        update: record(securityGroups.update),
-      },
-      loadBalancers: { ...loadBalancers, create: record(loadBalancers.create), update: record(loadBalancers.update) },
-    }),
+        networks: {
+          ...networks,
+          topology: async (...args) => {
+            const topology = await networks.topology(...args);
+            return topology.network.isBuiltIn ? enlarge(topology) : topology;
+          },
+        },
+        securityGroups: {
+          ...securityGroups,
+          create: record(securityGroups.create),
+          update: record(securityGroups.update),
+        },
+        loadBalancers: { ...loadBalancers, create: record(loadBalancers.create), update: record(loadBalancers.update) },
+      }),
+    },
   });
-  let page: Page;
-  let problems: readonly string[];
-  beforeAll(async () => {
-    ({ page, problems } = await fake.signIn());
-  });
-  afterEach(() => expect(problems).toEqual([]));
+  test.afterEach(({ problems }) => expect(problems).toEqual([]));
 
-  const press = (name: string) => createVmsPage(page).press(name);
-  const field = (label: string) => page.getByLabel(label, { exact: true });
-  const expectText = (text: string | RegExp) => expectPage(page.locator('main')).toContainText(text);
+  const press = (page: Page, name: string) => createVmsPage(page).press(name);
+  const field = (page: Page, label: string) => page.getByLabel(label, { exact: true });
+  const expectText = (page: Page, text: string | RegExp) => expect(page.locator('main')).toContainText(text);
   /** Submits the open dialog, waits until it closes, and returns its request. */
-  const submit = async (verb: string) => {
-    await press(verb);
-    await expectPage(page.getByRole('dialog')).toHaveCount(0);
+  const submit = async (page: Page, verb: string) => {
+    await press(page, verb);
+    await expect(page.getByRole('dialog')).toHaveCount(0);
     return inputs.pop();
   };
-  const remove = async (noun: string, name: string) => {
+  const remove = async (page: Page, noun: string, name: string) => {
     await selectAction(page, name, 'Delete…');
     await createVmsPage(page).confirm(name, `Delete ${noun}`);
-    await expectPage(field(`Actions for ${name}`)).toHaveCount(0);
+    await expect(field(page, `Actions for ${name}`)).toHaveCount(0);
   };
-  const drawnNodes = () => page.locator('figure [aria-label="Nodes"] > li');
-  const drawnVms = () => drawnNodes().locator('a');
+  const drawnNodes = (page: Page) => page.locator('figure [aria-label="Nodes"] > li');
+  const drawnVms = (page: Page) => drawnNodes(page).locator('a');
 
-  it('draws the nodes with failed probes first, and finds one of 600 VMs', async () => {
+  test('draws the nodes with failed probes first, and finds one of 600 VMs', async ({ page }) => {
     await resetAndGoTo(page, '/networks');
-    await expectPage(drawnNodes()).toHaveCount(12);
-    await expectPage(drawnNodes().first()).toContainText(/node-19.*Cannot reach node-1\..*do not reach node-2\./);
-    await field('Filter VMs').fill('10.92.5.118');
-    await expectPage(drawnVms()).toHaveText(['vm-598']);
+    await expect(drawnNodes(page)).toHaveCount(12);
+    await expect(drawnNodes(page).first()).toContainText(/node-19.*Cannot reach node-1\..*do not reach node-2\./);
+    await field(page, 'Filter VMs').fill('10.92.5.118');
+    await expect(drawnVms(page)).toHaveText(['vm-598']);
   });
 
-  it('names the rule that allows a connection, and the group that denies one', async () => {
+  test('names the rule that allows a connection, and the group that denies one', async ({ page }) => {
     await resetAndGoTo(page, '/networks?tab=check&from=web1&to=db1&port=5432');
-    await expectText(/on port 5432 is allowed.*Rule: tcp:5432 from app=web/);
-    await field('Port').fill('80');
-    await field('Port').press('Enter');
-    await expectText(/on port 80 is denied.*Security groups: db/);
+    await expectText(page, /on port 5432 is allowed.*Rule: tcp:5432 from app=web/);
+    await field(page, 'Port').fill('80');
+    await field(page, 'Port').press('Enter');
+    await expectText(page, /on port 80 is denied.*Security groups: db/);
   });
 
-  it('does not apply a new group to all VMs because its selector is empty', async () => {
+  test('does not apply a new group to all VMs because its selector is empty', async ({ page }) => {
     await resetAndGoTo(page, '/networks?tab=security-groups&new=1');
-    await field('Name').fill('logs');
-    await press('Create');
-    await expectPage(field('VM selector')).toHaveAccessibleDescription(/Enter a selector/);
-    await field('VM selector').fill('app=logs');
-    expect(await submit('Create')).toMatchObject({ spec: { selector: 'app=logs', outbound: null } });
-    await expectText('logs: The rules are not enforced');
+    await field(page, 'Name').fill('logs');
+    await press(page, 'Create');
+    await expect(field(page, 'VM selector')).toHaveAccessibleDescription(/Enter a selector/);
+    await field(page, 'VM selector').fill('app=logs');
+    expect(await submit(page, 'Create')).toMatchObject({ spec: { selector: 'app=logs', outbound: null } });
+    await expectText(page, 'logs: The rules are not enforced');
   });
 
-  it('expands a large drawing, and shows the backends of a load balancer', EXTENDED, async () => {
+  test('expands a large drawing, and shows the backends of a load balancer', { tag: '@extended' }, async ({ page }) => {
     await resetAndGoTo(page, '/networks');
-    await drawnNodes().first().waitFor();
+    await drawnNodes(page).first().waitFor();
     await expectAccessibleAndResponsive(page, 'network-large');
-    await press('Show more nodes');
-    await expectPage(drawnNodes()).toHaveCount(NODE_COUNT);
+    await press(page, 'Show more nodes');
+    await expect(drawnNodes(page)).toHaveCount(NODE_COUNT);
     await page.getByLabel('Show only its 2 backends').click();
-    await expectPage(drawnVms()).toHaveText(['vm-599', 'vm-0']);
+    await expect(drawnVms(page)).toHaveText(['vm-599', 'vm-0']);
     await expectTabOrder(page);
   });
 
-  it('creates, draws and deletes an overlay network', EXTENDED, async () => {
+  test('creates, draws and deletes an overlay network', { tag: '@extended' }, async ({ page }) => {
     await resetAndGoTo(page, '/networks?new=1');
-    await field('Name').fill('backend');
-    await submit('Create');
+    await field(page, 'Name').fill('backend');
+    await submit(page, 'Create');
     await page.getByRole('link', { name: 'backend', exact: true }).click();
-    await expectText(/No VMs are attached.*backend\.internal/);
+    await expectText(page, /No VMs are attached.*backend\.internal/);
     await resetAndGoTo(page, '/networks');
-    await remove('network', 'backend');
+    await remove(page, 'network', 'backend');
   });
 
-  it('edits the rules of a group, and shows each error under its field', EXTENDED, async () => {
+  test('edits the rules of a group, and shows each error under its field', { tag: '@extended' }, async ({
+    page,
+    replica,
+  }) => {
     const kept = {
       protocol: 'udp',
       ports: ['53'],
@@ -169,90 +167,98 @@ describe.runIf(hasBrowser)('networking in the dashboard', () => {
     };
     const inbound = [{ protocol: 'icmp', peer: { type: 'any' } }, kept];
     const body = { name: 'dns', labels: { team: 'ops' }, description: 'Resolvers', spec: { selector: '', inbound } };
-    await fake.call({ method: 'POST', path: '/v1/security-groups', body });
+    await replica.call({ method: 'POST', path: '/v1/security-groups', body });
     await resetAndGoTo(page, '/networks?tab=security-groups');
     await selectAction(page, 'dns', 'Edit…');
-    await press('Remove inbound rule 1');
-    await field('Restrict outbound traffic').check();
-    await press('Add outbound rule');
+    await press(page, 'Remove inbound rule 1');
+    await field(page, 'Restrict outbound traffic').check();
+    await press(page, 'Add outbound rule');
     const ports = page.getByRole('group', { name: 'Outbound rule 1' }).getByLabel('Ports');
     await ports.fill('70000');
-    await field('Destination').selectOption('Address range');
-    await field('CIDR block').fill('10.0.0.1/8');
-    await press('Save');
-    await expectPage(ports).toHaveAccessibleDescription(/from 1 to 65535/);
-    await expectPage(field('CIDR block')).toHaveAccessibleDescription(/network address/);
+    await field(page, 'Destination').selectOption('Address range');
+    await field(page, 'CIDR block').fill('10.0.0.1/8');
+    await press(page, 'Save');
+    await expect(ports).toHaveAccessibleDescription(/from 1 to 65535/);
+    await expect(field(page, 'CIDR block')).toHaveAccessibleDescription(/network address/);
     await expectAccessibleAndResponsive(page, 'security-group-edit');
     await ports.fill('443, 8000-8099');
-    await field('CIDR block').fill('10.0.0.0/8');
+    await field(page, 'CIDR block').fill('10.0.0.0/8');
     const outbound = [{ protocol: 'tcp', ports: ['443', '8000-8099'], peer: { type: 'cidr', cidr: '10.0.0.0/8' } }];
-    expect(await submit('Save')).toEqual({
+    expect(await submit(page, 'Save')).toEqual({
       ...body,
       resourceVersion: '1',
       spec: { selector: '', inbound: [kept], outbound },
     });
-    await expectText('tcp:443,8000-8099 to 10.0.0.0/8');
+    await expectText(page, 'tcp:443,8000-8099 to 10.0.0.0/8');
     await expectAccessibleAndResponsive(page, 'security-group-list');
     await page.getByRole('searchbox').fill('team=ops');
-    await expectPage(page.getByRole('rowheader')).toHaveText([/^dns/]);
-    await remove('security group', 'dns');
-    await expectText('No results for');
+    await expect(page.getByRole('rowheader')).toHaveText([/^dns/]);
+    await remove(page, 'security group', 'dns');
+    await expectText(page, 'No results for');
   });
 
-  it('creates, edits, shows and deletes a load balancer', EXTENDED, async () => {
+  test('creates, edits, shows and deletes a load balancer', { tag: '@extended' }, async ({ page }) => {
     await resetAndGoTo(page, '/networks?tab=load-balancers&new=1');
-    await field('Name').fill('api');
-    await field('Backend selector').fill('app=api');
+    await field(page, 'Name').fill('api');
+    await field(page, 'Backend selector').fill('app=api');
     await page.getByLabel('Publish a port').check();
-    await press('Create');
-    await expectPage(field('Published port')).toHaveAccessibleDescription(/from 1 to 65535/);
-    await field('Published port').fill('30443');
-    await field('Allowed sources').fill('192.0.2.0/24');
+    await press(page, 'Create');
+    await expect(field(page, 'Published port')).toHaveAccessibleDescription(/from 1 to 65535/);
+    await field(page, 'Published port').fill('30443');
+    await field(page, 'Allowed sources').fill('192.0.2.0/24');
     await expectAccessibleAndResponsive(page, 'load-balancer-create');
     const spec = { selector: 'app=api', port: 80, published: { port: 30_443, allowedSources: ['192.0.2.0/24'] } };
-    expect(await submit('Create')).toMatchObject({ name: 'api', spec });
+    expect(await submit(page, 'Create')).toMatchObject({ name: 'api', spec });
     await selectAction(page, 'api', 'Edit…');
-    await field('Backend port').fill('8080');
-    expect(await submit('Save')).toMatchObject({ resourceVersion: '1', spec: { ...spec, targetPort: 8_080 } });
-    await press('api');
-    await expectPage(page.getByRole('dialog')).toContainText(/api\.default\.internal:80.*192\.0\.2\.10:30443/);
-    await expectPage(page.getByRole('row', { name: /^web-2/ })).toContainText(/down.*Connection failed/);
+    await field(page, 'Backend port').fill('8080');
+    expect(await submit(page, 'Save')).toMatchObject({ resourceVersion: '1', spec: { ...spec, targetPort: 8_080 } });
+    await press(page, 'api');
+    await expect(page.getByRole('dialog')).toContainText(/api\.default\.internal:80.*192\.0\.2\.10:30443/);
+    await expect(page.getByRole('row', { name: /^web-2/ })).toContainText(/down.*Connection failed/);
     await expectAccessibleAndResponsive(page, 'load-balancer-details');
-    await press('Close');
-    await remove('load balancer', 'api');
-    await remove('load balancer', 'shop');
-    await expectText('No load balancers');
+    await press(page, 'Close');
+    await remove(page, 'load balancer', 'api');
+    await remove(page, 'load balancer', 'shop');
+    await expectText(page, 'No load balancers');
   });
 
-  it("shows a VM's names and groups, and edits its port forwards and filters while it runs", EXTENDED, async () => {
+  test("shows a VM's names and groups, and edits its port forwards and filters while it runs", {
+    tag: '@extended',
+  }, async ({ page }) => {
     await resetAndGoTo(page, '/vms?name=db1');
-    await expectText(/quorate ssh db1.*fd12:3456:789a:1:5054:ff:fe00:101.*db1\.default\.internalSecurity groupsdb/);
+    await expectText(
+      page,
+      /quorate ssh db1.*fd12:3456:789a:1:5054:ff:fe00:101.*db1\.default\.internalSecurity groupsdb/,
+    );
     await expectAccessibleAndResponsive(page, 'vm-networking');
-    await press('Edit NICs…');
-    await field('Apply security groups').check();
-    await field('Port forwarding').fill('2222:22');
+    await press(page, 'Edit NICs…');
+    await field(page, 'Apply security groups').check();
+    await field(page, 'Port forwarding').fill('2222:22');
     await expectAccessibleAndResponsive(page, 'vm-nics');
     const nics = [{ forwards: [{ hostPort: 2_222, guestPort: 22 }] }, { vlan: 20, securityGroups: true }];
-    expect(await submit('Save')).toMatchObject({ name: 'db1', nics });
+    expect(await submit(page, 'Save')).toMatchObject({ name: 'db1', nics });
   });
 
-  it('shows what a node lacks for overlay networks', EXTENDED, async () => {
+  test('shows what a node lacks for overlay networks', { tag: '@extended' }, async ({ page }) => {
     await resetAndGoTo(page, '/nodes');
-    await expectPage(page.getByRole('row', { name: /^quorate-1/ })).toContainText(/restricted.*Missing: dnsmasq/);
+    await expect(page.getByRole('row', { name: /^quorate-1/ })).toContainText(/restricted.*Missing: dnsmasq/);
     await expectAccessibleAndResponsive(page, 'node-networking');
   });
 
-  it('finds a security group in the command palette', EXTENDED, async () => {
+  test('finds a security group in the command palette', { tag: '@extended' }, async ({ page }) => {
     await resetAndGoTo(page, '/nodes');
     await page.keyboard.press('Control+k');
     await page.getByRole('combobox', { name: /^Search pages/ }).fill('db');
     await page.getByRole('option', { name: 'db Security groups' }).click();
-    await expectText('tcp:5432 from app=web');
+    await expectText(page, 'tcp:5432 from app=web');
   });
 
-  it('lets a viewer check a connection, but not change a group', EXTENDED, async () => {
-    const { url, viewer } = fake.replica();
-    const { page: viewerPage } = await fake.browser().openPage();
+  test('lets a viewer check a connection, but not change a group', { tag: '@extended' }, async ({
+    openPage,
+    replica,
+  }) => {
+    const { url, viewer } = replica;
+    const { page: viewerPage } = await openPage();
     await createSignInPage(viewerPage).signIn(url, viewer);
     await viewerPage.getByLabel('Current password').fill(viewer.password);
     for (const label of ['New password', 'Confirm password'])
@@ -260,7 +266,7 @@ describe.runIf(hasBrowser)('networking in the dashboard', () => {
     await viewerPage.getByRole('button', { name: 'Change password' }).click();
     await resetAndGoTo(viewerPage, '/networks?tab=check&from=web1&to=db1&port=5432');
     await viewerPage.getByRole('link', { name: 'db', exact: true }).click();
-    await expectPage(viewerPage.getByRole('button', { name: 'Create security group' })).toBeDisabled();
-    await expectPage(await openAction(viewerPage, 'db', 'Edit…')).toBeDisabled();
+    await expect(viewerPage.getByRole('button', { name: 'Create security group' })).toBeDisabled();
+    await expect(await openAction(viewerPage, 'db', 'Edit…')).toBeDisabled();
   });
 });

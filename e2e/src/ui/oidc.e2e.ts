@@ -3,38 +3,32 @@
  * first test starts the cluster and the provider.
  */
 import { readFileSync } from 'node:fs';
-import type { Page } from '@playwright/test';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { expect, type Page } from '@playwright/test';
 import { ADMINISTRATOR, readPassword } from '../harness/administrator';
-import { type Browser, chromiumPath, launchBrowser, saveScreenshot } from '../harness/browser';
-import { expectPage } from '../harness/expect-page';
+import { saveScreenshot } from '../harness/browser';
 import { parseJsonBody } from '../harness/http';
 import { type IdentityProvider, startIdentityProvider } from '../harness/identity-provider';
-import { useCluster } from '../harness/test-cluster';
 import { expectAccessible } from '../pages/expect-accessible';
 import { createSignInPage } from '../pages/sign-in-page';
+import type { OpenPage } from './testing/browser-fixtures';
+import { test } from './testing/drill-fixtures';
 
 const UI_TIMEOUT_MS = 15_000;
-const executablePath = chromiumPath();
-const browserLabel = executablePath ?? 'no browser: install Chromium or set CHROME_PATH';
 
-describe.runIf(executablePath !== null)(`single sign-on with OIDC (using ${browserLabel})`, () => {
-  const getCluster = useCluster('oidc', { count: 3, founders: 3, block: 39, first: 41, story: true });
-  let browser: Browser;
+test.use({ clusterOptions: { name: 'oidc', count: 3, founders: 3, block: 39, first: 41 } });
+
+test.describe('single sign-on with OIDC', () => {
+  test.describe.configure({ mode: 'serial' });
   let provider: IdentityProvider;
   const authorizationCodes: string[] = [];
 
-  beforeAll(async () => {
-    browser = await launchBrowser(executablePath ?? '');
-  }, 30_000);
-  afterAll(async () => {
-    await browser?.close();
+  test.afterAll(async () => {
     await provider?.close();
-  }, 30_000);
+  });
 
   /** Opens a page in a new browser context, and records every authorization code in its request URLs. */
-  const openPage = async (): Promise<Page> => {
-    const { page } = await browser.openPage();
+  const openRecordedPage = async (openPage: OpenPage): Promise<Page> => {
+    const { page } = await openPage();
     page.on('request', (request) => {
       const code = new URL(request.url()).searchParams.get('code');
       if (code !== null) authorizationCodes.push(code);
@@ -50,8 +44,7 @@ describe.runIf(executablePath !== null)(`single sign-on with OIDC (using ${brows
   };
   const consent = (page: Page): Promise<void> => page.getByRole('button', { name: 'Continue' }).click();
 
-  it('redirects to the provider and back to the requested page', { timeout: 180_000 }, async () => {
-    const cluster = getCluster();
+  test('redirects to the provider and back to the requested page', async ({ openPage, cluster }) => {
     provider = await startIdentityProvider({
       host: cluster.replica(0).address.host,
       replicas: cluster.replicas,
@@ -63,14 +56,14 @@ describe.runIf(executablePath !== null)(`single sign-on with OIDC (using ${brows
     });
     for (const replica of cluster.replicas) provider.configure(replica);
     const first = await cluster.bootstrap();
-    const page = await openPage();
+    const page = await openRecordedPage(openPage);
     await page.goto(`${first.publicUrl}/replicas`);
-    await expectPage(ssoButton(page)).toBeVisible({ timeout: UI_TIMEOUT_MS });
+    await expect(ssoButton(page)).toBeVisible({ timeout: UI_TIMEOUT_MS });
     await saveScreenshot(page, 'oidc-card-light');
     await ssoButton(page).click();
     await signInAtProvider(page, 'grace');
     await consent(page);
-    await expectPage(page.getByRole('button', { name: 'Account: Grace Hopper' })).toBeVisible({
+    await expect(page.getByRole('button', { name: 'Account: Grace Hopper' })).toBeVisible({
       timeout: UI_TIMEOUT_MS,
     });
     expect(new URL(page.url()).pathname).toMatch(/^\/replicas/);
@@ -87,24 +80,25 @@ describe.runIf(executablePath !== null)(`single sign-on with OIDC (using ${brows
     expect(events.find(({ type }) => type === 'user.created')).toMatchObject({ subject: 'grace' });
   });
 
-  it('links a local account to the provider, signs in with it, and offers to sign out of the provider', {
-    timeout: 90_000,
-  }, async () => {
-    const first = getCluster().replica(0);
-    const page = await openPage();
+  test('links a local account to the provider, signs in with it, and offers to sign out of the provider', async ({
+    openPage,
+    cluster,
+  }) => {
+    const first = cluster.replica(0);
+    const page = await openRecordedPage(openPage);
     const signInPage = createSignInPage(page);
     const account = page.getByRole('button', { name: `Account: ${ADMINISTRATOR}` });
     const panel = page.getByRole('region', { name: 'Single sign-on' });
     await signInPage.signIn(first.publicUrl, { name: ADMINISTRATOR, password: readPassword(first) });
-    await expectPage(account).toBeVisible({ timeout: UI_TIMEOUT_MS });
+    await expect(account).toBeVisible({ timeout: UI_TIMEOUT_MS });
     await page.goto(`${first.publicUrl}/account`);
-    await expectPage(panel).toContainText('Not linked', { timeout: UI_TIMEOUT_MS });
+    await expect(panel).toContainText('Not linked', { timeout: UI_TIMEOUT_MS });
     await panel.getByRole('button', { name: 'Link…' }).click();
     await page.getByRole('dialog').getByLabel('Password').fill(readPassword(first));
     await page.getByRole('dialog').getByRole('button', { name: 'Continue' }).click();
     await signInAtProvider(page, 'lovelace');
     await consent(page);
-    await expectPage(panel.getByRole('status')).toContainText('Your account is linked to Example ID', {
+    await expect(panel.getByRole('status')).toContainText('Your account is linked to Example ID', {
       timeout: UI_TIMEOUT_MS,
     });
     expect(page.url()).toBe(`${first.publicUrl}/account`);
@@ -113,77 +107,78 @@ describe.runIf(executablePath !== null)(`single sign-on with OIDC (using ${brows
 
     await signInPage.signOut();
     await ssoButton(page).click();
-    await expectPage(account).toBeVisible({ timeout: UI_TIMEOUT_MS });
+    await expect(account).toBeVisible({ timeout: UI_TIMEOUT_MS });
     await signInPage.signOut();
     const popupEvent = page.context().waitForEvent('page');
     await page.getByRole('link', { name: 'Sign out of Example ID' }).click({ timeout: UI_TIMEOUT_MS });
     await saveScreenshot(page, 'oidc-signed-out-light');
     const providerPage = await popupEvent;
     await providerPage.getByRole('button', { name: 'Yes, sign me out' }).click();
-    await expectPage(providerPage.getByText('Sign-out Success')).toBeVisible({ timeout: UI_TIMEOUT_MS });
+    await expect(providerPage.getByText('Sign-out Success')).toBeVisible({ timeout: UI_TIMEOUT_MS });
     await ssoButton(page).click();
-    await expectPage(page.getByPlaceholder('Enter any login')).toBeVisible({ timeout: UI_TIMEOUT_MS });
+    await expect(page.getByPlaceholder('Enter any login')).toBeVisible({ timeout: UI_TIMEOUT_MS });
   });
 
-  it('rejects a user whose groups have no role, and offers to try again', { timeout: 60_000 }, async () => {
-    const page = await openPage();
-    await page.goto(getCluster().replica(0).publicUrl);
+  test('rejects a user whose groups have no role, and offers to try again', async ({ openPage, cluster }) => {
+    const page = await openRecordedPage(openPage);
+    await page.goto(cluster.replica(0).publicUrl);
     await ssoButton(page).click();
     await signInAtProvider(page, 'eve');
     await consent(page);
-    await expectPage(
+    await expect(
       page.getByRole('alert').filter({ hasText: 'none of your groups has a role in this cluster' }),
     ).toBeVisible({ timeout: UI_TIMEOUT_MS });
     await saveScreenshot(page, 'oidc-refused-light');
     await page.getByRole('button', { name: 'Try again' }).click();
-    await expectPage(createSignInPage(page).heading).toBeVisible();
+    await expect(createSignInPage(page).heading).toBeVisible();
   });
 
-  it('rejects a callback URL from a sign-in that another browser started', { timeout: 60_000 }, async () => {
-    const page = await openPage();
-    await page.goto(getCluster().replica(0).publicUrl);
+  test('rejects a callback URL from a sign-in that another browser started', async ({ openPage, cluster }) => {
+    const page = await openRecordedPage(openPage);
+    await page.goto(cluster.replica(0).publicUrl);
     await ssoButton(page).click();
     await signInAtProvider(page, 'grace');
     // The attacker intercepts the callback URL instead of following it, and sends the URL to the victim.
     const callbackRequest = page.waitForRequest(/\/sign-in\?/);
     await page.route(/\/sign-in\?/, (route) => route.abort());
     await consent(page).catch(() => undefined);
-    const victim = await openPage();
+    const victim = await openRecordedPage(openPage);
     await victim.goto((await callbackRequest).url());
-    await expectPage(victim.getByRole('alert').filter({ hasText: 'was not started in this browser tab' })).toBeVisible({
+    await expect(victim.getByRole('alert').filter({ hasText: 'was not started in this browser tab' })).toBeVisible({
       timeout: UI_TIMEOUT_MS,
     });
   });
 
-  it('finishes the sign-in on another replica if the original replica fails during it', {
-    timeout: 90_000,
-  }, async () => {
-    const failingReplica = getCluster().replica(2);
-    const page = await openPage();
+  test('finishes the sign-in on another replica if the original replica fails during it', async ({
+    openPage,
+    cluster,
+  }) => {
+    const failingReplica = cluster.replica(2);
+    const page = await openRecordedPage(openPage);
     const account = page.getByRole('button', { name: 'Account: Grace Hopper' });
     await page.goto(failingReplica.publicUrl);
     await ssoButton(page).click();
     await signInAtProvider(page, 'grace');
     await consent(page);
-    await expectPage(account).toBeVisible({ timeout: UI_TIMEOUT_MS });
+    await expect(account).toBeVisible({ timeout: UI_TIMEOUT_MS });
     // The service worker now caches the dashboard, and the provider has a session for the user, so the next sign-in
     // needs no input.
     await page.evaluate(() => navigator.serviceWorker.ready.then(() => undefined));
     await createSignInPage(page).signOut();
-    await expectPage(ssoButton(page)).toBeVisible({ timeout: UI_TIMEOUT_MS });
+    await expect(ssoButton(page)).toBeVisible({ timeout: UI_TIMEOUT_MS });
     await page.route(/\/auth\?/, async (route) => {
       await failingReplica.killAll();
       await route.continue();
     });
     await ssoButton(page).click();
-    await expectPage(account).toBeVisible({ timeout: 2 * UI_TIMEOUT_MS });
+    await expect(account).toBeVisible({ timeout: 2 * UI_TIMEOUT_MS });
     expect(new URL(page.url()).origin).toBe(failingReplica.publicUrl);
     expect(failingReplica.isRunning()).toBe(false);
   });
 
-  it('does not log the client secret or any authorization code', () => {
+  test('does not log the client secret or any authorization code', ({ cluster }) => {
     expect(authorizationCodes.length).toBeGreaterThan(2);
-    for (const { logFile } of getCluster().replicas) {
+    for (const { logFile } of cluster.replicas) {
       const log = readFileSync(logFile, 'utf8');
       for (const secret of [provider.clientSecret, ...authorizationCodes]) expect(log).not.toContain(secret);
     }

@@ -4,18 +4,17 @@
  */
 import { createHmac } from 'node:crypto';
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
-import type { Page } from '@playwright/test';
-import { afterAll, describe, expect, it } from 'vitest';
+import { expect, type Page } from '@playwright/test';
 import { ADMINISTRATOR, readPassword } from '../harness/administrator';
 import { LOCAL_BINARIES } from '../harness/binaries';
-import { type Browser, chromiumPath, launchBrowser, saveScreenshot } from '../harness/browser';
-import { expectPage } from '../harness/expect-page';
+import { saveScreenshot } from '../harness/browser';
+import type { Cluster } from '../harness/cluster';
 import { parseJsonBody } from '../harness/http';
 import type { Replica } from '../harness/replica';
 import { expectSuccess, runCommand } from '../harness/run-command';
-import { useCluster } from '../harness/test-cluster';
 import { expectAccessible } from '../pages/expect-accessible';
 import { createSignInPage } from '../pages/sign-in-page';
+import { test as base } from './testing/drill-fixtures';
 
 /** Browsers treat names that end in `.localhost` as a secure context, even without TLS. */
 const DOMAIN = 'cluster.localhost';
@@ -27,32 +26,35 @@ const AUTHENTICATOR = {
   isUserVerified: true,
 } as const;
 const uiWait = { timeout: 15_000 };
-const executablePath = chromiumPath();
 const getHostNameUrl = ({ name, address }: Replica): string => `http://${name}.${DOMAIN}:${address.publicPort}`;
 
-describe.runIf(executablePath !== null)('passkeys', () => {
-  const getCluster = useCluster('passkeys', { count: 3, founders: 3, block: 173, story: true });
-  let browser: Browser;
-  let page: Page;
+const test = base.extend({
+  launchOptions: async ({ launchOptions, cluster }, use) => {
+    const rules = cluster.replicas.map(({ name, address }) => `MAP ${name}.${DOMAIN} ${address.host}`);
+    await use({ ...launchOptions, args: [...(launchOptions.args ?? []), `--host-resolver-rules=${rules.join()}`] });
+  },
+});
+
+test.use({ clusterOptions: { name: 'passkeys', count: 3, founders: 3, block: 173 } });
+
+test.describe('passkeys', () => {
+  test.describe.configure({ mode: 'serial' });
   let recoveryCodes: string[] = [];
-  afterAll(() => browser?.close(), 30_000);
 
-  const press = (name: string) => page.getByRole('button', { name, exact: true }).click(uiWait);
-  const credentials = () => ({ name: ADMINISTRATOR, password: readPassword(getCluster().replica(0)) });
-  const expectSignedIn = () =>
-    expectPage(page.getByRole('button', { name: `Account: ${ADMINISTRATOR}` })).toBeVisible(uiWait);
-  const addPasskey = async (name: string) => {
-    await press('Add passkey…');
+  const press = (page: Page, name: string) => page.getByRole('button', { name, exact: true }).click(uiWait);
+  const credentials = (cluster: Cluster) => ({ name: ADMINISTRATOR, password: readPassword(cluster.replica(0)) });
+  const expectSignedIn = (page: Page) =>
+    expect(page.getByRole('button', { name: `Account: ${ADMINISTRATOR}` })).toBeVisible(uiWait);
+  const addPasskey = async (page: Page, cluster: Cluster, name: string) => {
+    await press(page, 'Add passkey…');
     await page.getByRole('dialog').getByLabel('Name').fill(name);
-    await page.getByRole('dialog').getByLabel('Password').fill(credentials().password);
-    await press('Continue');
+    await page.getByRole('dialog').getByLabel('Password').fill(credentials(cluster).password);
+    await press(page, 'Continue');
   };
-  const passkeyItems = () => page.getByRole('list', { name: 'Your passkeys' }).getByRole('listitem');
+  const passkeyItems = (page: Page) => page.getByRole('list', { name: 'Your passkeys' }).getByRole('listitem');
 
-  it('cannot be added at an IP address, but can be added and renamed at a host name', {
-    timeout: 120_000,
-  }, async () => {
-    const { replicas } = getCluster();
+  test('cannot be added at an IP address, but can be added and renamed at a host name', async ({ page, cluster }) => {
+    const { replicas } = cluster;
     for (const replica of replicas) {
       replica.ensureConfig();
       writeFileSync(
@@ -64,43 +66,42 @@ describe.runIf(executablePath !== null)('passkeys', () => {
       );
       appendFileSync(replica.configFile, `access:\n  passkey_domain: ${DOMAIN}\n`);
     }
-    const first = await getCluster().bootstrap();
-    browser = await launchBrowser(executablePath ?? '', [
-      `--host-resolver-rules=${replicas.map(({ name, address }) => `MAP ${name}.${DOMAIN} ${address.host}`).join()}`,
-    ]);
-    ({ page } = await browser.openPage());
+    const first = await cluster.bootstrap();
     const devtools = await page.context().newCDPSession(page);
     await devtools.send('WebAuthn.enable');
     await devtools.send('WebAuthn.addVirtualAuthenticator', { options: AUTHENTICATOR });
 
-    await createSignInPage(page).signIn(`${first.publicUrl}/account`, credentials());
-    await expectPage(page.getByRole('region', { name: 'Passkeys' })).toContainText(
+    await createSignInPage(page).signIn(`${first.publicUrl}/account`, credentials(cluster));
+    await expect(page.getByRole('region', { name: 'Passkeys' })).toContainText(
       'Browsers do not allow passkeys on an IP address',
       uiWait,
     );
     await saveScreenshot(page, 'passkeys-at-an-address');
 
-    await createSignInPage(page).signIn(`${getHostNameUrl(first)}/account`, credentials());
-    await addPasskey('laptop');
-    await expectPage(passkeyItems()).toHaveText([/laptop.*Registered for cluster\.localhost\. Never used/], uiWait);
-    await addPasskey('the same again');
-    await expectPage(page.getByRole('dialog')).toContainText('already has a passkey for your account', uiWait);
+    await createSignInPage(page).signIn(`${getHostNameUrl(first)}/account`, credentials(cluster));
+    await addPasskey(page, cluster, 'laptop');
+    await expect(passkeyItems(page)).toHaveText([/laptop.*Registered for cluster\.localhost\. Never used/], uiWait);
+    await addPasskey(page, cluster, 'the same again');
+    await expect(page.getByRole('dialog')).toContainText('already has a passkey for your account', uiWait);
     await expectAccessible(page);
     await saveScreenshot(page, 'passkeys-twice');
-    await press('Cancel');
-    await press('Rename laptop');
+    await press(page, 'Cancel');
+    await press(page, 'Rename laptop');
     await page.getByRole('dialog').getByLabel('Name').fill('old laptop');
-    await press('Rename');
-    await expectPage(passkeyItems()).toHaveText([/old laptop/], uiWait);
+    await press(page, 'Rename');
+    await expect(passkeyItems(page)).toHaveText([/old laptop/], uiWait);
     await expectAccessible(page);
     await saveScreenshot(page, 'passkeys');
   });
 
-  it('work on another replica, even if the replica that issued the challenge fails before the response', async () => {
-    const failingReplica = getCluster().replica(2);
+  test('work on another replica, even if the replica that issued the challenge fails before the response', async ({
+    page,
+    cluster,
+  }) => {
+    const failingReplica = cluster.replica(2);
     await page.goto(getHostNameUrl(failingReplica));
-    await createSignInPage(page).submit(credentials());
-    await expectSignedIn();
+    await createSignInPage(page).submit(credentials(cluster));
+    await expectSignedIn(page);
     await createSignInPage(page).signOut();
     await saveScreenshot(page, 'passkeys-sign-in');
     await page.exposeFunction('beforeAnswer', () => failingReplica.killAll());
@@ -108,11 +109,11 @@ describe.runIf(executablePath !== null)('passkeys', () => {
       const get = navigator.credentials.get.bind(navigator.credentials);
       navigator.credentials.get = (options) => beforeAnswer().then(() => get(options));
     }`);
-    await press('Use a passkey');
-    await expectSignedIn();
+    await press(page, 'Use a passkey');
+    await expectSignedIn(page);
     expect(failingReplica.isRunning()).toBe(false);
     const log = parseJsonBody(
-      await getCluster().replica(1).call({ path: '/v1/audit?limit=50', token: getCluster().adminToken() }),
+      await cluster.replica(1).call({ path: '/v1/audit?limit=50', token: cluster.adminToken() }),
     ) as { entries: object[] };
     expect(log.entries).toEqual(
       expect.arrayContaining([
@@ -130,9 +131,9 @@ describe.runIf(executablePath !== null)('passkeys', () => {
     );
   });
 
-  it('work as a second factor', async () => {
-    const replica = getCluster().replica(1);
-    const { password } = credentials();
+  test('work as a second factor', async ({ page, cluster }) => {
+    const replica = cluster.replica(1);
+    const { password } = credentials(cluster);
     const post = async (path: string, body: object, token?: string) =>
       parseJsonBody(await replica.call({ method: 'POST', path, body, ...(token ? { token } : {}) }));
     const { accessToken } = (await post('/v1/session', { userName: ADMINISTRATOR, password })) as {
@@ -142,15 +143,15 @@ describe.runIf(executablePath !== null)('passkeys', () => {
     ({ recoveryCodes } = (await post('/v1/account/2fa/confirm', { code: computeTotp(secret) }, accessToken)) as {
       recoveryCodes: string[];
     });
-    await createSignInPage(page).signIn(`${getHostNameUrl(replica)}/account`, credentials());
-    await expectPage(page.getByLabel('Code')).toBeVisible(uiWait);
-    await press('Use a passkey');
-    await expectPage(passkeyItems()).toHaveText([/old laptop.*Last used/], uiWait);
-    await expectPage(page.getByText(/password and 2FA/)).toBeVisible();
+    await createSignInPage(page).signIn(`${getHostNameUrl(replica)}/account`, credentials(cluster));
+    await expect(page.getByLabel('Code')).toBeVisible(uiWait);
+    await press(page, 'Use a passkey');
+    await expect(passkeyItems(page)).toHaveText([/old laptop.*Last used/], uiWait);
+    await expect(page.getByText(/password and 2FA/)).toBeVisible();
   });
 
-  it('are listed by the CLI, and are rejected after they are deleted', async () => {
-    const replica = getCluster().replica(1);
+  test('are listed by the CLI, and are rejected after they are deleted', async ({ page, cluster }) => {
+    const replica = cluster.replica(1);
     const args = [
       '--endpoint',
       replica.publicUrl,
@@ -165,18 +166,18 @@ describe.runIf(executablePath !== null)('passkeys', () => {
     ];
     const result = await runCommand([process.execPath, LOCAL_BINARIES.executable('quorate'), ...args], {
       env: LOCAL_BINARIES.childEnv(),
-      stdin: credentials().password,
+      stdin: credentials(cluster).password,
     });
     expect(expectSuccess('the command that lists passkeys', result).stdout).toMatch(
       /[0-9a-f]{12} +old laptop +cluster\.localhost +\d{4}-/,
     );
-    await press('Delete old laptop');
-    await page.getByRole('alertdialog').getByLabel('Password', { exact: true }).fill(credentials().password);
-    await press('Delete passkey');
-    await expectPage(page.getByText('You have no passkeys.')).toBeVisible(uiWait);
+    await press(page, 'Delete old laptop');
+    await page.getByRole('alertdialog').getByLabel('Password', { exact: true }).fill(credentials(cluster).password);
+    await press(page, 'Delete passkey');
+    await expect(page.getByText('You have no passkeys.')).toBeVisible(uiWait);
     await createSignInPage(page).signOut();
-    await press('Use a passkey');
-    await expectPage(
+    await press(page, 'Use a passkey');
+    await expect(
       page.getByRole('alert').filter({ hasText: 'This passkey is not registered for any account' }),
     ).toBeVisible(uiWait);
   });

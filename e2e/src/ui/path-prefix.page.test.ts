@@ -2,54 +2,55 @@
  * Tests the dashboard, the documentation and the CLI behind a reverse proxy. The proxy serves a fake replica under a
  * path prefix, and strips the prefix before it forwards a request.
  */
-// @module-tag extended
 import { createServer, request, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { expect } from '@playwright/test';
 import { childEnv, executable } from '../harness/paths';
 import { runCommand } from '../harness/run-command';
 import { createDashboardPage } from '../pages/dashboard-page';
 import { createSignInPage } from '../pages/sign-in-page';
-import { hasBrowser, useFakeReplica } from './testing/use-fake-replica';
+import { test } from './testing/page-fixtures';
 
 const PATH_PREFIX = '/quorate';
-const { replica, browser } = useFakeReplica();
 
-let proxy: Server;
-let proxyOrigin = '';
-/** The URLs of requests that were outside the path prefix. */
-const urlsOutsidePrefix: string[] = [];
-beforeAll(async () => {
-  proxy = createServer((incoming, outgoing) => {
-    const { url = '', method, headers } = incoming;
-    if (!url.startsWith(`${PATH_PREFIX}/`)) {
-      urlsOutsidePrefix.push(url);
-      return void outgoing.writeHead(404).end();
-    }
-    const upstreamRequest = request(
-      new URL(url.slice(PATH_PREFIX.length), replica().url),
-      { method, headers },
-      (upstreamResponse) => {
-        outgoing.writeHead(upstreamResponse.statusCode ?? 502, upstreamResponse.headers);
-        upstreamResponse.pipe(outgoing);
-      },
-    );
-    upstreamRequest.on('error', () => outgoing.destroy());
-    outgoing.on('close', () => upstreamRequest.destroy());
-    return void incoming.pipe(upstreamRequest);
+test.describe('behind a reverse proxy with a path prefix', { tag: '@extended' }, () => {
+  let proxy: Server;
+  let proxyOrigin = '';
+  /** The URLs of requests that were outside the path prefix. */
+  const urlsOutsidePrefix: string[] = [];
+  test.beforeAll(async ({ replica }) => {
+    proxy = createServer((incoming, outgoing) => {
+      const { url = '', method, headers } = incoming;
+      if (!url.startsWith(`${PATH_PREFIX}/`)) {
+        urlsOutsidePrefix.push(url);
+        return void outgoing.writeHead(404).end();
+      }
+      const upstreamRequest = request(
+        new URL(url.slice(PATH_PREFIX.length), replica.url),
+        { method, headers },
+        (upstreamResponse) => {
+          outgoing.writeHead(upstreamResponse.statusCode ?? 502, upstreamResponse.headers);
+          upstreamResponse.pipe(outgoing);
+        },
+      );
+      upstreamRequest.on('error', () => outgoing.destroy());
+      outgoing.on('close', () => upstreamRequest.destroy());
+      return void incoming.pipe(upstreamRequest);
+    });
+    await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
+    proxyOrigin = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
   });
-  await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
-  proxyOrigin = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
-});
-afterAll(() => {
-  proxy.closeAllConnections();
-  proxy.close();
-});
+  test.afterAll(() => {
+    proxy.closeAllConnections();
+    proxy.close();
+  });
 
-describe.runIf(hasBrowser)('behind a reverse proxy with a path prefix', () => {
-  it('the dashboard signs in, navigates and reloads without requesting anything outside the prefix', async () => {
-    const { page } = await browser().openPage();
-    await createSignInPage(page).signIn(`${proxyOrigin}${PATH_PREFIX}/`, replica().administrator);
+  test('the dashboard signs in, navigates and reloads without requesting anything outside the prefix', async ({
+    openPage,
+    replica,
+  }) => {
+    const { page } = await openPage();
+    await createSignInPage(page).signIn(`${proxyOrigin}${PATH_PREFIX}/`, replica.administrator);
     await createDashboardPage(page).tolerance.waitFor();
     await page.getByRole('navigation').getByRole('link', { name: 'Replicas' }).click();
     await page.getByRole('heading', { level: 1, name: 'Replicas' }).waitFor();
@@ -59,8 +60,8 @@ describe.runIf(hasBrowser)('behind a reverse proxy with a path prefix', () => {
     expect(urlsOutsidePrefix.filter((url) => url !== '/favicon.ico')).toEqual([]);
   });
 
-  it('the documentation and its search stay below the path prefix', async () => {
-    const { page, problems } = await browser().openPage();
+  test('the documentation and its search stay below the path prefix', async ({ openPage }) => {
+    const { page, problems } = await openPage();
     await page.goto(`${proxyOrigin}${PATH_PREFIX}/docs`);
     await page.getByRole('searchbox').fill('architecture');
     await page.keyboard.press('Enter');
@@ -69,8 +70,8 @@ describe.runIf(hasBrowser)('behind a reverse proxy with a path prefix', () => {
     expect(urlsOutsidePrefix.filter((url) => url !== '/favicon.ico')).toEqual([]);
   });
 
-  it('the CLI accepts an endpoint with the path prefix', async () => {
+  test('the CLI accepts an endpoint with the path prefix', async ({ replica }) => {
     const args = [process.execPath, executable('quorate'), '--endpoint', proxyOrigin + PATH_PREFIX, 'whoami'];
-    expect(await runCommand(args, { env: childEnv({ QUORATE_TOKEN: replica().apiToken }) })).toMatchObject({ code: 0 });
+    expect(await runCommand(args, { env: childEnv({ QUORATE_TOKEN: replica.apiToken }) })).toMatchObject({ code: 0 });
   });
 });

@@ -4,44 +4,38 @@
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import type { Locator, Page } from '@playwright/test';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { type Browser, chromiumPath, launchBrowser, saveScreenshot } from '../harness/browser';
-import { expectPage } from '../harness/expect-page';
+import { expect, type Locator, type Page } from '@playwright/test';
+import { saveScreenshot } from '../harness/browser';
+import type { Cluster } from '../harness/cluster';
 import { expectStatus } from '../harness/operator';
 import { expectSuccess } from '../harness/run-command';
-import { useCluster } from '../harness/test-cluster';
 import { createBrowsePage } from '../pages/browse-page';
 import { createDashboardPage } from '../pages/dashboard-page';
 import { expectAccessible } from '../pages/expect-accessible';
+import { test as base } from './testing/drill-fixtures';
 
-const executablePath = chromiumPath();
 const uiWait = { timeout: 45_000 };
 const BACKUP_DIR_PLACEHOLDER = '/backups-of-this-replica';
 
-describe.runIf(executablePath !== null)('restoring individual records', () => {
-  const getCluster = useCluster('record-restore-page', {
+const test = base.extend<{ readonly dialog: Locator }>({
+  dialog: ({ page }, use) => use(page.getByRole('dialog', { name: 'Restore records' })),
+});
+
+test.use({
+  clusterOptions: {
+    name: 'record-restore-page',
     count: 1,
     block: 103,
-    story: true,
     config: { workers: { backup: { enabled: false, dir: BACKUP_DIR_PLACEHOLDER, copies: false } } },
-  });
-  let browser: Browser;
-  let page: Page;
-  let dialog: Locator;
+  },
+});
+
+test.describe('restoring individual records', () => {
+  test.describe.configure({ mode: 'serial' });
   let backupName = '';
 
-  beforeAll(async () => {
-    browser = await launchBrowser(executablePath ?? '');
-    ({ page } = await browser.openPage());
-    dialog = page.getByRole('dialog', { name: 'Restore records' });
-  }, 30_000);
-  afterAll(() => browser?.close(), 30_000);
-  beforeEach(() => {
-    getCluster();
-  });
-
   const call = async (
+    cluster: Cluster,
     method: 'GET' | 'PUT' | 'DELETE',
     apiPath: string,
     status: number,
@@ -49,18 +43,20 @@ describe.runIf(executablePath !== null)('restoring individual records', () => {
   ) =>
     expectStatus(
       `${method} ${apiPath}`,
-      await getCluster()
-        .replica(0)
-        .call({ method, path: apiPath, token: getCluster().adminToken(), ...(body ? { body } : {}) }),
+      await cluster.replica(0).call({ method, path: apiPath, token: cluster.adminToken(), ...(body ? { body } : {}) }),
       status,
     );
-  const putSchedule = (schedule: string, every: string) =>
-    call('PUT', `/v1/schedules/${schedule}`, 200, {
+  const putSchedule = (cluster: Cluster, schedule: string, every: string) =>
+    call(cluster, 'PUT', `/v1/schedules/${schedule}`, 200, {
       timing: { every },
       job: { kind: 'mail.send', payload: {} },
       isPaused: true,
     });
-  const checkThemes = async (label: string, schemes: readonly ('light' | 'dark')[] = ['light']): Promise<void> => {
+  const checkThemes = async (
+    page: Page,
+    label: string,
+    schemes: readonly ('light' | 'dark')[] = ['light'],
+  ): Promise<void> => {
     for (const colorScheme of schemes) {
       await page.emulateMedia({ colorScheme });
       await saveScreenshot(page, `record-restore-${label}-${colorScheme}`);
@@ -68,65 +64,62 @@ describe.runIf(executablePath !== null)('restoring individual records', () => {
     }
     await page.emulateMedia({ colorScheme: 'light' });
   };
-  const openRestoreDialog = async (): Promise<void> => {
+  const openRestoreDialog = async (page: Page, dialog: Locator): Promise<void> => {
     await createBrowsePage(page).goTo(`/backups?browse=${backupName}&prefix=schedules%2F`);
     await page.getByRole('button', { name: /^Restore/ }).click(uiWait);
-    await expectPage(dialog).toBeVisible(uiWait);
+    await expect(dialog).toBeVisible(uiWait);
   };
 
-  it('sets up a backup, and then changes one schedule and deletes another', { timeout: 120_000 }, async () => {
-    const replica = getCluster().replica(0);
+  test('sets up a backup, and then changes one schedule and deletes another', async ({ page, cluster }) => {
+    const replica = cluster.replica(0);
     replica.ensureConfig();
     const dir = path.join(replica.dir, 'backups');
     writeFileSync(replica.configFile, readFileSync(replica.configFile, 'utf8').replace(BACKUP_DIR_PLACEHOLDER, dir));
-    await getCluster().bootstrap();
-    await putSchedule('nightly', '1h');
-    await putSchedule('gone', '2h');
+    await cluster.bootstrap();
+    await putSchedule(cluster, 'nightly', '1h');
+    await putSchedule(cluster, 'gone', '2h');
     expectSuccess('quorate backup create', await replica.quorate(['backup', 'create', '--wait']));
     backupName = readdirSync(dir).find((file) => file.endsWith('.db')) ?? '';
-    await putSchedule('nightly', '3h');
-    await call('DELETE', '/v1/schedules/gone', 200);
-    await createDashboardPage(page).open(replica.publicUrl, getCluster().adminToken());
-    await expectPage(createDashboardPage(page).streamStatus).toContainText('Live', uiWait);
+    await putSchedule(cluster, 'nightly', '3h');
+    await call(cluster, 'DELETE', '/v1/schedules/gone', 200);
+    await createDashboardPage(page).open(replica.publicUrl, cluster.adminToken());
+    await expect(createDashboardPage(page).streamStatus).toContainText('Live', uiWait);
   });
 
-  it('previews, applies and undoes a restore', { timeout: 120_000 }, async () => {
-    await openRestoreDialog();
-    await expectPage(dialog.getByText('1 record will be created and 1 record will be updated.')).toBeVisible(uiWait);
-    await expectPage(dialog.getByRole('list', { name: 'Records to restore' }).getByRole('listitem')).toHaveText([
+  test('previews, applies and undoes a restore', async ({ page, dialog, cluster }) => {
+    await openRestoreDialog(page, dialog);
+    await expect(dialog.getByText('1 record will be created and 1 record will be updated.')).toBeVisible(uiWait);
+    await expect(dialog.getByRole('list', { name: 'Records to restore' }).getByRole('listitem')).toHaveText([
       /schedules\/gone.*Create/,
       /nightly.*timing\.everyMs.*Update/,
     ]);
     await dialog.getByRole('button', { name: 'Restore 2 records' }).click();
-    await expectPage(dialog.getByRole('status').filter({ hasText: '2 records restored' })).toBeVisible(uiWait);
-    await checkThemes('done');
-    expect(JSON.stringify(await call('GET', '/v1/schedules/gone', 200))).toContain('7200000');
-    expect(JSON.stringify(await call('GET', '/v1/schedules/nightly', 200))).toContain('3600000');
+    await expect(dialog.getByRole('status').filter({ hasText: '2 records restored' })).toBeVisible(uiWait);
+    await checkThemes(page, 'done');
+    expect(JSON.stringify(await call(cluster, 'GET', '/v1/schedules/gone', 200))).toContain('7200000');
+    expect(JSON.stringify(await call(cluster, 'GET', '/v1/schedules/nightly', 200))).toContain('3600000');
     await dialog.getByRole('button', { name: 'Undo' }).click();
-    await expectPage(dialog.getByText('Restore undone for 2 records')).toBeVisible(uiWait);
-    await call('GET', '/v1/schedules/gone', 404);
+    await expect(dialog.getByText('Restore undone for 2 records')).toBeVisible(uiWait);
+    await call(cluster, 'GET', '/v1/schedules/gone', 404);
     await dialog.getByRole('button', { name: 'Close' }).last().click();
   });
 
-  it('does not overwrite a record that changed after the preview', { timeout: 120_000 }, async () => {
-    await openRestoreDialog();
-    await expectPage(dialog.getByRole('button', { name: 'Restore 2 records' })).not.toHaveAttribute(
+  test('does not overwrite a record that changed after the preview', async ({ page, dialog, cluster }) => {
+    await openRestoreDialog(page, dialog);
+    await expect(dialog.getByRole('button', { name: 'Restore 2 records' })).not.toHaveAttribute(
       'aria-disabled',
       'true',
       uiWait,
     );
-    await putSchedule('nightly', '5h');
+    await putSchedule(cluster, 'nightly', '5h');
     await dialog.getByRole('button', { name: 'Restore 2 records' }).click();
-    await expectPage(dialog.getByRole('alert')).toContainText('Failed to restore the records', uiWait);
-    await expectPage(dialog.getByRole('alert')).toContainText('schedules/nightly');
-    await expectPage(dialog.getByRole('button', { name: 'Restore 2 records' })).toHaveAttribute(
-      'aria-disabled',
-      'true',
-    );
-    await checkThemes('changed-since', ['light', 'dark']);
-    await call('GET', '/v1/schedules/gone', 404);
+    await expect(dialog.getByRole('alert')).toContainText('Failed to restore the records', uiWait);
+    await expect(dialog.getByRole('alert')).toContainText('schedules/nightly');
+    await expect(dialog.getByRole('button', { name: 'Restore 2 records' })).toHaveAttribute('aria-disabled', 'true');
+    await checkThemes(page, 'changed-since', ['light', 'dark']);
+    await call(cluster, 'GET', '/v1/schedules/gone', 404);
     await dialog.getByRole('button', { name: 'Refresh preview' }).click();
-    await expectPage(dialog.getByRole('button', { name: 'Restore 2 records' })).not.toHaveAttribute(
+    await expect(dialog.getByRole('button', { name: 'Restore 2 records' })).not.toHaveAttribute(
       'aria-disabled',
       'true',
       uiWait,
@@ -134,8 +127,8 @@ describe.runIf(executablePath !== null)('restoring individual records', () => {
     await dialog.getByRole('button', { name: 'Cancel' }).click();
   });
 
-  it('previews, applies and undoes a restore with the CLI', { timeout: 120_000 }, async () => {
-    const replica = getCluster().replica(0);
+  test('previews, applies and undoes a restore with the CLI', async ({ cluster }) => {
+    const replica = cluster.replica(0);
     const runBackupCommand = (...args: string[]) => replica.quorate(['backup', ...args]);
     const plan = await runBackupCommand(
       'restore-records',
@@ -148,41 +141,38 @@ describe.runIf(executablePath !== null)('restoring individual records', () => {
     );
     expectSuccess('quorate backup restore-records (dry run)', plan);
     expect(plan.stdout).toMatch(/\+ schedules\/gone\n~ schedules\/nightly {2}timing\.everyMs\n! access\/admins/);
-    await call('GET', '/v1/schedules/gone', 404);
+    await call(cluster, 'GET', '/v1/schedules/gone', 404);
     const restoreResult = await runBackupCommand('restore-records', backupName, '--prefix', 'schedules/gone', '--yes');
     expectSuccess('quorate backup restore-records', restoreResult);
-    await call('GET', '/v1/schedules/gone', 200);
+    await call(cluster, 'GET', '/v1/schedules/gone', 200);
     const id = /undo-records ([0-9a-f]{32})/.exec(restoreResult.stdout)?.[1] ?? '';
     expect((await runBackupCommand('undo-records')).stdout).toContain(id);
     expectSuccess('quorate backup undo-records', await runBackupCommand('undo-records', id));
-    await call('GET', '/v1/schedules/gone', 404);
+    await call(cluster, 'GET', '/v1/schedules/gone', 404);
   });
 
-  it('fits a narrow screen, and shows when there is nothing to restore', { timeout: 120_000 }, async () => {
+  test('fits a narrow screen, and shows when there is nothing to restore', async ({ page, dialog }) => {
     await page.setViewportSize({ width: 360, height: 780 });
-    await openRestoreDialog();
-    await expectPage(dialog.getByRole('button', { name: 'Restore 2 records' })).toBeVisible(uiWait);
+    await openRestoreDialog(page, dialog);
+    await expect(dialog.getByRole('button', { name: 'Restore 2 records' })).toBeVisible(uiWait);
     await saveScreenshot(page, 'record-restore-narrow');
     expect(await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth)).toBe(
       0,
     );
     await dialog.getByRole('button', { name: 'Restore 2 records' }).click();
-    await expectPage(dialog.getByRole('button', { name: 'Undo' })).toBeVisible(uiWait);
+    await expect(dialog.getByRole('button', { name: 'Undo' })).toBeVisible(uiWait);
     await saveScreenshot(page, 'record-restore-narrow-done');
     await dialog.getByRole('button', { name: 'Close' }).last().click();
     await page.setViewportSize({ width: 1280, height: 900 });
-    await openRestoreDialog();
-    await expectPage(dialog.getByText('2 records are unchanged.')).toBeVisible(uiWait);
-    await expectPage(dialog.getByRole('button', { name: 'Restore', exact: true })).toHaveAttribute(
-      'aria-disabled',
-      'true',
-    );
+    await openRestoreDialog(page, dialog);
+    await expect(dialog.getByText('2 records are unchanged.')).toBeVisible(uiWait);
+    await expect(dialog.getByRole('button', { name: 'Restore', exact: true })).toHaveAttribute('aria-disabled', 'true');
     // The dialog can still undo an earlier restore.
     const recentRestores = dialog.getByRole('region', { name: 'Recent restores' });
-    await expectPage(recentRestores).toContainText('schedules/*: 2 records restored', uiWait);
+    await expect(recentRestores).toContainText('schedules/*: 2 records restored', uiWait);
     await recentRestores.getByRole('button', { name: 'Undo' }).click();
-    await expectPage(recentRestores.getByText('Restore undone for 2 records')).toBeVisible(uiWait);
-    await expectPage(dialog.getByText('1 record will be created and 1 record will be updated.')).toBeVisible(uiWait);
-    await checkThemes('undone-later');
+    await expect(recentRestores.getByText('Restore undone for 2 records')).toBeVisible(uiWait);
+    await expect(dialog.getByText('1 record will be created and 1 record will be updated.')).toBeVisible(uiWait);
+    await checkThemes(page, 'undone-later');
   });
 });

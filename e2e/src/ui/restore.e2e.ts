@@ -5,24 +5,21 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import type { Locator, Page } from '@playwright/test';
+import { expect, type Locator, type Page } from '@playwright/test';
 import { ListAuditOutputSchema } from '@quorate/core/api/audit';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freezeAt } from '../drills/failpoints';
 import { ADMINISTRATOR, readPassword } from '../harness/administrator';
-import { type Browser, chromiumPath, launchBrowser, saveScreenshot } from '../harness/browser';
-import { expectPage } from '../harness/expect-page';
+import { saveScreenshot } from '../harness/browser';
+import type { Cluster } from '../harness/cluster';
 import { expectStatus } from '../harness/operator';
 import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
-import { useCluster } from '../harness/test-cluster';
 import { waitFor } from '../harness/wait-for';
-import { createBackupsPage } from '../pages/backups-page';
 import { expectAccessible } from '../pages/expect-accessible';
-import { createSignInPage, type SignInPage } from '../pages/sign-in-page';
+import type { SignInPage } from '../pages/sign-in-page';
 import { createWriteLog, type WriteLog } from '../traffic/token-writes';
+import { test } from './testing/drill-fixtures';
 
-const executablePath = chromiumPath();
 /**
  * The backup directory in the shared configuration. `setBackupDir` replaces it with a separate directory per replica.
  */
@@ -30,32 +27,28 @@ const BACKUP_DIR_PLACEHOLDER = '/backups-of-this-replica';
 /** The timeout for three replicas to restart on a busy host. */
 const restoreWait = { timeout: 90_000 };
 
-describe.runIf(executablePath !== null)('restoring the cluster in the dashboard', () => {
-  const getCluster = useCluster('restore-page', {
+test.use({
+  clusterOptions: {
+    name: 'restore-page',
     count: 3,
     founders: 3,
     block: 101,
-    story: true,
     config: { workers: { backup: { dir: BACKUP_DIR_PLACEHOLDER, copies: false } } },
-  });
-  let browser: Browser;
-  let page: Page;
-  let signInPage: SignInPage;
+  },
+});
+
+test.describe('restoring the cluster in the dashboard', () => {
+  test.describe.configure({ mode: 'serial' });
   let writesBeforeBackup: WriteLog;
   let writesAfterBackup: WriteLog;
 
-  beforeAll(async () => {
-    browser = await launchBrowser(executablePath ?? '');
-    ({ page } = await browser.openPage());
-    signInPage = createSignInPage(page);
-  }, 30_000);
-  afterAll(() => browser?.close(), 30_000);
-
-  const panel = (): Locator => page.getByRole('region', { name: 'Cluster restore' });
-  const confirmation = (): Locator => page.getByRole('alertdialog');
-  const signedOutNotice = (): Locator => page.getByRole('status').filter({ hasText: 'You were signed out because' });
-  const waitForPreview = (): Promise<void> => expectPage(confirmation().getByRole('textbox')).toBeVisible(restoreWait);
-  const administrator = () => ({ name: ADMINISTRATOR, password: readPassword(getCluster().replica(0)) });
+  const panel = (page: Page): Locator => page.getByRole('region', { name: 'Cluster restore' });
+  const confirmation = (page: Page): Locator => page.getByRole('alertdialog');
+  const signedOutNotice = (page: Page): Locator =>
+    page.getByRole('status').filter({ hasText: 'You were signed out because' });
+  const waitForPreview = (page: Page): Promise<void> =>
+    expect(confirmation(page).getByRole('textbox')).toBeVisible(restoreWait);
+  const administrator = (cluster: Cluster) => ({ name: ADMINISTRATOR, password: readPassword(cluster.replica(0)) });
   const setBackupDir = (replica: Replica): void => {
     replica.ensureConfig();
     writeFileSync(
@@ -63,7 +56,7 @@ describe.runIf(executablePath !== null)('restoring the cluster in the dashboard'
       readFileSync(replica.configFile, 'utf8').replace(BACKUP_DIR_PLACEHOLDER, path.join(replica.dir, 'backups')),
     );
   };
-  const checkBothThemes = async (name: string): Promise<void> => {
+  const checkBothThemes = async (page: Page, name: string): Promise<void> => {
     for (const colorScheme of ['dark', 'light'] as const) {
       await page.emulateMedia({ colorScheme });
       await saveScreenshot(page, `restore-${name}-${colorScheme}`);
@@ -71,26 +64,23 @@ describe.runIf(executablePath !== null)('restoring the cluster in the dashboard'
     await expectAccessible(page);
   };
   /** Waits for the notice that the restore has revoked the session, signs in again, and waits for the report. */
-  const signInAgain = async (): Promise<void> => {
-    await expectPage(signedOutNotice()).toBeVisible(restoreWait);
+  const signInAgain = async (page: Page, signInPage: SignInPage, cluster: Cluster): Promise<void> => {
+    await expect(signedOutNotice(page)).toBeVisible(restoreWait);
     await saveScreenshot(page, 'restore-signed-out');
-    await signInPage.submit(administrator());
+    await signInPage.submit(administrator(cluster));
     await saveScreenshot(page, 'restore-signed-in');
-    await expectPage(panel().getByRole('list', { name: 'Report' })).toBeVisible(restoreWait);
+    await expect(panel(page).getByRole('list', { name: 'Report' })).toBeVisible(restoreWait);
   };
-  const countMissingWrites = async (log: WriteLog): Promise<number> =>
-    log.missingFrom(await getCluster().tokens(getCluster().replica(1))).length;
-  const listRestoreAuditEntries = async (): Promise<string[]> => {
-    const response = await getCluster()
-      .replica(2)
-      .call({ path: '/v1/audit?action=restore', token: getCluster().adminToken() });
+  const countMissingWrites = async (cluster: Cluster, log: WriteLog): Promise<number> =>
+    log.missingFrom(await cluster.tokens(cluster.replica(1))).length;
+  const listRestoreAuditEntries = async (cluster: Cluster): Promise<string[]> => {
+    const response = await cluster.replica(2).call({ path: '/v1/audit?action=restore', token: cluster.adminToken() });
     return ListAuditOutputSchema.parse(expectStatus('reading the audit log', response, 200)).entries.map(
       ({ actor, action, result }) => `${actor.name} ${action} ${result}`,
     );
   };
 
-  it('sets up a backup on one replica, with one write before it and one after it', { timeout: 240_000 }, async () => {
-    const cluster = getCluster();
+  test('sets up a backup on one replica, with one write before it and one after it', async ({ cluster }) => {
     for (const replica of cluster.replicas) setBackupDir(replica);
     const first = await cluster.bootstrap();
     writesBeforeBackup = createWriteLog(cluster.adminToken);
@@ -103,66 +93,77 @@ describe.runIf(executablePath !== null)('restoring the cluster in the dashboard'
     expect((await writesAfterBackup.write(first)).kind).toBe('acknowledged');
   });
 
-  it('previews the restore on a replica that does not store the backup, and asks for the backup name', {
-    timeout: 120_000,
-  }, async () => {
-    const backups = createBackupsPage(page);
+  test('previews the restore on a replica that does not store the backup, and asks for the backup name', async ({
+    page,
+    backups,
+    signInPage,
+    cluster,
+  }) => {
     // This failpoint freezes the serving replica right after it has committed the restore request.
-    await getCluster().replica(1).stop();
-    getCluster().replica(1).start(freezeAt('restore:committed'));
-    await getCluster().replica(1).waitReady();
-    await signInPage.signIn(getCluster().replica(1).publicUrl, administrator());
-    await expectPage(page.getByRole('region', { name: 'Failure tolerance' })).toBeVisible();
+    await cluster.replica(1).stop();
+    cluster.replica(1).start(freezeAt('restore:committed'));
+    await cluster.replica(1).waitReady();
+    await signInPage.signIn(cluster.replica(1).publicUrl, administrator(cluster));
+    await expect(page.getByRole('region', { name: 'Failure tolerance' })).toBeVisible();
     await backups.goTo('/backups');
     await backups.rows.first().getByRole('button').click();
     await backups.drawer.getByRole('button', { name: 'Restore cluster…' }).click();
-    await waitForPreview();
-    await expectPage(confirmation().getByRole('list', { name: 'Checks' })).toContainText(
+    await waitForPreview(page);
+    await expect(confirmation(page).getByRole('list', { name: 'Checks' })).toContainText(
       'matching CA, keys and versions',
     );
-    await expectPage(confirmation().getByRole('table', { name: 'Changes by record type' })).toContainText(
+    await expect(confirmation(page).getByRole('table', { name: 'Changes by record type' })).toContainText(
       'join-tokens',
     );
-    await expectPage(confirmation().getByRole('button', { name: 'Restore', exact: true })).toHaveAccessibleDescription(
+    await expect(confirmation(page).getByRole('button', { name: 'Restore', exact: true })).toHaveAccessibleDescription(
       /^Type quorate-/,
     );
   });
 
-  it('tracks the restore without false errors while the serving replica freezes and the others restart', {
-    timeout: 240_000,
-  }, async () => {
+  test('tracks the restore without false errors while the serving replica freezes and the others restart', async ({
+    page,
+    signInPage,
+    cluster,
+  }) => {
     const name = new URL(page.url()).searchParams.get('restore') ?? '';
-    await waitForPreview();
-    await confirmation().getByRole('textbox').fill(name);
+    await waitForPreview(page);
+    await confirmation(page).getByRole('textbox').fill(name);
     await watchForTexts(page, ['Failed to start the restore', 'recover the cluster', 'Quorum lost', 'No quorum']);
-    await confirmation().getByRole('button', { name: 'Restore', exact: true }).click();
-    await expectPage(panel().or(signedOutNotice()).first()).toBeVisible(restoreWait);
+    await confirmation(page).getByRole('button', { name: 'Restore', exact: true }).click();
+    await expect(panel(page).or(signedOutNotice(page)).first()).toBeVisible(restoreWait);
     await saveScreenshot(page, 'restore-running');
-    await expectPage(signedOutNotice()).toBeVisible(restoreWait);
+    await expect(signedOutNotice(page)).toBeVisible(restoreWait);
     expect(new URL(page.url()).searchParams.get('restore')).toBeNull();
-    getCluster().replica(1).resume();
-    await signInAgain();
-    await expectPage(panel()).toContainText('The cluster was restored from', restoreWait);
-    await expectPage(panel().getByRole('list', { name: 'Report' })).toContainText('All record counts match the backup');
-    await expectPage(confirmation()).toHaveCount(0);
+    cluster.replica(1).resume();
+    await signInAgain(page, signInPage, cluster);
+    await expect(panel(page)).toContainText('The cluster was restored from', restoreWait);
+    await expect(panel(page).getByRole('list', { name: 'Report' })).toContainText('All record counts match the backup');
+    await expect(confirmation(page)).toHaveCount(0);
     expect(await page.evaluate(() => Reflect.get(window, 'seenTexts'))).toEqual([]);
-    await checkBothThemes('report');
-    expect([await countMissingWrites(writesBeforeBackup), await countMissingWrites(writesAfterBackup)]).toEqual([0, 1]);
-    expect(await listRestoreAuditEntries()).toEqual(['admin restore.start done']);
+    await checkBothThemes(page, 'report');
+    expect([
+      await countMissingWrites(cluster, writesBeforeBackup),
+      await countMissingWrites(cluster, writesAfterBackup),
+    ]).toEqual([0, 1]);
+    expect(await listRestoreAuditEntries(cluster)).toEqual(['admin restore.start done']);
   });
 
-  it('undoes the restore after its ID is typed', { timeout: 240_000 }, async () => {
-    await panel().getByRole('button', { name: 'Undo…' }).click();
+  test('undoes the restore after its ID is typed', async ({ page, signInPage, cluster }) => {
+    await panel(page).getByRole('button', { name: 'Undo…' }).click();
     await saveScreenshot(page, 'restore-undo');
-    const id = (await confirmation().locator('code').textContent()) ?? '';
-    await confirmation().getByRole('textbox').fill(id);
-    await confirmation().getByRole('button', { name: 'Undo', exact: true }).click();
-    await signInAgain();
-    await expectPage(panel()).toContainText('The restore was undone', restoreWait);
-    expect([await countMissingWrites(writesBeforeBackup), await countMissingWrites(writesAfterBackup)]).toEqual([0, 0]);
+    const id = (await confirmation(page).locator('code').textContent()) ?? '';
+    await confirmation(page).getByRole('textbox').fill(id);
+    await confirmation(page).getByRole('button', { name: 'Undo', exact: true }).click();
+    await signInAgain(page, signInPage, cluster);
+    await expect(panel(page)).toContainText('The restore was undone', restoreWait);
+    expect([
+      await countMissingWrites(cluster, writesBeforeBackup),
+      await countMissingWrites(cluster, writesAfterBackup),
+    ]).toEqual([0, 0]);
     // The audit log is preserved across the restore and the undo.
     await waitFor(
-      async () => (await listRestoreAuditEntries()).join() === 'admin restore.undo done,admin restore.start done',
+      async () =>
+        (await listRestoreAuditEntries(cluster)).join() === 'admin restore.undo done,admin restore.start done',
       {
         timeoutMs: 20_000,
         description: 'the audit log to contain the restore and the undo',

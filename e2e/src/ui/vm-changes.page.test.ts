@@ -1,18 +1,16 @@
 /** Tests bulk actions, unmet specs and the watch of one VM in Chromium against a fake replica. */
-import type { Page } from '@playwright/test';
+
+import { expect, type Page } from '@playwright/test';
 import type { Vm } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import { buildOvf, buildTar } from '@quorate/core/ova/testing/ovf-fixtures';
 import type { Condition } from '@quorate/core/resources/metadata';
-import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { saveScreenshot } from '../harness/browser';
-import { expectPage } from '../harness/expect-page';
 import { resetAndGoTo } from '../pages/all-pages';
 import { DEFAULT_VIEWPORT, NARROW_VIEWPORT } from '../pages/page-assertions';
-import { createVmsPage, type VmsPage } from '../pages/vms-page';
-import { hasBrowser, useFakeReplica } from './testing/use-fake-replica';
+import { test } from './testing/page-fixtures';
 
-describe.runIf(hasBrowser)('changing VMs in the dashboard', () => {
+test.describe('changing VMs in the dashboard', () => {
   /** The `Converged` condition of `web1`, or null to leave the VM as it is. */
   let converged: Pick<Condition, 'message' | 'reason' | 'status'> | null = null;
   let calls: (readonly [procedure: string, input: object])[] = [];
@@ -27,53 +25,50 @@ describe.runIf(hasBrowser)('changing VMs in the dashboard', () => {
       calls.push([procedure, input]);
       return call(input, context);
     };
-  const fake = useFakeReplica({
-    services: ({ vms }) => ({
-      vms: {
-        ...vms,
-        get: (name, signal) => vms.get(name, signal).then(withCondition),
-        list: (input, signal) => vms.list(input, signal).then((all) => ({ ...all, vms: all.vms.map(withCondition) })),
-        watch: async function* (signal, options) {
-          watchedNames.push(options?.name);
-          for await (const message of vms.watch(signal)) yield { ...message, vms: message.vms.map(withCondition) };
+  test.use({
+    replicaOptions: {
+      services: ({ vms }) => ({
+        vms: {
+          ...vms,
+          get: (name, signal) => vms.get(name, signal).then(withCondition),
+          list: (input, signal) => vms.list(input, signal).then((all) => ({ ...all, vms: all.vms.map(withCondition) })),
+          watch: async function* (signal, options) {
+            watchedNames.push(options?.name);
+            for await (const message of vms.watch(signal)) yield { ...message, vms: message.vms.map(withCondition) };
+          },
+          reboot: record('reboot', (input, context) => {
+            if (input.name === 'db1') throw new AppError('VM_BUSY', { message: 'VM db1 is being migrated' });
+            return vms.reboot(input, context);
+          }),
+          import: record('import', vms.import),
+          stop: record('stop', vms.stop),
+          remove: record('delete', vms.remove),
         },
-        reboot: record('reboot', (input, context) => {
-          if (input.name === 'db1') throw new AppError('VM_BUSY', { message: 'VM db1 is being migrated' });
-          return vms.reboot(input, context);
-        }),
-        import: record('import', vms.import),
-        stop: record('stop', vms.stop),
-        remove: record('delete', vms.remove),
-      },
-    }),
+      }),
+    },
   });
-  let page: Page;
-  let vmsPage: VmsPage;
-  beforeAll(async () => {
-    ({ page } = await fake.signIn());
-    vmsPage = createVmsPage(page);
-  });
-  beforeEach(() => {
+  test.beforeEach(() => {
     converged = null;
     calls = [];
   });
-  const row = (name: string) => page.getByRole('row').filter({ has: page.getByRole('link', { name, exact: true }) });
-  const select = async (...names: string[]) => {
-    for (const name of names) await row(name).getByRole('checkbox').check();
+  const row = (page: Page, name: string) =>
+    page.getByRole('row').filter({ has: page.getByRole('link', { name, exact: true }) });
+  const select = async (page: Page, ...names: string[]) => {
+    for (const name of names) await row(page, name).getByRole('checkbox').check();
   };
-  const expectText = (text: string | RegExp) => expectPage(page.getByText(text).first()).toBeVisible();
+  const expectText = (page: Page, text: string | RegExp) => expect(page.getByText(text).first()).toBeVisible();
 
-  it('shows why a change failed, in the list and on the page of the VM', async () => {
+  test('shows why a change failed, in the list and on the page of the VM', async ({ page }) => {
     converged = { status: 'false', reason: 'ShutdownTimeout', message: 'the guest ignored the request' };
     await resetAndGoTo(page, '/vms');
-    await expectPage(row('web1')).toContainText('Shutdown timed out: the guest ignored the request');
-    await row('web1').getByRole('link', { name: 'web1' }).click();
+    await expect(row(page, 'web1')).toContainText('Shutdown timed out: the guest ignored the request');
+    await row(page, 'web1').getByRole('link', { name: 'web1' }).click();
     const notice = page.getByRole('status').filter({ hasText: 'Shutdown timed out' });
-    await expectPage(notice).toContainText('The guest ignored the request.');
-    await expectPage(notice.getByRole('button', { name: 'Power off…' })).toBeEnabled();
+    await expect(notice).toContainText('The guest ignored the request.');
+    await expect(notice.getByRole('button', { name: 'Power off…' })).toBeEnabled();
   });
 
-  it('previews an OVA file, and imports it with the chosen networks', async () => {
+  test('previews an OVA file, and imports it with the chosen networks', async ({ page, vmsPage }) => {
     const choose = (bytes: Uint8Array) =>
       page
         .getByLabel('OVA file')
@@ -83,13 +78,13 @@ describe.runIf(hasBrowser)('changing VMs in the dashboard', () => {
     await resetAndGoTo(page, '/vms');
     await vmsPage.press('Import VM');
     await choose(archive.subarray(0, -2_000));
-    await expectText(/cannot be imported: the OVA file is truncated/);
+    await expectText(page, /cannot be imported: the OVA file is truncated/);
     await choose(archive);
-    await expectText(/The NIC model \(VmxNet3\) is replaced/);
+    await expectText(page, /The NIC model \(VmxNet3\) is replaced/);
     await page.getByLabel('Network for "DMZ"').selectOption('No NIC');
     await saveScreenshot(page, 'vm-import-preview');
     await page.getByRole('dialog').getByRole('button', { name: 'Import', exact: true }).click();
-    await expectPage(page).toHaveURL(/name=erp-server/);
+    await expect(page).toHaveURL(/name=erp-server/);
     const networkMap = [
       { from: 'VM Network', to: 'default' },
       { from: 'DMZ', to: null },
@@ -97,62 +92,64 @@ describe.runIf(hasBrowser)('changing VMs in the dashboard', () => {
     expect(calls).toMatchObject([['import', { file: 'import-erp-server.ova', deleteFile: true, networkMap }]]);
   });
 
-  it('watches only the VM of the page, and shows a change that another client requested', async () => {
+  test('watches only the VM of the page, and shows a change that another client requested', async ({
+    page,
+    vmsPage,
+    replica,
+  }) => {
     converged = { status: 'unknown', reason: 'ShuttingDown', message: 'waiting for the guest' };
     await resetAndGoTo(page, '/vms?name=web1');
-    await expectText('Shutting down');
-    await expectPage(page.getByRole('button', { name: 'Reboot…' })).toHaveAccessibleDescription(
-      /busy \(shutting down\)/,
-    );
+    await expectText(page, 'Shutting down');
+    await expect(page.getByRole('button', { name: 'Reboot…' })).toHaveAccessibleDescription(/busy \(shutting down\)/);
     await expect.poll(() => watchedNames.at(-1)).toBe('web1');
     converged = null;
-    await fake.call({ method: 'POST', path: '/v1/vms/web1/stop', body: {} });
-    await expectPage(vmsPage.state).toHaveText('stopped');
-    await expectPage(page.getByText('Shutting down')).toHaveCount(0);
+    await replica.call({ method: 'POST', path: '/v1/vms/web1/stop', body: {} });
+    await expect(vmsPage.state).toHaveText('stopped');
+    await expect(page.getByText('Shutting down')).toHaveCount(0);
     await vmsPage.press('Start');
-    await expectPage(vmsPage.state).toHaveText('running');
+    await expect(vmsPage.state).toHaveText('running');
   });
 
-  it('scrolls to the current tab in a narrow window', { tags: ['extended'] }, async () => {
+  test('scrolls to the current tab in a narrow window', { tag: '@extended' }, async ({ page }) => {
     await page.setViewportSize(NARROW_VIEWPORT);
     await resetAndGoTo(page, '/vms?name=web1&tab=placement');
-    await expectPage(page.getByRole('link', { name: 'Placement', exact: true })).toBeInViewport();
+    await expect(page.getByRole('link', { name: 'Placement', exact: true })).toBeInViewport();
     await page.setViewportSize(DEFAULT_VIEWPORT);
   });
 
-  it('reboots the selected VMs that are running, and lists a VM that was rejected', async () => {
+  test('reboots the selected VMs that are running, and lists a VM that was rejected', async ({ page, vmsPage }) => {
     await resetAndGoTo(page, '/vms');
-    await select('db1', 'old', 'web1');
+    await select(page, 'db1', 'old', 'web1');
     await vmsPage.press('Reboot 2 VMs…');
     await vmsPage.press('Reboot 2 VMs');
-    await expectPage(page.getByRole('alert').filter({ hasText: '1 of 2 VMs rebooting' })).toBeVisible();
-    await expectPage(page.getByRole('list', { name: 'Failed' })).toContainText('VM db1 is being migrated');
+    await expect(page.getByRole('alert').filter({ hasText: '1 of 2 VMs rebooting' })).toBeVisible();
+    await expect(page.getByRole('list', { name: 'Failed' })).toContainText('VM db1 is being migrated');
     expect(calls).toHaveLength(2);
     expect(calls).toContainEqual(['reboot', { name: 'web1' }]);
     await vmsPage.press('Done');
   });
 
-  it('powers off only selected VMs, and never all results of a filter', async () => {
+  test('powers off only selected VMs, and never all results of a filter', async ({ page, vmsPage }) => {
     await resetAndGoTo(page, '/vms?state=running');
-    await expectPage(page.getByRole('button', { name: 'Shut down 2 VMs…' })).toBeVisible();
-    await expectPage(page.getByRole('button', { name: /^(Power off|Delete) \d/ })).toHaveCount(0);
-    await select('web1');
+    await expect(page.getByRole('button', { name: 'Shut down 2 VMs…' })).toBeVisible();
+    await expect(page.getByRole('button', { name: /^(Power off|Delete) \d/ })).toHaveCount(0);
+    await select(page, 'web1');
     await vmsPage.press('Power off 1 VM…');
     await vmsPage.press('Power off 1 VM');
     await vmsPage.press('Done');
     expect(calls).toEqual([['stop', { name: 'web1', force: true }]]);
-    await expectPage(row('web1')).toHaveCount(0);
+    await expect(row(page, 'web1')).toHaveCount(0);
   });
 
-  it('deletes the selected VMs after "delete" is typed', async () => {
+  test('deletes the selected VMs after "delete" is typed', async ({ page, vmsPage }) => {
     await resetAndGoTo(page, '/vms');
-    await select('logs', 'old');
+    await select(page, 'logs', 'old');
     await vmsPage.press('Delete 2 VMs…');
     await vmsPage.confirm('delete', 'Delete 2 VMs');
     await vmsPage.press('Done');
     expect(calls).toHaveLength(2);
     for (const name of ['logs', 'old']) expect(calls).toContainEqual(['delete', { name, confirm: name }]);
-    await expectPage(row('logs').or(row('old'))).toHaveCount(0);
-    await expectPage(row('db1')).toBeVisible();
+    await expect(row(page, 'logs').or(row(page, 'old'))).toHaveCount(0);
+    await expect(row(page, 'db1')).toBeVisible();
   });
 });

@@ -1,14 +1,12 @@
 /** Tests the VM list, the overview's VM summary and the running tasks against a fake replica with 10,000 VMs. */
 import { EventEmitter, on } from 'node:events';
-import type { Page } from '@playwright/test';
+import { expect, type Page } from '@playwright/test';
 import type { Vm, VmsMessage } from '@quorate/core/api/vms';
 import { compileSelector } from '@quorate/core/resources/label-selector';
-import { beforeAll, describe, expect, it } from 'vitest';
 import { saveScreenshot } from '../harness/browser';
-import { expectPage } from '../harness/expect-page';
 import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessible } from '../pages/expect-accessible';
-import { hasBrowser, useFakeReplica } from './testing/use-fake-replica';
+import { test } from './testing/page-fixtures';
 
 const VM_COUNT = 10_000;
 const NO_CHANGES: VmsMessage = { isReset: false, isSynced: true, vms: [], deleted: [] };
@@ -24,62 +22,61 @@ const buildFleet = (template: Vm): Vm[] =>
     labels: { app: index % 1_000 === 0 ? 'db' : 'web', env: 'production' },
   }));
 
-describe.runIf(hasBrowser)('a cluster with 10,000 VMs', () => {
+test.describe('a cluster with 10,000 VMs', () => {
   let fleet: Vm[] = [];
   const changes = new EventEmitter();
-  const fake = useFakeReplica({
-    services: ({ vms }) => ({
-      vms: {
-        ...vms,
-        list: async (input, signal) => {
-          if (fleet.length === 0) fleet = buildFleet(await vms.get('web1', signal));
-          const matchesLabels = compileSelector(input.selector);
-          const matching = fleet.filter(({ labels }) => matchesLabels(labels));
-          const remaining = matching.filter(({ name }) => name > (input.cursor ?? ''));
-          return {
-            ...(await vms.list(input, signal)),
-            vms: remaining.slice(0, input.limit),
-            total: matching.length,
-            nextCursor: remaining.length > input.limit ? (remaining[input.limit - 1]?.name ?? null) : null,
-          };
+  test.use({
+    replicaOptions: {
+      services: ({ vms }) => ({
+        vms: {
+          ...vms,
+          list: async (input, signal) => {
+            if (fleet.length === 0) fleet = buildFleet(await vms.get('web1', signal));
+            const matchesLabels = compileSelector(input.selector);
+            const matching = fleet.filter(({ labels }) => matchesLabels(labels));
+            const remaining = matching.filter(({ name }) => name > (input.cursor ?? ''));
+            return {
+              ...(await vms.list(input, signal)),
+              vms: remaining.slice(0, input.limit),
+              total: matching.length,
+              nextCursor: remaining.length > input.limit ? (remaining[input.limit - 1]?.name ?? null) : null,
+            };
+          },
+          watch: async function* (signal) {
+            const messages = on(changes, 'message', { signal });
+            yield NO_CHANGES;
+            try {
+              for await (const [message] of messages) yield message;
+            } catch (error) {
+              if (!signal.aborted) throw error;
+            }
+          },
+          summary: async (signal) => ({ ...(await vms.summary(signal)), taskCount: 2, tasks: [CHANGE, TASK] }),
         },
-        watch: async function* (signal) {
-          const messages = on(changes, 'message', { signal });
-          yield NO_CHANGES;
-          try {
-            for await (const [message] of messages) yield message;
-          } catch (error) {
-            if (!signal.aborted) throw error;
-          }
-        },
-        summary: async (signal) => ({ ...(await vms.summary(signal)), taskCount: 2, tasks: [CHANGE, TASK] }),
-      },
-    }),
+      }),
+    },
   });
-  let page: Page;
-  let problems: readonly string[];
-  beforeAll(async () => {
-    ({ page, problems } = await fake.signIn());
-  });
-  const rows = () => page.locator('table[aria-label="VMs"] tbody tr');
+  const rows = (page: Page) => page.locator('table[aria-label="VMs"] tbody tr');
 
-  it('renders one page of VMs at a time, and filters by a label selector in the URL', async () => {
+  test('renders one page of VMs at a time, and filters by a label selector in the URL', async ({ page, problems }) => {
     await resetAndGoTo(page, '/vms');
-    await expectPage(rows()).toHaveCount(100);
+    await expect(rows(page)).toHaveCount(100);
     await page.locator('nav[aria-label="Pages of VMs"]').getByText('Next').click();
-    await expectPage(rows().first()).toContainText('vm-0100');
-    await expectPage(page.getByText('Page 2 of 100')).toBeVisible();
+    await expect(rows(page).first()).toContainText('vm-0100');
+    await expect(page.getByText('Page 2 of 100')).toBeVisible();
     await page.getByLabel('Label selector').fill('app in (');
-    await expectPage(page.getByLabel('Label selector')).toHaveAccessibleDescription(/is not valid/);
+    await expect(page.getByLabel('Label selector')).toHaveAccessibleDescription(/is not valid/);
     await page.getByLabel('Label selector').fill('app=db');
-    await expectPage(rows()).toHaveCount(10);
+    await expect(rows(page)).toHaveCount(10);
     expect(new URL(page.url()).searchParams.get('selector')).toBe('app=db');
     expect(problems).toEqual([]);
   });
 
-  it('shows usage and the last known state of a VM as the stream reports them', { tags: ['extended'] }, async () => {
+  test('shows usage and the last known state of a VM as the stream reports them', { tag: '@extended' }, async ({
+    page,
+  }) => {
     await resetAndGoTo(page, '/vms?selector=app%3Ddb');
-    await expectPage(rows()).toHaveCount(10);
+    await expect(rows(page)).toHaveCount(10);
     // `list` never returns these changes, so they can reach the page only through the stream.
     const reportedAt = new Date(Date.now() - 3 * 3_600_000).toISOString();
     const message: VmsMessage = {
@@ -93,7 +90,7 @@ describe.runIf(hasBrowser)('a cluster with 10,000 VMs', () => {
     await expect
       .poll(async () => {
         changes.emit('message', message);
-        return (await rows().allTextContents()).slice(0, 2);
+        return (await rows(page).allTextContents()).slice(0, 2);
       })
       .toEqual([
         expect.stringMatching(/running \(last known\).*Node stopped responding 3 h ago/),
@@ -103,19 +100,19 @@ describe.runIf(hasBrowser)('a cluster with 10,000 VMs', () => {
     await expectAccessible(page, 'all');
   });
 
-  it('lists the running tasks in the header, and links the states on the overview to the list', async () => {
+  test('lists the running tasks in the header, and links the states on the overview to the list', async ({ page }) => {
     await resetAndGoTo(page, '/');
     const summary = page.getByRole('region', { name: 'VMs and nodes' });
-    await expectPage(summary.getByRole('progressbar', { name: 'Storage used' })).toHaveAttribute('aria-valuenow', '7');
-    await expectPage(summary.getByRole('link', { name: '1 stopped' })).toHaveAttribute('href', /state=stopped$/);
+    await expect(summary.getByRole('progressbar', { name: 'Storage used' })).toHaveAttribute('aria-valuenow', '7');
+    await expect(summary.getByRole('link', { name: '1 stopped' })).toHaveAttribute('href', /state=stopped$/);
     await page.getByRole('button', { name: 'Tasks: 2 running' }).click();
     const tasks = page.getByRole('dialog', { name: 'Running VM tasks' });
-    await expectPage(tasks).toContainText('Migrating (node quorate-0)');
-    await expectPage(tasks).toContainText('Stopping (node quorate-1)');
-    await expectPage(tasks.getByRole('link', { name: /^View job/ })).toHaveCount(1);
+    await expect(tasks).toContainText('Migrating (node quorate-0)');
+    await expect(tasks).toContainText('Stopping (node quorate-1)');
+    await expect(tasks.getByRole('link', { name: /^View job/ })).toHaveCount(1);
     await saveScreenshot(page, 'running-tasks');
     await tasks.getByRole('link', { name: 'web1', exact: true }).click();
-    await expectPage(page.getByRole('heading', { level: 1, name: 'web1' })).toBeVisible();
-    await expectPage(tasks).toBeHidden();
+    await expect(page.getByRole('heading', { level: 1, name: 'web1' })).toBeVisible();
+    await expect(tasks).toBeHidden();
   });
 });

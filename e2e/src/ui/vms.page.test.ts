@@ -2,24 +2,23 @@
  * Tests the VM, node, image and storage pages in Chromium against a fake replica. The tests override the replica's
  * responses to simulate busy and failed VMs, and check the requests that the dashboard sends.
  */
-import type { Page } from '@playwright/test';
+
+import { expect, type Page } from '@playwright/test';
 import type { Node } from '@quorate/core/api/nodes';
 import type { Vm } from '@quorate/core/api/vms';
 import { NO_PLACEMENT_RULES } from '@quorate/core/compute/placement-rules';
-import { beforeAll, describe, expect, it } from 'vitest';
 import { saveScreenshot } from '../harness/browser';
-import { expectPage } from '../harness/expect-page';
 import { openAction, selectAction } from '../pages/action-menu';
 import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessibleAndResponsive } from '../pages/page-assertions';
-import { createVmsPage, type VmsPage } from '../pages/vms-page';
-import { hasBrowser, useFakeReplica } from './testing/use-fake-replica';
+import { test } from './testing/page-fixtures';
 
 /** The IDs of sample jobs on the fake replica. The running job reports 62% progress. */
 const RUNNING_JOB = '01jobofphase2runn';
 const FAILED_JOB = '01jobofphase5fail';
 
-describe.runIf(hasBrowser)('the VM and node pages', () => {
+test.describe('the VM and node pages', () => {
+  test.describe.configure({ mode: 'serial' });
   /** Overrides for the fake replica's responses. `showPage` resets them. */
   const overrides = {
     vm: {} as Partial<Vm>,
@@ -36,50 +35,47 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
       recordedInputs.push(input);
       return call(input, ...rest);
     };
-  const fake = useFakeReplica({
-    services: ({ vms, nodes, consoles, jobs, images, pools, resources, schedules, vmBackups }) => ({
-      vms: {
-        ...vms,
-        create: withRecording((input, change) =>
-          overrides.failsToCreate
-            ? Promise.resolve({ name: input.name, node: 'n1', jobId: FAILED_JOB })
-            : vms.create(input, change),
-        ),
-        stop: withRecording(vms.stop),
-        reboot: withRecording(vms.reboot),
-        edit: withRecording(vms.edit),
-        restore: withRecording(vms.restore),
-        get: async (...args) => ({ ...(await vms.get(...args)), ...overrides.vm }),
-        list: async (...args) => ({
-          ...(await vms.list(...args)),
-          ...(overrides.isEmpty ? { vms: [], total: 0, used: { vms: 0, cpus: 0, memoryBytes: 0, diskBytes: 0 } } : {}),
-        }),
-      },
-      nodes: { ...nodes, list: async (...args) => ({ nodes: overrides.nodes((await nodes.list(...args)).nodes) }) },
-      resources: { ...resources, vm: { ...resources.vm, update: withRecording(resources.vm.update) } },
-      jobs: { ...jobs, cancel: withRecording(jobs.cancel) },
-      schedules: { ...schedules, put: withRecording(schedules.put) },
-      vmBackups: { ...vmBackups, create: withRecording(vmBackups.create) },
-      images: { ...images, add: withRecording(images.add) },
-      pools: { ...pools, create: withRecording(pools.create), edit: withRecording(pools.edit) },
-      consoles: {
-        ...consoles,
-        open: async (...args) => {
-          const consoleStream = await consoles.open(...args);
-          consoleStreams.push(consoleStream);
-          return consoleStream;
+  test.use({
+    replicaOptions: {
+      services: ({ vms, nodes, consoles, jobs, images, pools, resources, schedules, vmBackups }) => ({
+        vms: {
+          ...vms,
+          create: withRecording((input, change) =>
+            overrides.failsToCreate
+              ? Promise.resolve({ name: input.name, node: 'n1', jobId: FAILED_JOB })
+              : vms.create(input, change),
+          ),
+          stop: withRecording(vms.stop),
+          reboot: withRecording(vms.reboot),
+          edit: withRecording(vms.edit),
+          restore: withRecording(vms.restore),
+          get: async (...args) => ({ ...(await vms.get(...args)), ...overrides.vm }),
+          list: async (...args) => ({
+            ...(await vms.list(...args)),
+            ...(overrides.isEmpty
+              ? { vms: [], total: 0, used: { vms: 0, cpus: 0, memoryBytes: 0, diskBytes: 0 } }
+              : {}),
+          }),
         },
-      },
-    }),
+        nodes: { ...nodes, list: async (...args) => ({ nodes: overrides.nodes((await nodes.list(...args)).nodes) }) },
+        resources: { ...resources, vm: { ...resources.vm, update: withRecording(resources.vm.update) } },
+        jobs: { ...jobs, cancel: withRecording(jobs.cancel) },
+        schedules: { ...schedules, put: withRecording(schedules.put) },
+        vmBackups: { ...vmBackups, create: withRecording(vmBackups.create) },
+        images: { ...images, add: withRecording(images.add) },
+        pools: { ...pools, create: withRecording(pools.create), edit: withRecording(pools.edit) },
+        consoles: {
+          ...consoles,
+          open: async (...args) => {
+            const consoleStream = await consoles.open(...args);
+            consoleStreams.push(consoleStream);
+            return consoleStream;
+          },
+        },
+      }),
+    },
   });
-  let page: Page;
-  let problems: readonly string[];
-  let vmsPage: VmsPage;
-  beforeAll(async () => {
-    ({ page, problems } = await fake.signIn());
-    vmsPage = createVmsPage(page);
-  });
-  const showPage = async (url: string, newOverrides: Partial<typeof overrides> = {}): Promise<void> => {
+  const showPage = async (page: Page, url: string, newOverrides: Partial<typeof overrides> = {}): Promise<void> => {
     Object.assign(
       overrides,
       { vm: {}, nodes: (allNodes: Node[]) => allNodes, isEmpty: false, failsToCreate: false },
@@ -87,89 +83,94 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
     );
     await resetAndGoTo(page, url);
   };
-  const expectText = (text: string | RegExp) => expectPage(page.getByText(text).first()).toBeVisible();
+  const expectText = (page: Page, text: string | RegExp) => expect(page.getByText(text).first()).toBeVisible();
 
-  it('explains how to add a node, and reports when QEMU is not installed', { tags: ['extended'] }, async () => {
-    await showPage('/vms', { isEmpty: true, nodes: () => [] });
-    await expectText('This cluster has no nodes to run VMs on');
-    await expectPage(page.getByRole('button', { name: 'Create your first VM' })).toHaveAccessibleDescription(
+  test('explains how to add a node, and reports when QEMU is not installed', { tag: '@extended' }, async ({ page }) => {
+    await showPage(page, '/vms', { isEmpty: true, nodes: () => [] });
+    await expectText(page, 'This cluster has no nodes to run VMs on');
+    await expect(page.getByRole('button', { name: 'Create your first VM' })).toHaveAccessibleDescription(
       /No node is ready/,
     );
     await expectAccessibleAndResponsive(page, 'machines-no-host');
-    await showPage('/vms', {
+    await showPage(page, '/vms', {
       isEmpty: true,
       nodes: (allNodes) => allNodes.slice(0, 2).map((node) => ({ ...node, qemuVersion: null, accel: null })),
     });
-    await expectText('QEMU is not installed on quorate-0 and quorate-1');
-    await expectText('sudo quorated node enable');
+    await expectText(page, 'QEMU is not installed on quorate-0 and quorate-1');
+    await expectText(page, 'sudo quorated node enable');
   });
 
-  it('creates the first VM in two clicks, and shows its console and password', async () => {
-    await showPage('/vms', { isEmpty: true });
+  test('creates the first VM in two clicks, and shows its console and password', async ({
+    page,
+    vmsPage,
+    problems,
+  }) => {
+    await showPage(page, '/vms', { isEmpty: true });
     await vmsPage.press('Create your first VM');
     const password = await page.getByLabel('Password').inputValue();
     await page.getByText('Advanced options').click();
     await expectAccessibleAndResponsive(page, 'machine-new');
     await vmsPage.press('Create and start');
-    await expectPage(vmsPage.terminal).toContainText('vm-1 login:');
+    await expect(vmsPage.terminal).toContainText('vm-1 login:');
     expect(recordedInputs.at(-1)).toMatchObject({
       name: 'vm-1',
       image: 'debian-13',
       cloudInit: { user: 'quorate', password },
     });
-    await expectText(password);
+    await expectText(page, password);
     // The console has the focus without a click, and the dashboard's shortcut keys go to the guest.
     await page.keyboard.type('ge?');
-    await expectPage(vmsPage.terminal).toContainText('login: ge?');
+    await expect(vmsPage.terminal).toContainText('login: ge?');
     await page.keyboard.press('Control+]');
-    await expectPage(page.getByText('to release the keyboard')).toBeFocused();
+    await expect(page.getByText('to release the keyboard')).toBeFocused();
     // The Content Security Policy must not block the terminal's styles.
-    await expectPage(vmsPage.terminal.getByText('OK')).toHaveCSS('color', 'rgb(78, 154, 6)');
+    await expect(vmsPage.terminal.getByText('OK')).toHaveCSS('color', 'rgb(78, 154, 6)');
     await expectAccessibleAndResponsive(page, 'machine-console');
     expect(problems).toEqual([]);
   });
 
-  it('reconnects a closed console, and does not duplicate its output', async () => {
-    await showPage('/vms?name=web1&tab=console');
-    await expectPage(vmsPage.terminal).toContainText('web1 login:');
+  test('reconnects a closed console, and does not duplicate its output', async ({ page, vmsPage }) => {
+    await showPage(page, '/vms?name=web1&tab=console');
+    await expect(vmsPage.terminal).toContainText('web1 login:');
     await vmsPage.type('before');
-    await expectPage(vmsPage.terminal).toContainText('before');
+    await expect(vmsPage.terminal).toContainText('before');
     consoleStreams.at(-1)?.destroy();
-    await expectPage(vmsPage.terminal).not.toContainText('before');
-    await expectPage(vmsPage.terminal).toContainText('web1 login:');
+    await expect(vmsPage.terminal).not.toContainText('before');
+    await expect(vmsPage.terminal).toContainText('web1 login:');
     await vmsPage.type('after');
-    await expectPage(vmsPage.terminal).toContainText('login: after');
+    await expect(vmsPage.terminal).toContainText('login: after');
   });
 
-  it('shows the VNC console, and releases the keyboard on Ctrl+]', async () => {
+  test('shows the VNC console, and releases the keyboard on Ctrl+]', async ({ page, vmsPage, problems }) => {
     await vmsPage.openTab('VNC console');
     await expect.poll(vmsPage.countNonBlackPixels).toBe(640 * 400);
     await vmsPage.vncConsole.click();
     await page.keyboard.press('Control+]');
-    await expectPage(page.getByText('to release the keyboard')).toBeFocused();
+    await expect(page.getByText('to release the keyboard')).toBeFocused();
     await expectAccessibleAndResponsive(page, 'machine-screen');
     await vmsPage.openTab('Events');
     expect(problems).toEqual([]);
   });
 
-  it('shows the progress of a VM job, allows only a power-off during the job, and cancels the job', async () => {
-    await showPage('/vms?name=web1&tab=snapshots', { vm: { task: { jobId: RUNNING_JOB, kind: 'vm.move' } } });
-    await expectPage(page.getByRole('progressbar', { name: 'Migrating' })).toHaveAttribute('aria-valuenow', '62');
-    await expectPage(await openAction(page, 'web1', 'Delete…')).toHaveAccessibleDescription(
-      /The VM is busy \(migrating\)/,
-    );
-    await expectPage(page.getByRole('menuitem', { name: 'Power off…' })).toBeEnabled();
+  test('shows the progress of a VM job, allows only a power-off during the job, and cancels the job', async ({
+    page,
+    vmsPage,
+  }) => {
+    await showPage(page, '/vms?name=web1&tab=snapshots', { vm: { task: { jobId: RUNNING_JOB, kind: 'vm.move' } } });
+    await expect(page.getByRole('progressbar', { name: 'Migrating' })).toHaveAttribute('aria-valuenow', '62');
+    await expect(await openAction(page, 'web1', 'Delete…')).toHaveAccessibleDescription(/The VM is busy \(migrating\)/);
+    await expect(page.getByRole('menuitem', { name: 'Power off…' })).toBeEnabled();
     await page.keyboard.press('Escape');
     await expectAccessibleAndResponsive(page, 'machine-busy');
     await vmsPage.press('Cancel: Migrating');
     await expect.poll(() => recordedInputs.at(-1)).toBe(RUNNING_JOB);
   });
 
-  it('shuts down a VM, and offers a power-off if the guest ignores the request', async () => {
-    await showPage('/vms?name=db1&tab=events');
+  test('shuts down a VM, and offers a power-off if the guest ignores the request', async ({ page, vmsPage }) => {
+    await showPage(page, '/vms?name=db1&tab=events');
     await vmsPage.press('Shut down…');
     await vmsPage.press('Shut down');
-    await expectPage(vmsPage.state).toHaveText('stopped');
+    await expect(vmsPage.state).toHaveText('stopped');
     expect(recordedInputs.at(-1)).toEqual({ name: 'db1', force: false, wait: 120_000 });
     const failure = {
       jobId: RUNNING_JOB,
@@ -177,36 +178,39 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
       code: 'VM_SHUTDOWN_TIMEOUT',
       message: 'db1 still runs 2m after its power button was pressed',
     };
-    await showPage('/vms?name=db1&tab=events', { vm: { state: 'running', failure } });
+    await showPage(page, '/vms?name=db1&tab=events', { vm: { state: 'running', failure } });
     await vmsPage.press('Power off…');
     await saveScreenshot(page, 'page-machine-stop');
     await vmsPage.press('Power off');
     await expect.poll(() => recordedInputs.at(-1)).toEqual({ name: 'db1', force: true });
   });
 
-  it('explains why a VM is paused, and why a VM on an unreachable node has an unknown state', async () => {
-    await showPage('/vms?name=logs');
-    await expectText(/Storage pool local is full. The VM is paused/);
+  test('explains why a VM is paused, and why a VM on an unreachable node has an unknown state', async ({
+    page,
+    vmsPage,
+  }) => {
+    await showPage(page, '/vms?name=logs');
+    await expectText(page, /Storage pool local is full. The VM is paused/);
     await vmsPage.press('Resume');
-    await expectPage(vmsPage.state).toHaveText('running');
-    await showPage('/vms?name=old&tab=console', { vm: { state: 'unknown' } });
-    await expectText('Waiting for node quorate-2');
-    await expectText('Port 2222 is taken.');
+    await expect(vmsPage.state).toHaveText('running');
+    await showPage(page, '/vms?name=old&tab=console', { vm: { state: 'unknown' } });
+    await expectText(page, 'Waiting for node quorate-2');
+    await expectText(page, 'Port 2222 is taken.');
     await expectAccessibleAndResponsive(page, 'machine-broken');
   });
 
-  it('creates a VM from a catalog image with its default size, and shows the ssh command', {
-    tags: ['extended'],
-  }, async () => {
-    await showPage('/vms?new=1');
+  test('creates a VM from a catalog image with its default size, and shows the ssh command', {
+    tag: '@extended',
+  }, async ({ page, vmsPage }) => {
+    await showPage(page, '/vms?new=1');
     await page.getByLabel('Name', { exact: true }).fill('from-catalog');
     await page.getByLabel('Disk (GiB)').fill('30');
     await page.getByLabel('Image', { exact: true }).selectOption('ubuntu/24.04');
-    await expectText('This image is downloaded and verified on first use.');
-    await expectPage(page.getByLabel('Password')).toBeHidden();
+    await expectText(page, 'This image is downloaded and verified on first use.');
+    await expect(page.getByLabel('Password')).toBeHidden();
     await expectAccessibleAndResponsive(page, 'vm-new-from-catalog');
     await vmsPage.press('Create and start');
-    await expectPage(page.getByRole('heading', { level: 1, name: 'from-catalog' })).toBeVisible();
+    await expect(page.getByRole('heading', { level: 1, name: 'from-catalog' })).toBeVisible();
     expect(recordedInputs.at(-1)).toMatchObject({
       image: 'ubuntu/24.04',
       cpus: 2,
@@ -214,13 +218,16 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
       cloudInit: { user: 'ubuntu' },
     });
     const ssh = { user: 'ubuntu', host: '192.0.2.5', port: 22_001, command: 'ssh -p 22001 ubuntu@192.0.2.5' };
-    await showPage('/vms?name=web1', { vm: { ssh } });
-    await expectPage(page.getByRole('group', { name: 'SSH command' })).toContainText(ssh.command);
+    await showPage(page, '/vms?name=web1', { vm: { ssh } });
+    await expect(page.getByRole('group', { name: 'SSH command' })).toContainText(ssh.command);
     await saveScreenshot(page, 'vm-ssh-command');
   });
 
-  it('sets the mirror of a catalog, and rejects invalid custom images', { tags: ['extended'] }, async () => {
-    await showPage('/images');
+  test('sets the mirror of a catalog, and rejects invalid custom images', { tag: '@extended' }, async ({
+    page,
+    vmsPage,
+  }) => {
+    await showPage(page, '/images');
     await page
       .getByRole('table', { name: 'Catalogs' })
       .getByRole('button', { name: /^Edit.*rocky/ })
@@ -228,16 +235,16 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
     await page.getByLabel('URL').fill('https://mirror.example/rocky');
     await page.getByLabel('Custom images').fill('[{"version": "11"}]');
     await vmsPage.press('Save');
-    await expectPage(page.getByLabel('Custom images')).toHaveAttribute('aria-invalid', 'true');
+    await expect(page.getByLabel('Custom images')).toHaveAttribute('aria-invalid', 'true');
     await saveScreenshot(page, 'catalog-edit');
     await page.getByLabel('Custom images').clear();
     await vmsPage.press('Save');
-    await expectPage(page.getByRole('row', { name: /mirror\.example/ })).toContainText('Mirror');
+    await expect(page.getByRole('row', { name: /mirror\.example/ })).toContainText('Mirror');
     await saveScreenshot(page, 'catalog-list');
   });
 
-  it('shows invalid values under their fields, also in a collapsed section', async () => {
-    await showPage('/vms?new=1');
+  test('shows invalid values under their fields, also in a collapsed section', async ({ page, vmsPage }) => {
+    await showPage(page, '/vms?new=1');
     const section = page.getByText('Advanced options');
     await section.click();
     await page.getByLabel('SSH keys').fill('not a key');
@@ -245,28 +252,28 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
     await section.click();
     await page.getByLabel('vCPUs').fill('0');
     await vmsPage.press('Create and start');
-    await expectPage(page.getByLabel('vCPUs')).toHaveAccessibleDescription('The value must be at least 1.');
-    await expectPage(page.getByLabel('User', { exact: true })).toBeVisible();
-    await expectPage(page.getByLabel('SSH keys')).toHaveAccessibleDescription(/not an SSH public key/);
+    await expect(page.getByLabel('vCPUs')).toHaveAccessibleDescription('The value must be at least 1.');
+    await expect(page.getByLabel('User', { exact: true })).toBeVisible();
+    await expect(page.getByLabel('SSH keys')).toHaveAccessibleDescription(/not an SSH public key/);
     await page.getByLabel('vCPUs').fill('2');
-    await expectPage(page.getByLabel('vCPUs')).not.toHaveAttribute('aria-invalid');
+    await expect(page.getByLabel('vCPUs')).not.toHaveAttribute('aria-invalid');
   });
 
-  it('shows the error when creating a VM fails and the VM does not exist', async () => {
-    await showPage('/vms?new=1', { failsToCreate: true });
+  test('shows the error when creating a VM fails and the VM does not exist', async ({ page, vmsPage }) => {
+    await showPage(page, '/vms?new=1', { failsToCreate: true });
     await page.getByLabel('Name', { exact: true }).fill('unlucky');
     await vmsPage.press('Create and start');
-    await expectText('VM unlucky does not exist');
-    await expectText('Creating VM unlucky failed');
+    await expectText(page, 'VM unlucky does not exist');
+    await expectText(page, 'Creating VM unlucky failed');
   });
 
-  it('warns about missing fencing, and sends only the changed fields of an edit', async () => {
+  test('warns about missing fencing, and sends only the changed fields of an edit', async ({ page, vmsPage }) => {
     const disks = [{ pool: 'shared', volume: 'web1.qcow2', sizeBytes: 2 ** 30, image: null }];
-    await showPage('/vms?name=web1', { vm: { ha: true, disks } });
-    await expectText(/File locking does not work between nodes on pool shared.*no power or storage fencing/);
+    await showPage(page, '/vms?name=web1', { vm: { ha: true, disks } });
+    await expectText(page, /File locking does not work between nodes on pool shared.*no power or storage fencing/);
     await vmsPage.press('Edit…');
     await page.getByLabel('Port forwarding').fill('22');
-    await expectPage(page.getByRole('button', { name: 'Save' })).toBeDisabled();
+    await expect(page.getByRole('button', { name: 'Save' })).toBeDisabled();
     await page.getByLabel('Port forwarding').fill('2222:22');
     await vmsPage.press('Save');
     await expect
@@ -285,24 +292,24 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
       });
   });
 
-  it('starts VMs in bulk, searches for a VM and deletes it', async () => {
-    await showPage('/vms');
+  test('starts VMs in bulk, searches for a VM and deletes it', async ({ page, vmsPage }) => {
+    await showPage(page, '/vms');
     await page.getByRole('checkbox', { name: /^Select all/ }).check();
     await vmsPage.press('Start 2 VMs…');
     await vmsPage.press('Start 2 VMs');
-    await expectText('2 of 2 VMs starting');
+    await expectText(page, '2 of 2 VMs starting');
     await vmsPage.press('Done');
     await page.getByRole('searchbox').fill('old');
-    await expectText(/^1 found/);
+    await expectText(page, /^1 found/);
     await page.getByRole('link', { name: 'old', exact: true }).click();
     await selectAction(page, 'old', 'Delete…');
     await vmsPage.confirm('old', 'Delete VM');
-    await expectText(/^\d+ total/);
-    await expectPage(page.getByRole('link', { name: 'old', exact: true })).toHaveCount(0);
+    await expectText(page, /^\d+ total/);
+    await expect(page.getByRole('link', { name: 'old', exact: true })).toHaveCount(0);
   });
 
-  it('schedules backups, and restores the backup of a deleted VM', async () => {
-    await showPage('/vms?name=web1&tab=backups');
+  test('schedules backups, and restores the backup of a deleted VM', async ({ page, vmsPage }) => {
+    await showPage(page, '/vms?name=web1&tab=backups');
     await vmsPage.press('Schedule…');
     await page.getByLabel('Time').fill('04:05');
     await page.getByLabel('Destination').selectOption('Pool local on quorate-1');
@@ -314,28 +321,31 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
         timing: { cron: '5 4 * * *' },
         job: { kind: 'vm.backup', payload: { vm: 'web1', node: 'quorate-1', pool: 'local' } },
       });
-    await showPage('/vm-backups');
+    await showPage(page, '/vm-backups');
     await page.getByRole('button', { name: /^Restore backup of gone/ }).click();
     await vmsPage.press('Restore');
-    await expectPage(page.getByRole('heading', { level: 1, name: 'gone-restored' })).toBeVisible();
+    await expect(page.getByRole('heading', { level: 1, name: 'gone-restored' })).toBeVisible();
     expect(recordedInputs.at(-1)).toEqual({ id: 'backup000000', as: 'gone-restored', start: false });
   });
 
-  it("backs up a VM to the chosen destination, and warns if that is on the VM's own node", async () => {
-    await showPage('/vms?name=web1&tab=backups', { vm: { node: 'quorate-0' } });
+  test("backs up a VM to the chosen destination, and warns if that is on the VM's own node", async ({
+    page,
+    vmsPage,
+  }) => {
+    await showPage(page, '/vms?name=web1&tab=backups', { vm: { node: 'quorate-0' } });
     await vmsPage.press('Back up now…');
     await page.getByLabel('Destination').selectOption('Pool local on quorate-0');
-    await expectText('This destination is on the same node as the VM');
+    await expectText(page, 'This destination is on the same node as the VM');
     await vmsPage.press('Create backup');
     await expect
       .poll(() => recordedInputs.at(-1))
       .toMatchObject({ vm: 'web1', to: 'node', node: 'quorate-0', pool: 'local' });
   });
 
-  it('opens a VM on its summary, and reboots the VM to apply pending changes', async () => {
-    await showPage('/vms?name=web1', { vm: { isRestartNeeded: true } });
+  test('opens a VM on its summary, and reboots the VM to apply pending changes', async ({ page, vmsPage }) => {
+    await showPage(page, '/vms?name=web1', { vm: { isRestartNeeded: true } });
     const terms = page.getByRole('main').getByRole('term');
-    await expectPage(terms).toContainText([
+    await expect(terms).toContainText([
       'State',
       'Node',
       'IP addresses',
@@ -347,51 +357,59 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
       'Disks',
       'Image',
     ]);
-    await expectText('High availability (HA)');
-    await expectText('Reboot required');
+    await expectText(page, 'High availability (HA)');
+    await expectText(page, 'Reboot required');
     await vmsPage.press('Reboot…');
     await vmsPage.press('Reboot');
     await expect.poll(() => recordedInputs.at(-1)).toEqual({ name: 'web1', wait: 120_000 });
   });
 
-  it('shows the conditions of a VM, and sends only the labels that the user has changed', async () => {
+  test('shows the conditions of a VM, and sends only the labels that the user has changed', async ({
+    page,
+    vmsPage,
+  }) => {
     const since = new Date().toISOString();
     const conditions: Vm['conditions'] = [{ type: 'Ready', status: 'true', reason: 'Running', message: '', since }];
-    await showPage('/vms?name=web1', { vm: { conditions, labels: { app: 'web', canary: '', tier: 'a' } } });
-    await expectText('Ready: true');
+    await showPage(page, '/vms?name=web1', { vm: { conditions, labels: { app: 'web', canary: '', tier: 'a' } } });
+    await expectText(page, 'Ready: true');
     await vmsPage.press('Edit labels…');
     const labels = page.getByRole('textbox', { name: 'Labels' });
     await labels.fill('app=web\napp=db');
     await vmsPage.press('Save');
-    await expectPage(labels).toHaveAccessibleDescription(/appears more than once/);
+    await expect(labels).toHaveAccessibleDescription(/appears more than once/);
     await labels.fill('app=web\ntier = b\n');
     await vmsPage.press('Save');
     await expect.poll(() => recordedInputs.at(-1)).toEqual({ name: 'web1', labels: { canary: null, tier: 'b' } });
-    await expectPage(labels).toBeHidden();
+    await expect(labels).toBeHidden();
     await saveScreenshot(page, 'vm-metadata');
   });
 
-  it('shows the placement rules of a VM, and why each node was chosen or rejected', async () => {
+  test('shows the placement rules of a VM, and why each node was chosen or rejected', async ({ page }) => {
     const placement = { ...NO_PLACEMENT_RULES, requiredAntiAffinity: ['app=web'] };
-    await showPage('/vms?name=web1&tab=placement', { vm: { placement, placementProblem: 'db1 matches app=web' } });
-    await expectText('app=web (required)');
-    await expectText('This VM violates a placement rule');
-    await expectPage(page.getByRole('row', { name: /^quorate-0/ })).toContainText('chosen');
-    await expectPage(page.getByRole('row', { name: /^quorate-2/ })).toContainText(/rejected.*unallocated memory/);
+    await showPage(page, '/vms?name=web1&tab=placement', {
+      vm: { placement, placementProblem: 'db1 matches app=web' },
+    });
+    await expectText(page, 'app=web (required)');
+    await expectText(page, 'This VM violates a placement rule');
+    await expect(page.getByRole('row', { name: /^quorate-0/ })).toContainText('chosen');
+    await expect(page.getByRole('row', { name: /^quorate-2/ })).toContainText(/rejected.*unallocated memory/);
     await saveScreenshot(page, 'vm-placement');
   });
 
-  it('cordons and uncordons a node', async () => {
-    await showPage('/nodes');
+  test('cordons and uncordons a node', async ({ page }) => {
+    await showPage(page, '/nodes');
     const row = page.getByRole('row', { name: /quorate-0/ });
     await selectAction(page, 'quorate-0', 'Cordon');
-    await expectPage(row).toContainText('cordoned');
+    await expect(row).toContainText('cordoned');
     await selectAction(page, 'quorate-0', 'Uncordon');
-    await expectPage(row).not.toContainText('cordoned');
+    await expect(row).not.toContainText('cordoned');
   });
 
-  it('lists an unauthenticated backup separately, and asks for confirmation to restore it', async () => {
-    await showPage('/vm-backups');
+  test('lists an unauthenticated backup separately, and asks for confirmation to restore it', async ({
+    page,
+    vmsPage,
+  }) => {
+    await showPage(page, '/vm-backups');
     const table = page.getByRole('table', { name: 'Unauthenticated backups' });
     await table.getByRole('button', { name: /^Restore backup of unsigned/ }).click();
     await page.getByRole('checkbox', { name: /no valid signature/ }).check();
@@ -401,33 +419,36 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
       .toMatchObject({ as: 'unsigned-restored', allowUnauthenticated: true });
   });
 
-  it('uploads an image as a replicated file', async () => {
-    await showPage('/images?new=1');
+  test('uploads an image as a replicated file', async ({ page, vmsPage }) => {
+    await showPage(page, '/images?new=1');
     await page
       .getByLabel('File', { exact: true })
       .setInputFiles({ name: 'My Router.qcow2', mimeType: 'application/octet-stream', buffer: Buffer.from('QFI') });
     await vmsPage.press('Add');
-    await expectPage(page.getByRole('rowheader', { name: 'my-router' })).toBeVisible();
+    await expect(page.getByRole('rowheader', { name: 'my-router' })).toBeVisible();
     expect(recordedInputs.at(-1)).toEqual({ name: 'my-router', file: 'my-router.image' });
   });
 
-  it('drains a node, shows the join command for a new node, and shows why a pool was rejected', async () => {
-    await showPage('/nodes');
+  test('drains a node, shows the join command for a new node, and shows why a pool was rejected', async ({
+    page,
+    vmsPage,
+  }) => {
+    await showPage(page, '/nodes');
     await selectAction(page, 'quorate-1', 'Drain…');
     await vmsPage.press('Drain node');
-    await expectPage(page.getByRole('row', { name: /quorate-1/ })).toContainText('maintenance');
+    await expect(page.getByRole('row', { name: /quorate-1/ })).toContainText('maintenance');
     await vmsPage.press('Add node');
     await vmsPage.press('Create join command');
-    await expectText('Waiting for the node to join');
+    await expectText(page, 'Waiting for the node to join');
     overrides.nodes = (allNodes) => [...allNodes, ...allNodes.slice(0, 1).map((node) => ({ ...node, name: 'rack-5' }))];
-    await expectText('rack-5 joined the cluster');
+    await expectText(page, 'rack-5 joined the cluster');
     await saveScreenshot(page, 'page-host-add');
-    await showPage('/storage?new=1');
+    await showPage(page, '/storage?new=1');
     await page.getByLabel('Name').fill('fast');
     await page.getByLabel('Directory').fill('/mnt/away/');
     await page.getByRole('checkbox', { name: 'quorate-1' }).uncheck();
     await vmsPage.press('Check and create');
-    await expectPage(page.getByRole('dialog').getByRole('alert')).toContainText('directory /mnt/away does not exist');
+    await expect(page.getByRole('dialog').getByRole('alert')).toContainText('directory /mnt/away does not exist');
     expect(recordedInputs.at(-1)).toEqual({
       name: 'fast',
       type: 'dir',
@@ -437,10 +458,10 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
     });
   });
 
-  it('creates a Ceph pool, and edits it without sending a key', async () => {
+  test('creates a Ceph pool, and edits it without sending a key', async ({ page, vmsPage }) => {
     const ceph = { monitors: ['10.0.0.5', '10.0.0.6'], user: 'quorate' };
     const secret = `${'A'.repeat(38)}==`;
-    await showPage('/storage?new=1');
+    await showPage(page, '/storage?new=1');
     await page.getByLabel('Name').fill('rbd');
     await page.getByLabel('Type').selectOption('Ceph RBD');
     await page.getByLabel('Ceph pool').fill('vms');
@@ -464,7 +485,7 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
    * Answers every request to create a VM with an "outcome unknown" error, like a replica that cannot confirm the write,
    * until `release` is called. `keys` collects the idempotency keys of the requests.
    */
-  const loseResponses = async () => {
+  const loseResponses = async (page: Page) => {
     const keys = new Set<string | undefined>();
     const problem = {
       type: '',
@@ -491,42 +512,45 @@ describe.runIf(hasBrowser)('the VM and node pages', () => {
     };
   };
 
-  it('says that the result is unknown when a response is lost, and then shows the new VM with its password', async () => {
-    await showPage('/vms', { isEmpty: true });
-    const { keys, release } = await loseResponses();
+  test('says that the result is unknown when a response is lost, and then shows the new VM with its password', async ({
+    page,
+    vmsPage,
+  }) => {
+    await showPage(page, '/vms', { isEmpty: true });
+    const { keys, release } = await loseResponses(page);
     await vmsPage.press('Create your first VM');
     await page.getByLabel('Name', { exact: true }).fill('unconfirmed-1');
     const password = await page.getByLabel('Password').inputValue();
     await vmsPage.press('Create and start');
-    await expectText('Result unknown, checking…');
-    await expectPage(page.getByText('Failed to create')).toHaveCount(0);
+    await expectText(page, 'Result unknown, checking…');
+    await expect(page.getByText('Failed to create')).toHaveCount(0);
     await expectAccessibleAndResponsive(page, 'result-unknown');
     release();
-    await expectText(password);
+    await expectText(page, password);
     expect(keys.size).toBe(1);
   });
 
-  it('reports the result in a banner when the dialog is closed while the result is unknown', {
-    tags: ['extended'],
-  }, async () => {
-    await showPage('/vms', { isEmpty: true });
-    const { release } = await loseResponses();
+  test('reports the result in a banner when the dialog is closed while the result is unknown', {
+    tag: '@extended',
+  }, async ({ page, vmsPage }) => {
+    await showPage(page, '/vms', { isEmpty: true });
+    const { release } = await loseResponses(page);
     await vmsPage.press('Create your first VM');
     await page.getByLabel('Name', { exact: true }).fill('unconfirmed-2');
     const password = await page.getByLabel('Password').inputValue();
     await vmsPage.press('Create and start');
-    await expectText('Result unknown, checking…');
+    await expectText(page, 'Result unknown, checking…');
     await vmsPage.press('Cancel');
-    await expectText('Your earlier change (audit log action vms.create) is not confirmed yet');
+    await expectText(page, 'Your earlier change (audit log action vms.create) is not confirmed yet');
     await saveScreenshot(page, 'result-unknown-banner');
     release();
-    await expectText('Your earlier change (audit log action vms.create) was applied.');
-    await expectText(password);
+    await expectText(page, 'Your earlier change (audit log action vms.create) was applied.');
+    await expectText(page, password);
     await page
       .getByRole('status')
       .filter({ hasText: 'Change applied' })
       .getByRole('button', { name: 'Dismiss' })
       .click();
-    await expectPage(page.getByText('Your earlier change')).toHaveCount(0);
+    await expect(page.getByText('Your earlier change')).toHaveCount(0);
   });
 });
