@@ -49,9 +49,6 @@ const threeWorkers = { maxWorkers: 3, sequence: { groupOrder: 3 } };
 
 const STORY = ['e2e/src/story/*.e2e.ts'];
 
-/** These drills limit the CPU time of replicas, so other tests must not compete for the CPU while they run. */
-const EXCLUSIVE_DRILLS = ['e2e/src/drills/slow-hosts.e2e.ts'];
-
 const LONGEST = [
   /\/daemon\/src\/(?:main|cli)\/.*\.int\.test\.ts$/,
   /\/model\.int\.test\.ts$/,
@@ -75,6 +72,8 @@ export default defineConfig({
   test: {
     // The default limit for all projects. CI has two cores.
     maxWorkers: 2,
+    // Transforming the daemon's sources costs about as much CPU time as loading them, so the result is kept on disk.
+    experimental: { fsModuleCache: true },
     tags,
     sequence: { sequencer: LongestFirst },
     projects: [
@@ -136,18 +135,8 @@ export default defineConfig({
           ...threeWorkers,
           name: 'drills',
           include: ['**/*.e2e.ts', '**/*.drill.test.ts'],
-          exclude: [...alwaysExcluded, 'e2e/src/story/**', ...EXCLUSIVE_DRILLS],
+          exclude: [...alwaysExcluded, 'e2e/src/story/**'],
           isolate: false,
-        },
-      },
-      {
-        test: {
-          ...clusterTestOptions,
-          name: 'exclusive-drills',
-          include: EXCLUSIVE_DRILLS,
-          exclude: alwaysExcluded,
-          maxWorkers: 1,
-          sequence: { groupOrder: 4 },
         },
       },
     ],

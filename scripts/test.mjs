@@ -1,132 +1,194 @@
-// `npm test [-- --only STAGE] [-- file filters…]`: runs the static checks and then the test projects, and stops at the
-// first stage that fails. `npm run test:all` adds the extended tests and the drills.
+// Runs the test commands: `npm test`, `npm run test:changed`, `test:all`, `test:release` and `.ci/run`.
 //
 // The last line of the output is always "N passed, N failed", followed by ", N skipped" if tests were skipped. Skipped
-// tests and flaky files are listed above that line.
+// tests, failed tests and flaky files are listed above that line.
+import { mkdirSync, rmSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { parseArgs } from 'node:util';
-import { etcdVersions } from './lib/etcd-versions.mjs';
 import { switchToPinnedNode } from './lib/node.mjs';
-import { etcdVersionsDir, root } from './lib/paths.mjs';
-import { qemu10BinDir } from './lib/qemu-10.mjs';
+import { canInstallPackages } from './lib/optional-tools.mjs';
+import { root, testDir } from './lib/paths.mjs';
+import { SetupProblem } from './lib/problem.mjs';
 import { printProblem, setup } from './lib/setup.mjs';
-import { checks, projects } from './lib/steps.mjs';
+import { recordPassedTree, snapshotTree } from './lib/suites/changes.mjs';
+import { checks, collectNeeds, planStages, suites, testClasses } from './lib/suites/plan.mjs';
+import { failUnexpectedSkips, formatTotals, readResults } from './lib/suites/results.mjs';
+import { runStage } from './lib/suites/run-stage.mjs';
+import { selectChanged, selectRemaining } from './lib/suites/select.mjs';
 import { runTasks } from './lib/turbo.mjs';
-import { runVitestProject } from './lib/vitest.mjs';
 
 /** EX_USAGE from sysexits(3): the command line is invalid. */
 const exitUsage = 64;
+/** If more files than this fail, the cause is unlikely to be flakiness, so they are not retried. */
+const maxRetriedFiles = 3;
+const classNames = ['checks', ...testClasses.map(({ name }) => name)];
+const help = `Usage: npm test | npm run test:changed | npm run test:all | npm run test:release  [-- OPTIONS] [FILTER…]
 
-const { only, all, filters } = readArguments();
+  FILTER        Run only the files whose path contains FILTER, with their extended tests.
+  --only CLASS  Run only one class: ${classNames.join(', ')}.
+  --list        List the files instead of running them.
+  --since REF   Compare with this Git commit (test:changed).
+  --resume      Keep the results of files that passed, unless a later change affects them (test:all, test:release).
+  --failed      Like --resume, but keep those results even if the code has changed.`;
+
+const print = (line) => process.stdout.write(`${line}\n`);
+const hasFailed = ({ failed }) => failed.length > 0;
+const toFailure = (file, message) => ({ file, passed: 0, failed: [message], skipped: [] });
+
+const options = readArguments();
+const { isStrict } = suites[options.suite];
+const isWholeSuite = options.only === undefined && options.filters.length === 0;
+const resultsFile = join(testDir, `results-${options.suite}.jsonl`);
+/** Sentences for the end of the output. */
+const notes = [];
 await switchToPinnedNode();
-process.exitCode = await main();
+process.exitCode = await main().catch((error) => {
+  printProblem(error);
+  return finish([toFailure('setup', error.message)]);
+});
 
 async function main() {
-  const total = { passed: 0, failed: 0, skipped: 0, flaky: [], skippedFiles: [], skipReasons: [] };
-  const selected = projects.filter(({ name, isLong = false }) => (only === undefined ? all || !isLong : only === name));
-  const stages = [];
-  if (only === undefined || only === 'checks') stages.push({ name: 'checks', run: () => runChecks() });
-  let prepared;
-  try {
-    prepared = await setup(mergeNeeds(selected), {
-      require: all || selected.some(({ isLong }) => isLong) ? 'all' : 'installable',
-    });
-    total.skipReasons = prepared.skipReasons;
-  } catch (error) {
-    printProblem(error);
-    return finish({ ...total, failed: 1 }, 'setup');
+  const tree = await snapshotTree();
+  const { stages, kept = [] } = await selectStages(tree);
+  if (options.list) {
+    for (const { name, files } of stages) for (const file of files) print(`${name.padEnd(16)} ${file}`);
+    return 0;
   }
-  const isCoveredByDefaultEtcd = ({ etcd }) => etcd !== undefined && prepared.etcdVersion.startsWith(`${etcd}.`);
-  for (const project of selected.filter((candidate) => !isCoveredByDefaultEtcd(candidate)))
-    stages.push({ name: project.name, run: () => runProject(project, prepared) });
-  for (const [index, stage] of stages.entries()) {
-    const counts = await stage.run();
-    for (const key of ['passed', 'failed', 'skipped']) total[key] += counts[key];
-    for (const key of ['flaky', 'skippedFiles']) total[key].push(...(counts[key] ?? []));
-    if (counts.failed > 0) return finish(total, stage.name, stages.slice(index + 1));
-  }
-  return finish(total);
+  const needs = collectNeeds(stages);
+  const { env, skipReasons } = await setup(
+    { ...needs, shippedEtcd: isStrict && needs.etcd },
+    { require: isStrict ? 'all' : 'installable' },
+  );
+  notes.push(...skipReasons);
+  mkdirSync(testDir, { recursive: true });
+  if (isWholeSuite && !options.isResumed) rmSync(resultsFile, { force: true });
+  if (isStrict) print(`Each file's result and time are added to ${relative(root, resultsFile)} when the file ends.`);
+  const results = [...kept, ...(await runStages(stages, { env, resultsFile, tree }))];
+  const coversNpmTest = isWholeSuite && options.suite !== 'release' && !options.failed && options.since === undefined;
+  if (coversNpmTest && !results.some(hasFailed)) recordPassedTree(tree);
+  return finish(results);
 }
 
 function readArguments() {
   try {
+    const text = { type: 'string' };
+    const flag = { type: 'boolean', default: false };
     const { values, positionals } = parseArgs({
-      options: { only: { type: 'string' }, all: { type: 'boolean', default: false } },
+      options: {
+        suite: { ...text, default: 'test' },
+        only: text,
+        since: text,
+        list: flag,
+        resume: flag,
+        failed: flag,
+        help: flag,
+      },
       allowPositionals: true,
     });
-    const names = ['checks', ...projects.map(({ name }) => name)];
-    if (values.only !== undefined && !names.includes(values.only))
-      throw new Error(`--only must be one of ${names.join(', ')}, not ${values.only}`);
-    return { only: values.only, all: values.all, filters: positionals };
+    if (values.help) {
+      print(help);
+      process.exit(0);
+    }
+    const isResumed = values.resume || values.failed;
+    if (!Object.hasOwn(suites, values.suite)) throw new Error(`There is no suite named ${values.suite}.`);
+    if (values.only !== undefined && !classNames.includes(values.only))
+      throw new Error(`There is no test class named ${values.only}.`);
+    if (isResumed && !suites[values.suite].isStrict) throw new Error('Only test:all and test:release can resume.');
+    if (values.since !== undefined && values.suite !== 'changed') throw new Error('Only test:changed accepts --since.');
+    return { ...values, isResumed, filters: positionals };
   } catch (error) {
-    process.stderr.write(`${error.message}\n`);
+    process.stderr.write(`${error.message}\n\n${help}\n`);
     process.exit(exitUsage);
   }
 }
 
-function mergeNeeds(selected) {
-  const needs = { etcd: false, etcdVersions: false, chromium: false, build: false };
-  for (const project of selected) for (const [need, value] of Object.entries(project.needs)) needs[need] ||= value;
-  return needs;
+async function selectStages(tree) {
+  const stages = planStages(options);
+  const unmatched = options.filters.find(
+    (filter) => !stages.some(({ files }) => files.some((file) => file.includes(filter))),
+  );
+  if (unmatched !== undefined)
+    throw new SetupProblem(`no file of ${options.only ?? 'this suite'} matches ${unmatched}`, {
+      detail: 'List the files with "npm run test:all -- --list" and "npm run test:release -- --list".',
+    });
+  if (options.suite !== 'changed' && !options.isResumed) return { stages };
+  // The import graph needs the installed parser.
+  await setup({ etcd: false, build: false });
+  if (options.suite === 'changed') {
+    const selection = await selectChanged(stages, { ...options, tree });
+    print(`${selection.summary}. Test files to run: ${selection.stages.flatMap(({ files }) => files).length}`);
+    return selection;
+  }
+  const selection = await selectRemaining(stages, {
+    results: readResults(resultsFile),
+    tree,
+    keepsOutdated: options.failed,
+  });
+  notes.push(`The totals include the earlier results of ${selection.kept.length} files.`);
+  if (selection.outdatedCount > 0)
+    notes.push(`The code has changed since ${selection.outdatedCount} of them ran. --resume runs those files again.`);
+  return selection;
+}
+
+async function runStages(stages, context) {
+  let isInterrupted = false;
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => (isInterrupted = true));
+  const toStep = (stage) => ({ name: stage.name, run: () => runTests(stage, context, () => isInterrupted) });
+  const hasChecks = options.only === 'checks' || (isWholeSuite && options.suite !== 'release');
+  // The story mostly waits for elections and leases, so the static checks use the CPU in the meantime.
+  const isConcurrent = (stage) => hasChecks && stage.name === 'story';
+  const groups = [
+    ...(hasChecks ? [[{ name: 'checks', run: runChecks }, ...stages.filter(isConcurrent).map(toStep)]] : []),
+    ...stages.filter((stage) => !isConcurrent(stage)).map((stage) => [toStep(stage)]),
+  ];
+  const results = [];
+  for (const group of groups) {
+    if (isInterrupted || (!isStrict && results.some(hasFailed))) notes.push(`Not run: ${group[0].name}`);
+    else results.push(...(await Promise.all(group.map(runStep))).flat());
+  }
+  return isInterrupted ? [...results, toFailure('run', 'a signal interrupted the run')] : results;
+}
+
+async function runStep({ name, run }) {
+  const startedAt = performance.now();
+  const results = await run();
+  const seconds = ((performance.now() - startedAt) / 1000).toFixed(1).padStart(6);
+  print(`${name.padEnd(16)} ${results.some(hasFailed) ? 'FAILED' : 'ok    '} ${seconds} s  ${formatTotals(results)}`);
+  return results;
 }
 
 async function runChecks() {
-  const startedAt = performance.now();
-  const { status, stdout, stderr } = await runTasks(checks);
-  const ok = status === 0;
-  if (!ok) process.stdout.write(`${`${stdout}${stderr}`.trim()}\n\n`);
-  report('checks', { ok, startedAt });
-  return { passed: ok ? 1 : 0, failed: ok ? 0 : 1, skipped: 0 };
+  // More tasks would only compete with each other and with the story.
+  const { status, stdout, stderr } = await runTasks([...checks, '--concurrency=100%']);
+  if (status === 0) return [{ file: 'checks', passed: 1, failed: [], skipped: [] }];
+  print(`${`${stdout}${stderr}`.trim()}\n`);
+  return [toFailure('checks', 'a static check failed')];
 }
 
-async function runProject(project, { env }) {
-  const startedAt = performance.now();
-  const projectEnv =
-    project.etcd === undefined ? env : { ...env, TEST_ETCD_DIR: join(etcdVersionsDir, etcdVersions[project.etcd]) };
-  // Files that are named on the command line run completely.
-  const extended = all || project.isLong === true || filters.length > 0;
-  const counts = await runVitestProject({
-    project: project.project ?? project.name,
-    filters: filters.length > 0 ? filters : (project.files ?? []),
-    env: project.needs.qemu10 ? { ...projectEnv, PATH: `${qemu10BinDir}:${env.PATH}` } : projectEnv,
-    extended,
-    repeats: project.repeats,
-  });
-  report(project.name, { ok: counts.failed === 0, startedAt, counts });
-  return counts;
+async function runTests(stage, context, isInterrupted) {
+  const results = await runStage(stage, context);
+  if (isStrict || (stage.name === 'ci-drills' && canInstallPackages())) return results.map(failUnexpectedSkips);
+  const files = results.filter(hasFailed).map(({ file }) => file);
+  if (!stage.mayRetry || isInterrupted() || files.length === 0 || files.length > maxRetriedFiles) return results;
+  print(`\n${stage.name}: retrying the failed files one at a time: ${files.join(', ')}`);
+  // The retry of a page test records a trace with DOM snapshots, which are too slow for every run.
+  const retry = { ...stage, files, workers: 1, env: { TRACE_SNAPSHOTS: '1' } };
+  const retried = await runStage(retry, { ...context, logName: `${stage.name}-again` });
+  for (const { file } of retried.filter((result) => !hasFailed(result)))
+    notes.push(`Flaky: ${file} failed and then passed when run alone. The failure is printed above.`);
+  return [...results.filter((result) => !hasFailed(result)), ...retried];
 }
 
-function report(name, { ok, startedAt, counts }) {
-  const seconds = ((performance.now() - startedAt) / 1000).toFixed(1);
-  process.stdout.write(
-    `${name.padEnd(14)} ${ok ? 'ok    ' : 'FAILED'} ${seconds.padStart(6)} s${counts ? `  ${summary(counts)}` : ''}\n`,
-  );
-}
-
-function printSkipped({ skippedFiles, skipReasons }) {
-  if (skippedFiles.length > 0) process.stdout.write('\nSkipped tests:\n');
-  for (const { file, titles } of skippedFiles) {
-    const countSuffix = titles.length > 1 ? ` (and ${titles.length - 1} more)` : '';
-    process.stdout.write(`  ${relative(root, file)}: ${titles[0]}${countSuffix}\n`);
+function finish(results) {
+  for (const [key, heading] of Object.entries({ skipped: 'Skipped tests:', failed: 'Failures:' })) {
+    const listed = results.filter((result) => result[key].length > 0);
+    if (listed.length > 0) print(`\n${heading}`);
+    for (const { file, [key]: titles } of listed)
+      print(`  ${file}: ${titles[0]}${titles.length > 1 ? ` (and ${titles.length - 1} more)` : ''}`);
   }
-  for (const reason of skipReasons) process.stdout.write(`${reason}\n`);
-}
-
-function finish(total, failedStage, notRun = []) {
-  printSkipped(total);
-  if (failedStage !== undefined) {
-    const rest = notRun.map((stage) => stage.name).join(', ');
-    process.stdout.write(`\n${failedStage} failed${rest === '' ? '' : `; not run: ${rest}`}\n`);
-  }
-  for (const file of total.flaky)
-    process.stdout.write(
-      `Flaky: ${relative(root, file)} failed and then passed when run alone. The failure is printed above.\n`,
-    );
-  process.stdout.write(`${summary(total)}\n`);
-  return total.failed > 0 ? 1 : 0;
-}
-
-function summary({ passed, failed, skipped }) {
-  return `${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`;
+  if (isStrict && results.some(hasFailed)) notes.push(`To continue, run "npm run test:${options.suite} -- --resume".`);
+  for (const note of notes) print(note);
+  print(formatTotals(results));
+  return results.some(hasFailed) ? 1 : 0;
 }

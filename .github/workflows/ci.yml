@@ -18,13 +18,12 @@ jobs:
     # As root on Debian, set-up installs etcd, Chromium and QEMU itself, so no test is skipped for a missing tool.
     container:
       image: node:24-bookworm
-      options: --init --shm-size=1g
+      # The failover drill creates network namespaces and FUSE mounts.
+      options: --privileged --init --shm-size=1g
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v4
         with:
-          # Upgrade tests build earlier releases from the history.
-          fetch-depth: 0
           persist-credentials: false
       - name: Trust the checkout, which belongs to the runner's user
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"

@@ -33,5 +33,8 @@ export const smallProgramsForEsbuild = {
 export const smallProgramsForVite = {
   name: 'small-programs',
   enforce: 'pre',
+  // Vitest's module cache would not notice a change to a file that the program imports.
+  configureVitest: (context) =>
+    context.experimental_defineCacheKeyGenerator(({ id }) => (PROGRAM_SUFFIX.test(id) ? false : undefined)),
   load: (id) => (PROGRAM_SUFFIX.test(id) ? bundleAsModule(id) : undefined),
 };

@@ -2,6 +2,7 @@
 import { capture, which } from './exec.mjs';
 import { canInstallPackages } from './optional-tools.mjs';
 import { SetupProblem } from './problem.mjs';
+import { installPackages } from './system-packages.mjs';
 
 const packages = ['ceph-common', 'ceph-mgr', 'ceph-mon', 'ceph-osd', 'qemu-block-extra'];
 const advice = `Run "apt-get install --no-install-recommends ${packages.join(' ')}" as root.`;
@@ -18,12 +19,7 @@ const isInstalled = async () =>
 export async function ensureCeph({ log }) {
   if (await isInstalled()) return;
   if (!canInstallPackages()) throw new SetupProblem('Ceph was not found', { detail: advice });
-  log('Ceph is missing; installing it with apt-get');
-  const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
-  await capture('apt-get', ['-q', 'update'], { env });
-  const { stderr } = await capture('apt-get', ['-q', 'install', '-y', '--no-install-recommends', ...packages], { env });
+  const aptError = await installPackages(packages, { log });
   if (await isInstalled()) return;
-  throw new SetupProblem('apt-get could not install Ceph', {
-    detail: `${stderr.trim().split('\n').at(-1)}\n${advice}`,
-  });
+  throw new SetupProblem('apt-get could not install Ceph', { detail: `${aptError}\n${advice}` });
 }

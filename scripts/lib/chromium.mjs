@@ -1,7 +1,9 @@
 // Finds a Chromium for the browser tests. `optional-tools.mjs` decides whether a missing browser fails the run.
 import { existsSync } from 'node:fs';
-import { capture, which } from './exec.mjs';
+import { which } from './exec.mjs';
+import { canInstallPackages } from './optional-tools.mjs';
 import { SetupProblem } from './problem.mjs';
+import { installPackages } from './system-packages.mjs';
 
 /**
  * The headless shell is preferred. It has the same engine without the window, which costs a fifth of a browser test's
@@ -28,13 +30,15 @@ export async function ensureChromium({ log }) {
   }
   const found = findOnPath();
   if (found !== undefined) return found;
-  if (which('apt-get') === undefined) throw new SetupProblem('Chromium was not found', { detail: manualAdvice });
-  // Chromium needs about a hundred shared libraries, so a project-local copy is impractical. Installing it system-wide
-  // requires root.
-  if (process.getuid?.() !== 0)
-    throw new SetupProblem('Chromium was not found, and installing it requires root', { detail: manualAdvice });
-  log('Chromium is not on the PATH; installing it with apt-get');
-  return installWithApt();
+  // Chromium needs about a hundred shared libraries, so a project-local copy is impractical.
+  if (!canInstallPackages()) throw new SetupProblem('Chromium was not found', { detail: manualAdvice });
+  let aptError = '';
+  for (const name of packages) {
+    aptError = await installPackages([name], { log });
+    const installed = findOnPath();
+    if (installed !== undefined) return installed;
+  }
+  throw new SetupProblem('apt-get could not install Chromium', { detail: `${aptError}\n${manualAdvice}` });
 }
 
 const manualAdvice =
@@ -46,18 +50,4 @@ function findOnPath() {
     if (file !== undefined) return file;
   }
   return undefined;
-}
-
-async function installWithApt() {
-  const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
-  const update = await capture('apt-get', ['-q', 'update'], { env });
-  let problem = update.status === 0 ? '' : update.stderr;
-  for (const name of packages) {
-    const install = await capture('apt-get', ['-q', 'install', '-y', '--no-install-recommends', name], { env });
-    const file = findOnPath();
-    if (install.status === 0 && file !== undefined) return file;
-    problem += install.stderr;
-  }
-  const lastLines = problem.trim().split('\n').slice(-6).join('\n');
-  throw new SetupProblem('apt-get could not install Chromium', { detail: `${lastLines}\n${manualAdvice}` });
 }

@@ -4,9 +4,9 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, w
 import { join } from 'node:path';
 import { findMirrors } from './apt.mjs';
 import { capture, which } from './exec.mjs';
-import { canInstallPackages } from './optional-tools.mjs';
 import { root, toolsDir } from './paths.mjs';
 import { SetupProblem } from './problem.mjs';
+import { installPrograms } from './system-packages.mjs';
 
 const suite = 'bookworm';
 const scriptsDir = join(root, 'scripts', 'debian-guest');
@@ -35,9 +35,9 @@ const packageByProgram = {
  * @throws {SetupProblem} without root, on a host that is not x86-64 or has no Debian mirror, or if the build fails
  */
 export async function ensureDebianGuest({ log }) {
-  if (process.arch !== 'x64' || !canInstallPackages())
+  if (process.arch !== 'x64' || process.getuid?.() !== 0 || which('apt-get') === undefined)
     throw new SetupProblem('the Debian guest requires root on an x86-64 host with apt');
-  await installPrograms({ log });
+  await installPrograms(packageByProgram, { log });
   const hash = createHash('sha256').update(suite);
   for (const name of readdirSync(scriptsDir).sort()) hash.update(readFileSync(join(scriptsDir, name)));
   const digest = hash.digest('hex');
@@ -57,21 +57,6 @@ export async function ensureDebianGuest({ log }) {
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }
-}
-
-async function installPrograms({ log }) {
-  const missing = Object.entries(packageByProgram).flatMap(([program, name]) =>
-    which(program) === undefined ? [name] : [],
-  );
-  if (missing.length === 0) return;
-  log(`installing ${missing.join(', ')} with apt-get`);
-  const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
-  await capture('apt-get', ['-q', 'update'], { env });
-  const { status, stderr } = await capture('apt-get', ['-q', 'install', '-y', '--no-install-recommends', ...missing], {
-    env,
-  });
-  if (status !== 0)
-    throw new SetupProblem(`apt-get could not install ${missing.join(', ')}`, { detail: lastLines(stderr) });
 }
 
 function lastLines(text) {

@@ -1,13 +1,13 @@
-// Chooses the etcd, etcdctl and etcdutl of this checkout: those on the search path if they are new enough, or else a
-// project-local copy. The copy comes from Debian's archive. On other systems, such as Ubuntu, it is the pinned release
-// of the etcd project.
+// Chooses the etcd, etcdctl and etcdutl of this checkout: the release that the packages ship if it is already present,
+// then those on the search path if they are new enough, or else a project-local copy. The copy comes from Debian's
+// archive. On other systems, such as Ubuntu, it is the pinned release of the etcd project.
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { delimiter, dirname, join, relative } from 'node:path';
 import { unpackDebianPackages } from './apt.mjs';
 import { etcdPrograms, inspectEtcd } from './etcd-programs.mjs';
-import { ensurePinnedEtcd } from './etcd-release.mjs';
+import { ensurePinnedEtcd, pinnedEtcd } from './etcd-release.mjs';
 import { which } from './exec.mjs';
-import { etcdBin, root, toolsDir } from './paths.mjs';
+import { etcdBin, etcdVersionsDir, root, toolsDir } from './paths.mjs';
 import { SetupProblem } from './problem.mjs';
 
 /**
@@ -22,6 +22,7 @@ const { version: minimum } = JSON.parse(
 const suite = 'forky';
 const copyDir = join(toolsDir, 'etcd');
 const copyBin = join(copyDir, 'usr', 'bin');
+const shippedBin = join(etcdVersionsDir, pinnedEtcd.version);
 
 /**
  * Chooses the etcd executables, downloads them if none are new enough, and links them into `etcdBin`.
@@ -40,13 +41,15 @@ export async function ensureEtcd({ log, pinned = ensurePinnedEtcd }) {
 }
 
 /**
- * Looks for a suitable etcd on the search path, and then in the project's copy. Downloads nothing.
+ * Looks for the shipped etcd, then on the search path, and then in the project's copy. Downloads nothing.
  *
- * @param {{ searchPath?: string, copy?: string }} [options]
+ * @param {{ searchPath?: string, copy?: string, shipped?: string }} [options]
  * @returns {Promise<{ found?: { bin: string, version: string }, rejectionReason?: string }>} `rejectionReason` explains
  *   why the etcd on the search path is not used.
  */
-export async function chooseEtcd({ searchPath, copy = copyBin } = {}) {
+export async function chooseEtcd({ searchPath, copy = copyBin, shipped = shippedBin } = {}) {
+  const { found } = await inspectEtcd(shipped, minimum);
+  if (found !== undefined) return { found };
   const onPath = await findEtcdOnPath({ searchPath, minimum });
   if (onPath.found !== undefined) return onPath;
   return { found: (await inspectEtcd(copy, minimum)).found, rejectionReason: onPath.problem };
@@ -126,7 +129,7 @@ function linkPrograms(bin) {
   for (const name of etcdPrograms) {
     const link = join(etcdBin, name);
     rmSync(`${link}.new`, { force: true });
-    symlinkSync(join(bin === copyBin ? relative(etcdBin, bin) : bin, name), `${link}.new`);
+    symlinkSync(join(bin.startsWith(toolsDir) ? relative(etcdBin, bin) : bin, name), `${link}.new`);
     renameSync(`${link}.new`, link);
   }
 }

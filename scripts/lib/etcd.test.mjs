@@ -23,16 +23,23 @@ function createFakeEtcd(version) {
 }
 
 describe('chooseEtcd', () => {
+  it('prefers the shipped release if it is present', async () => {
+    const shipped = createFakeEtcd('3.6.17');
+    expect(await chooseEtcd({ shipped, searchPath: createFakeEtcd('3.7.0') })).toEqual({
+      found: { bin: shipped, version: '3.6.17' },
+    });
+  });
+
   it('uses the etcd on the search path if it is new enough', async () => {
     const bin = createFakeEtcd('3.6.1');
-    expect(await chooseEtcd({ searchPath: bin, copy: createFakeEtcd('3.5.30') })).toEqual({
+    expect(await chooseEtcd({ shipped: directory, searchPath: bin, copy: createFakeEtcd('3.5.30') })).toEqual({
       found: { bin, version: '3.6.1' },
     });
   });
 
   it("uses the project's copy and reports why if the etcd on the search path is too old", async () => {
     const copy = createFakeEtcd('3.5.26');
-    const chosen = await chooseEtcd({ searchPath: createFakeEtcd('3.5.16'), copy });
+    const chosen = await chooseEtcd({ shipped: directory, searchPath: createFakeEtcd('3.5.16'), copy });
     expect(chosen).toEqual({
       found: { bin: copy, version: '3.5.26' },
       rejectionReason: expect.stringContaining('etcd is 3.5.16'),
@@ -40,7 +47,7 @@ describe('chooseEtcd', () => {
   });
 
   it('ignores an outdated copy and the links from an earlier run', async () => {
-    expect(await chooseEtcd({ searchPath: etcdBin, copy: createFakeEtcd('3.5.16') })).toEqual({});
+    expect(await chooseEtcd({ shipped: directory, searchPath: etcdBin, copy: createFakeEtcd('3.5.16') })).toEqual({});
   });
 
   it('puts the chosen etcd first on the PATH of tests, the lab and benchmarks', () => {

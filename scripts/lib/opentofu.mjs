@@ -18,8 +18,13 @@ const OPENTOFU_PACKAGE = 'opentofu=1.11';
  * @throws {SetupProblem} if a program is missing and cannot be downloaded
  */
 export async function ensureOpenTofu({ log }) {
-  await link('go', () => provideGo(log));
+  await ensureGo({ log });
   await link('tofu', () => which('tofu') ?? downloadOpenTofu(log));
+}
+
+/** Links only `go`, as `ensureOpenTofu` does. */
+export function ensureGo({ log }) {
+  return link('go', () => provideGo(log));
 }
 
 async function link(name, provide) {

@@ -2,9 +2,9 @@
 import { which } from './exec.mjs';
 import { SetupProblem } from './problem.mjs';
 
-/** Whether setup can install system packages: it runs as root on a system with apt. */
+/** Whether setup can install system packages: it runs as root on a system with apt, and the user did not opt out. */
 export function canInstallPackages() {
-  return process.getuid?.() === 0 && which('apt-get') !== undefined;
+  return process.getuid?.() === 0 && which('apt-get') !== undefined && process.env.SKIP_SYSTEM_PACKAGES !== '1';
 }
 
 /**

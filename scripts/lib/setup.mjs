@@ -7,83 +7,101 @@ import { ensureChromium } from './chromium.mjs';
 import { ensureDebianGuest } from './debian-guest.mjs';
 import { ensureDebianKernel } from './debian-kernel.mjs';
 import { ensureEtcd } from './etcd.mjs';
+import { ensurePinnedEtcd } from './etcd-release.mjs';
 import { ensureEtcdVersions } from './etcd-versions.mjs';
 import { withSetupLock } from './lock.mjs';
-import { ensureNetworkPrograms } from './network-programs.mjs';
 import { ensureNodeModules } from './node-modules.mjs';
-import { ensureOpenTofu } from './opentofu.mjs';
+import { ensureGo, ensureOpenTofu } from './opentofu.mjs';
 import { canInstallPackages, provideTool } from './optional-tools.mjs';
 import { SetupProblem } from './problem.mjs';
-import { ensureQemu } from './qemu.mjs';
 import { ensureQemu10 } from './qemu-10.mjs';
 import { ensureRestic, ensureResticVersions } from './restic.mjs';
+import { installPrograms } from './system-packages.mjs';
+import {
+  dockerPrograms,
+  extendedPrograms,
+  networkPrograms,
+  podmanPrograms,
+  qemuPrograms,
+  shellPrograms,
+  vmTestPrograms,
+} from './test-programs.mjs';
 import { ensureTinyLinux } from './tiny-linux.mjs';
 import { quietEnv } from './turbo.mjs';
 
 /** Older Node.js releases lack features that the bundles use. Keep this in sync with package.json. */
 const minimumNode = [20, 19];
 
+const programs = (packageByProgram) => (options) => installPrograms(packageByProgram, options);
+
+/**
+ * The optional tools, in the order in which setup provides them. `need` is the key that requests the tool, and `skips`
+ * names what cannot run without it. If an `isBasic` tool is missing, the later tools with the same `need` are omitted.
+ */
+const tools = [
+  { need: 'chromium', ensure: ensureChromium, skips: 'Browser tests', isBasic: true },
+  { need: 'qemu', ensure: programs(qemuPrograms), skips: 'VM tests', isBasic: true },
+  { need: 'qemu', ensure: programs(vmTestPrograms), skips: 'Some VM tests' },
+  { need: 'network', ensure: programs(networkPrograms), skips: 'Overlay networks' },
+  { need: 'qemu', ensure: ensureTinyLinux, skips: 'Tests with a Linux guest' },
+  { need: 'restic', ensure: ensureRestic, skips: 'VM backups' },
+  { need: 'shells', ensure: programs(shellPrograms), skips: 'Some tests of shell completion' },
+  { need: 'extended', ensure: programs(extendedPrograms), skips: 'Some extended tests and drills' },
+  { need: 'ceph', ensure: ensureCeph, skips: 'Ceph tests' },
+  { need: 'debianGuest', ensure: ensureDebianGuest, skips: 'Tests with a Debian guest' },
+  { need: 'debianKernel', ensure: ensureDebianKernel, skips: "Tests with Debian's kernel" },
+  { need: 'openTofu', ensure: ensureOpenTofu, skips: 'Provider tests' },
+  { need: 'etcdVersions', ensure: ensureEtcdVersions, skips: 'Tests of other etcd versions' },
+  { need: 'qemu10', ensure: ensureQemu10, skips: 'Tests with QEMU 10' },
+  { need: 'resticVersions', ensure: ensureResticVersions, skips: 'Tests of other restic versions' },
+  { need: 'podman', ensure: programs(podmanPrograms), skips: 'Installation tests' },
+  { need: 'docker', ensure: programs(dockerPrograms), skips: 'Compose tests' },
+];
+
 /**
  * Installs the dependencies, builds the workspaces and provides the requested tools.
  *
- * @param {{ etcd?: boolean, etcdVersions?: boolean, chromium?: boolean, qemu?: boolean, qemu10?: boolean,
- *   debianGuest?: boolean, ceph?: boolean, restic?: boolean, resticVersions?: boolean, build?: boolean,
- *   network?: boolean, openTofu?: boolean, dashboard?: boolean }} needs `dashboard` selects whether the build includes
- *   the dashboard.
- * @param {{ require?: 'none' | 'installable' | 'all' }} [options] Which of Chromium, QEMU and the Linux guest fail the
- *   setup when they are needed and missing. `installable` means Chromium and QEMU, and only if setup could have
- *   installed them.
- * @returns {Promise<{ env: NodeJS.ProcessEnv, etcdVersion?: string, skipReasons: string[] }>} `env` is for child
- *   processes, with CHROME_PATH if a browser was found. `skipReasons` has one sentence for each missing tool that was
- *   not required.
+ * @param {Record<string, boolean>} [needs] The `need` keys of `tools`, and these: `etcd`, `build` and `dashboard` (the
+ *   build includes the dashboard), which default to true, and `shippedEtcd`, which downloads or builds the etcd release
+ *   that the packages contain. `qemu` implies `network` and `restic`.
+ * @param {{ require?: 'none' | 'installable' | 'all' }} [options] Which tools fail the setup when they are needed and
+ *   missing. `installable` means Chromium and QEMU, and only if setup could have installed them.
+ * @returns {Promise<{ env: NodeJS.ProcessEnv, skipReasons: string[] }>} `env` is for child processes, with CHROME_PATH
+ *   if a browser was found. `skipReasons` has one sentence for each missing tool that was not required.
  * @throws {SetupProblem} for the first failed step, after printing any other failures
  */
-export async function setup(
-  {
-    etcd = true,
-    etcdVersions = false,
-    chromium = false,
-    qemu = false,
-    qemu10 = false,
-    debianGuest = false,
-    ceph = false,
-    openTofu = false,
-    network = qemu,
-    restic = qemu,
-    resticVersions = false,
-    build = true,
-    dashboard = true,
-  } = {},
-  { require = 'none' } = {},
-) {
+export async function setup({ etcd = true, build = true, dashboard = true, ...needs } = {}, { require = 'none' } = {}) {
   const startedAt = performance.now();
   checkNode();
   const log = (line) => process.stdout.write(`setup   ${line}\n`);
+  const provideEtcd = async () => {
+    if (needs.shippedEtcd) await ensurePinnedEtcd({ log });
+    return etcd ? ensureEtcd({ log }) : undefined;
+  };
   return withSetupLock({
     log,
     work: async () => {
-      const tools = {};
-      // This step is first, because it can provide the Go that builds the additional etcd versions.
-      const tofuOptions = { isRequired: require === 'all', skips: 'Provider tests' };
-      const tofu = openTofu ? await provideTool(() => ensureOpenTofu({ log }), tofuOptions) : {};
+      // Go builds the etcd releases that cannot be downloaded. Such a build reports a missing Go itself.
+      if (needs.shippedEtcd || needs.etcdVersions)
+        await provideTool(() => ensureGo({ log }), { isRequired: false, skips: 'Builds of etcd' });
       // All steps run even if one fails, so that a single run reports everything that is missing.
+      const etcdStep = provideEtcd();
       const outcomes = await Promise.allSettled([
+        etcdStep,
+        // `ensureEtcdVersions` must not build the shipped release a second time.
+        (needs.etcdVersions ? Promise.allSettled([etcdStep]) : Promise.resolve()).then(() =>
+          provideTools({ network: needs.qemu, restic: needs.qemu, ...needs }, { require, log }),
+        ),
         ensureNodeModules({ log }).then(() =>
           build ? ensureBuilt({ log, except: dashboard ? undefined : '@quorate/web' }) : undefined,
-        ),
-        etcd ? ensureEtcd({ log }).then((found) => Object.assign(tools, { etcd: found })) : undefined,
-        etcdVersions ? ensureEtcdVersions({ log }) : undefined,
-        qemu10 ? ensureQemu10({ log }) : undefined,
-        provideTestTools({ chromium, qemu, debianGuest, ceph, network, restic, resticVersions, require, log }).then(
-          (found) => Object.assign(tools, found),
         ),
       ]);
       const problems = outcomes.filter((outcome) => outcome.status === 'rejected').map((outcome) => outcome.reason);
       for (const problem of problems.slice(1)) printProblem(problem);
       if (problems.length > 0) throw problems[0];
-      log(`${describe(tools)} (${((performance.now() - startedAt) / 1000).toFixed(1)} s)`);
-      const skipReasons = tools.skipReasons.concat(tofu.skipReason ?? []);
-      return { env: childEnv(tools), etcdVersion: tools.etcd?.version, skipReasons };
+      const { chromium, skipReasons } = outcomes[1].value;
+      log(`${describe({ etcd: await etcdStep, chromium })} (${((performance.now() - startedAt) / 1000).toFixed(1)} s)`);
+      return { env: childEnv({ chromium }), skipReasons };
     },
   });
 }
@@ -108,30 +126,21 @@ function checkNode() {
 }
 
 /** The tools are provided in sequence, because apt runs one installation at a time. */
-async function provideTestTools({ chromium, qemu, debianGuest, ceph, network, restic, resticVersions, require, log }) {
-  const isRequired = require === 'all' || (require === 'installable' && canInstallPackages());
-  const browser = chromium
-    ? await provideTool(() => ensureChromium({ log }), { isRequired, skips: 'Browser tests' })
-    : {};
-  const emulator = qemu ? await provideTool(() => ensureQemu({ log }), { isRequired, skips: 'VM tests' }) : {};
-  if (network) await ensureNetworkPrograms({ log });
-  // The guest is built from Debian's packages, so root alone is not enough to get it on another distribution.
-  const guestOptions = { isRequired: require === 'all', skips: 'Tests with a Linux guest' };
-  const guest =
-    qemu && emulator.skipReason === undefined ? await provideTool(() => ensureTinyLinux({ log }), guestOptions) : {};
-  // Like the other drills that need root, the drill real-guests is skipped for other users.
-  const debianOptions = { isRequired: require === 'all' && canInstallPackages(), skips: 'Tests with a Debian guest' };
-  const debian =
-    debianGuest && emulator.skipReason === undefined
-      ? await provideTool(() => ensureDebianGuest({ log }).then(() => ensureDebianKernel({ log })), debianOptions)
-      : {};
-  const rbd = ceph ? await provideTool(() => ensureCeph({ log }), { ...debianOptions, skips: 'Ceph tests' }) : {};
-  if (resticVersions) await ensureResticVersions({ log });
-  const resticOptions = { isRequired: require === 'all', skips: 'VM backups' };
-  const backups = restic ? await provideTool(() => ensureRestic({ log }), resticOptions) : {};
-  const skipReasons = [browser, emulator, guest, debian, rbd, backups].flatMap(({ skipReason }) => skipReason ?? []);
-  for (const reason of skipReasons) log(reason);
-  return { chromium: browser.value, skipReasons };
+async function provideTools(needs, { require, log }) {
+  const unavailable = new Set();
+  const skipReasons = [];
+  let chromium;
+  for (const { need, ensure, skips, isBasic = false } of tools) {
+    if (!needs[need] || unavailable.has(need)) continue;
+    const isRequired = require === 'all' || (require === 'installable' && isBasic && canInstallPackages());
+    const { value, skipReason } = await provideTool(() => ensure({ log }), { isRequired, skips });
+    if (need === 'chromium') chromium = value;
+    if (skipReason === undefined) continue;
+    log(skipReason);
+    skipReasons.push(skipReason);
+    if (isBasic) unavailable.add(need);
+  }
+  return { chromium, skipReasons };
 }
 
 function describe({ etcd, chromium }) {

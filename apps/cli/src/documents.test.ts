@@ -1,6 +1,6 @@
 /**
  * Verifies that `quorate` and `quorated` accept the commands, options and configuration keys that appear in the
- * documentation and in help examples. The commands are only parsed here. The `lab` drill and `npm run prove:documents`
+ * documentation and in help examples. The commands are only parsed here. The `lab` drill and `documents.e2e.ts`
  * run them.
  */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';

@@ -10,7 +10,6 @@ import { ipv4ToNumber, parseCidr } from '@quorate/core/compute/network';
 import { findSkipReason, type TestNamespace } from '@quorate/network/testing/namespaces';
 import { ROUTER_ADDRESS, startTestNetwork, type TestNetwork } from '@quorate/network/testing/test-network';
 import { z } from 'zod';
-import { EARLIER_RELEASE } from '../harness/earlier-release';
 import { repoRoot } from '../harness/paths';
 import { expectSuccess, runCommand } from '../harness/run-command';
 import { type Benchmark, notMeasured, rowWithLimit } from './benchmark';
@@ -143,7 +142,8 @@ const addSwitchGuest = async (network: TestNetwork, dir: string, number: number)
 };
 
 const startSwitch = async (network: TestNetwork, dir: string): Promise<void> => {
-  const source = `${EARLIER_RELEASE.commit}:apps/daemon/src`;
+  // This commit is version 0.3.2.
+  const source = 'f1b41f70:apps/daemon/src';
   await git('-C', repoRoot(), 'archive', '--output', path.join(dir, 'source.tar'), source, 'agent/networks', 'kit');
   await network.lan.sh(`cd '${dir}'; tar --no-same-owner -xf source.tar`);
   await bundle(path.join(dir, 'agent/networks/switch-program.ts'), path.join(dir, 'switch.cjs'));

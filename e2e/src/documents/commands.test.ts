@@ -6,11 +6,11 @@ import { SCENARIOS } from './scenarios';
 
 /**
  * Commands that are covered elsewhere. `npm test` is this suite, the `lab` drill and the `npm-start` benchmark cover
- * `npm start`, and `npm run prove:documents` starts by building the packages. The drill `opentofu` runs OpenTofu.
+ * `npm start`, and `documents.e2e.ts` starts by building the packages. The drill `opentofu` runs OpenTofu.
  */
 const COVERED_ELSEWHERE = ['npm test', 'npm start', 'npm run package', 'tofu init', 'tofu apply'];
 
-it('every documented command is run in the lab or by a step of "npm run prove:documents"', () => {
+it('every documented command is run in the lab or by a step of the installation tests', () => {
   const commands = readDocumentedCommands();
   const labCommands = commands.filter(({ isRunInLab }) => isRunInLab).map(({ text }) => text);
   const scenarioCommands = SCENARIOS.flatMap(({ steps }) =>

@@ -1,5 +1,5 @@
 /**
- * Extracts the shell commands from the documentation, and defines the scenarios in which `npm run prove:documents` runs
+ * Extracts the shell commands from the documentation, and defines the scenarios in which `documents.e2e.ts` runs
  * those commands on test hosts.
  */
 import { findCodeBlocks, readDocuments } from '../../../scripts/lib/documents.mjs';

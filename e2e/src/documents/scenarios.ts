@@ -1,5 +1,5 @@
 /**
- * The scenarios of `npm run prove:documents`. They run the documented commands that the lab cannot run, because the
+ * The scenarios of `documents.e2e.ts`. They run the documented commands that the lab cannot run, because the
  * commands need root, systemd or several hosts, prompt for input, or destroy data.
  *
  * A step refers to a documented command by a unique prefix. `terminal.ts` defines the shell helpers that the steps use,
@@ -54,7 +54,7 @@ const install: readonly Step[] = [
     ['quorated init --user ada', 'quorate cluster join-token create --max-uses 2', 'quorate cluster join-token list'],
     { after: 'invite' },
   ),
-  // These hosts have neither QEMU nor a package mirror. `npm run prove:install -- machines` covers a host with QEMU.
+  // These hosts have neither QEMU nor a package mirror. `installation/nodes.e2e.ts` covers a host with QEMU.
   run(0, 'quorated node enable', { outcome: 'refused', expectedOutput: /QEMU_MISSING/ }),
   run(0, 'ss -ltnp', { expectedOutput: /LISTEN/ }),
   run(1, ['apt-get install ./quorate-runtime', START, 'nc -vz']),
@@ -344,7 +344,7 @@ const upgrades: readonly Step[] = [
   }),
 ];
 
-/** All scenarios. A scenario's name selects it on the command line of `npm run prove:documents`. */
+/** All scenarios. Each one is a test in `installation/documents.e2e.ts`. */
 export const SCENARIOS: readonly Scenario[] = Object.entries({
   install,
   members,

@@ -2,7 +2,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { expect, it } from 'vitest';
 import { readDocuments } from '../../../scripts/lib/documents.mjs';
-import { TOPICS } from '../badday/topics';
+import { TOPICS } from '../failure-scenarios/all-topics';
 import { childEnv, repoRoot } from '../harness/paths';
 import { renderSymptoms } from './symptoms';
 

@@ -7,8 +7,8 @@ import { HEALTH_CHECK_CODES, type HealthCheckCode } from '@quorate/core/health/c
 import { healthCheckDocumentationLinks } from '@quorate/core/health/documentation-links';
 import { exampleFacts } from '@quorate/core/health/example-facts';
 import { buildHealthCheck } from '@quorate/core/health/message-catalog';
-import type { Topic } from '../badday/scenario';
-import { formatCommands } from '../badday/table';
+import type { Topic } from '../failure-scenarios/scenario';
+import { formatCommands } from '../failure-scenarios/table';
 
 /**
  * An entry of the troubleshooting page. `guide` is the path of a page below docs/, without the extension and with an
@@ -178,7 +178,9 @@ export const renderSymptoms = (topics: readonly Topic[], getTitle: (document: st
       Guide: link(healthCheckDocumentationLinks[code]),
     });
   };
-  const manualScenarios = topics.flatMap(({ scenarios }) => scenarios.filter(({ by }) => by !== 'nobody'));
+  const manualScenarios = topics.flatMap(({ scenarios }) =>
+    scenarios.filter(({ manualAction }) => manualAction !== null),
+  );
   return `${[
     INTRODUCTION,
     ...groups,
@@ -187,7 +189,7 @@ export const renderSymptoms = (topics: readonly Topic[], getTitle: (document: st
     [
       '| Situation | Action |',
       '|---|---|',
-      ...manualScenarios.map(({ injected, by }) => `| ${injected} | ${toMarkdown(by)} |`),
+      ...manualScenarios.map(({ fault, manualAction }) => `| ${fault} | ${toMarkdown(manualAction ?? '')} |`),
     ].join('\n'),
     '## Health checks',
     HEALTH_CHECKS_INTRODUCTION,
@@ -197,7 +199,7 @@ export const renderSymptoms = (topics: readonly Topic[], getTitle: (document: st
 
 const INTRODUCTION = `# Troubleshooting
 
-<!-- Generated from e2e/src/documents/symptoms.ts, packages/core/src/health and e2e/src/badday/days.
+<!-- Generated from e2e/src/documents/symptoms.ts, packages/core/src/health and e2e/src/failure-scenarios/topics.
      Do not edit. Change the sources and run e2e/src/documents/symptoms.test.ts with UPDATE_DOCS=1. -->
 
 This page lists common symptoms with their causes and fixes. Start by running \`sudo quorate status\` on a replica, which

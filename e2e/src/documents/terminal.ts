@@ -1,5 +1,5 @@
 /**
- * Runs one step of `npm run prove:documents` in a pseudo-terminal on a test host, as a user would. It replaces the
+ * Runs one step of `documents.e2e.ts` in a pseudo-terminal on a test host, as a user would. It replaces the
  * example values in documented commands with real values, and answers interactive prompts.
  */
 import { writeFileSync } from 'node:fs';

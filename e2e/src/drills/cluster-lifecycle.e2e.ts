@@ -1,23 +1,16 @@
 /**
- * Takes one real cluster through an upgrade, a restore, an undo, a CA rotation, a quorum recovery, the undo of that
- * recovery and another restore. Throughout, a VM runs, an external worker holds a job, a client watches keys and a file
- * is stored. The cluster starts on the earlier release, whose undo leaves a node with a higher fencing token than the
- * cluster issues.
+ * Takes one real cluster through a restore, an undo, a CA rotation, a quorum recovery, the undo of that recovery and
+ * another restore. Throughout, a VM runs, an external worker holds a job, a client watches keys and a file is stored.
  */
 import { createHash, randomBytes } from 'node:crypto';
-import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { createQuorateClient } from '@quorate/client/quorate-client';
 import { ListKvOutputSchema, PutKvOutputSchema } from '@quorate/core/api/kv';
-import { UpgradeOutputSchema } from '@quorate/core/api/upgrade';
 import { ClaimJobsOutputSchema, WorkerSchema } from '@quorate/core/api/workers';
-import { QUORATE_VERSION } from '@quorate/core/version';
-import { withCurrentResponseNames } from '@quorate/core/versions/legacy-names';
 import type { AppRouter } from '@quorate/daemon/router';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { buildEarlierRelease, EARLIER_RELEASE, hasEarlierRelease } from '../harness/earlier-release';
+import { afterAll, describe, expect, it } from 'vitest';
 import { createNodeHosts, createVmHelpers } from '../harness/node-host';
-import { childEnv, executable, testDir } from '../harness/paths';
 import { isAlive } from '../harness/processes';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
@@ -31,28 +24,12 @@ const NODE = 'node-1';
 const JOB_KIND = 'drill.held';
 const TINY_VM = { node: NODE, image: 'tiny', memoryBytes: 2 ** 24, nics: [] };
 const FILE = randomBytes(1_000_000);
-/** The exit status with which a daemon asks systemd to restart it with the newly installed binary. */
-const EXIT_RESTART = 75;
 
-const installed = testDir('lifecycle-installed');
-const binaries = {
-  executable: (name: 'quorated' | 'quorate') =>
-    name === 'quorated' ? path.join(installed, 'quorated.mjs') : executable(name),
-  childEnv,
-  translateResponse: withCurrentResponseNames,
-};
-const install = (dist: string): void => {
-  rmSync(path.join(installed, 'dist'), { recursive: true, force: true });
-  cpSync(dist, path.join(installed, 'dist'), { recursive: true });
-};
 const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
-const canRun = hasQemu() && hasEarlierRelease();
-if (!canRun) process.stderr.write('skipped: the cluster lifecycle drill needs QEMU and the full git history\n');
-
-describe.runIf(canRun)('a VM, a job, a key watch and a file', { timeout: 240_000 }, () => {
+describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_000 }, () => {
   const config = { node: { heartbeat: '2s' }, workers: { backup: { enabled: false, copies: false } } };
-  const getCluster = useCluster('lifecycle', { count: 3, founders: 3, block: 191, story: true, binaries, config });
+  const getCluster = useCluster('lifecycle', { count: 3, founders: 3, block: 191, story: true, config });
   const hosts = createNodeHosts();
   const first = () => getCluster().replica(0);
   const vms = () => createVmHelpers(first());
@@ -73,19 +50,9 @@ describe.runIf(canRun)('a VM, a job, a key watch and a file', { timeout: 240_000
   let snapshot = '';
   let workerId = '';
 
-  beforeAll(async () => {
-    install(await buildEarlierRelease(path.join(installed, 'earlier')));
-    // The daemon exits for an upgrade only if systemd started it.
-    const program = JSON.stringify(path.join(installed, 'dist/quorated.mjs'));
-    writeFileSync(
-      path.join(installed, 'quorated.mjs'),
-      `process.env.SYSTEMD_EXEC_PID = String(process.pid);\nawait import(${program});\n`,
-    );
-  }, 240_000);
   afterAll(async () => {
     stopWatching();
     await hosts.close();
-    rmSync(installed, { recursive: true, force: true });
   });
 
   const createVm = async (name: string): Promise<void> => {
@@ -189,7 +156,7 @@ describe.runIf(canRun)('a VM, a job, a key watch and a file', { timeout: 240_000
     snapshot = JSON.parse(await quorate('backup list --json')).snapshots[0].name;
   };
 
-  it(`are set up on ${EARLIER_RELEASE.version}`, async () => {
+  it('are set up', async () => {
     await getCluster().bootstrap();
     await hosts.add(getCluster(), NODE);
     await vms().waitForNodeState(NODE, 'ready');
@@ -202,38 +169,7 @@ describe.runIf(canRun)('a VM, a job, a key watch and a file', { timeout: 240_000
     await takeSnapshot();
   });
 
-  it(`are left with a decreased fencing token after undoing a restore on ${EARLIER_RELEASE.version}`, async () => {
-    await restore();
-    await waitForRunningVms();
-    await vms().task('reset', { name: 'web' });
-    highest.fence = await fenceOnNode('web');
-    await checkKeysAndFile('old-restore');
-    await undoRestore();
-    await waitForRunningVms();
-    await checkKeysAndFile('old-undo');
-    const { job, fence } = await claimJob();
-    // The cluster still runs the earlier release, in which `workers.release` had this name.
-    await first().mutate('workers.handBack', { id: workerId, jobId: job.id, fence });
-    expect(BigInt((await claimJob()).fence)).toBeLessThan(highest.fence);
-  });
-
-  it('survive the upgrade, which makes the VM controllable again', async () => {
-    install(path.dirname(executable('quorated')));
-    await quorate('upgrade start --yes --no-wait');
-    const status = async () => {
-      for (const replica of getCluster().replicas)
-        if (!replica.isRunning() && replica.exit()?.code === EXIT_RESTART) replica.start();
-      const { upgrade } = UpgradeOutputSchema.parse(await first().query('upgrade.status'));
-      return upgrade?.state === 'done' || upgrade?.state === 'stopped' ? upgrade : null;
-    };
-    const upgrade = await waitFor(status, { ...WAIT, description: 'the upgrade to finish' });
-    expect(upgrade).toMatchObject({ state: 'done', replicas: Array(3).fill({ quorate: QUORATE_VERSION }) });
-    // The replicas raise the fencing offset when they learn that the last replica is upgraded.
-    await expect.poll(() => existsSync(path.join(first().dataDir, 'fence-floor')), POLL).toBe(true);
-    await checkEverything('upgrade');
-  });
-
-  it('survive the restore of a snapshot from before the upgrade', async () => {
+  it('survive a restore', async () => {
     await restore();
     await createVm('created-after-restore');
     await checkEverything('restore');
@@ -253,7 +189,7 @@ describe.runIf(canRun)('a VM, a job, a key watch and a file', { timeout: 240_000
   it('survive a quorum recovery', async () => {
     await Promise.all([1, 2].map((index) => getCluster().replica(index).killAll()));
     await first().stop();
-    await recover('apply --confirm quorate-0-g6');
+    await recover('apply --confirm quorate-0-g4');
     first().start();
     await first().waitReady();
     await vms().waitForNodeState(NODE, 'ready');
@@ -265,7 +201,7 @@ describe.runIf(canRun)('a VM, a job, a key watch and a file', { timeout: 240_000
 
   it('survive the undo of the recovery, although the lost replicas return first', async () => {
     await first().stop();
-    await recover('undo --confirm quorate-0-g6');
+    await recover('undo --confirm quorate-0-g4');
     const lost = [1, 2].map((index) => getCluster().replica(index));
     for (const replica of lost) replica.start();
     await Promise.all(lost.map((replica) => replica.waitReady({ timeoutMs: WAIT.timeoutMs })));
@@ -289,7 +225,7 @@ describe.runIf(canRun)('a VM, a job, a key watch and a file', { timeout: 240_000
 
   it('survive a restore after that, which does not reuse the generation of the recovery', async () => {
     await restore();
-    expect((await getCluster().status(first())).generation).toBe(7);
+    expect((await getCluster().status(first())).generation).toBe(5);
     await checkEverything('last-restore');
   });
 

@@ -21,7 +21,7 @@ const etcdFile = (replica: Replica, ...parts: readonly string[]): string =>
 
 /**
  * The ways to corrupt existing data. Missing data is a different case, in which the replica waits: see the
- * `data-mounted-late` scenario in e2e/src/badday.
+ * `data-mounted-late` scenario in e2e/src/failure-scenarios.
  */
 const CORRUPTIONS: Readonly<Record<string, (replica: Replica) => void>> = {
   'write-ahead log': (replica) => {

@@ -1,6 +1,6 @@
 /**
  * Tests overlay networks, load balancers and security groups with Linux guests on three nodes: through live migrations,
- * while Quorate is stopped, and after a node has failed or was removed. `DRILL_MIGRATIONS` shortens a run.
+ * while Quorate is stopped, and after a node has failed or was removed.
  */
 import { once } from 'node:events';
 import { existsSync, mkdirSync } from 'node:fs';
@@ -15,12 +15,13 @@ import { runInGuest } from '../harness/guest-shell';
 import { createNodeHosts, createVmHelpers, type NodeHost } from '../harness/node-host';
 import { canRunOverlay } from '../harness/overlay-requirements';
 import { repoRoot } from '../harness/paths';
+import { repetitions } from '../harness/repetitions';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { hasQemu } from '../harness/vm-processes';
 
 const IMAGE = path.join(repoRoot(), '.quorate/tools/tiny-linux.qcow2');
-const MIGRATIONS = Number(process.env['DRILL_MIGRATIONS'] ?? 20);
+const MIGRATIONS = repetitions(2, 20);
 const NODES = ['host-0', 'host-1', 'host-2'];
 const PORTS = { web: 30_080, echo: 30_007, forward: 30_017, taken: 30_099 };
 const POLL = { timeout: 40_000, interval: 300 };

@@ -104,6 +104,7 @@ describe('restoring three replicas', () => {
   });
 
   it('rejects restoring or browsing a snapshot from a newer etcd, and explains why', {
+    tags: ['extended'],
     timeout: 120_000,
   }, async () => {
     const cluster = getCluster();

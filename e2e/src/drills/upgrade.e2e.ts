@@ -3,52 +3,32 @@
  * the newly installed Quorate files. It then upgrades etcd one minor version at a time, starting from a release whose
  * data newer releases reject.
  */
-import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { UpgradeOutputSchema, UpgradePlanSchema, type UpgradeStatus } from '@quorate/core/api/upgrade';
-import { QUORATE_VERSION } from '@quorate/core/version';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it } from 'vitest';
 import { fillDatabase } from '../bench/fill-database';
+import { withEtcd } from '../harness/binaries';
 import { findEtcdVersion } from '../harness/other-etcd';
-import { childEnv, executable, testDir } from '../harness/paths';
 import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
-import { waitFor } from '../harness/wait-for';
+import { superviseUpgrade, useUpgradableInstallation } from '../harness/upgradable-installation';
 import { startClientWrites } from '../traffic/client-writes';
 import { drillBackupDir } from './restore-helpers';
 
 const dir = drillBackupDir('upgrade');
-/** The directory in which Quorate is installed for this drill. */
-const installed = testDir('upgrade-installed');
 const NEXT_VERSION = '9.9.9';
 const REPLICA_NAMES = ['quorate-0', 'quorate-1', 'quorate-2'];
-const [from, ...upgradePath] = (['stale', '3.5', '3.6', '3.7'] as const).map(findEtcdVersion);
+const upgradePath = (['3.5', '3.6', '3.7'] as const).map(findEtcdVersion);
 
 const getUpgradeStatus = async (replica: Replica): Promise<UpgradeStatus | null> =>
   UpgradeOutputSchema.parse(await replica.query('upgrade.status')).upgrade;
 
-/** Restarts daemons that exited with status 75 after their binary was replaced, as systemd would. */
-const supervise = (replicas: readonly Replica[]): void => {
-  for (const replica of replicas) if (!replica.isRunning() && replica.exit()?.code === 75) replica.start();
-};
-
 describe('upgrading three replicas', () => {
-  beforeAll(() => {
-    rmSync(installed, { recursive: true, force: true });
-    cpSync(path.dirname(executable('quorated')), path.join(installed, 'dist'), { recursive: true });
-    // systemd sets SYSTEMD_EXEC_PID for the processes that it starts. This wrapper sets the variable itself.
-    const text = `process.env.SYSTEMD_EXEC_PID = String(process.pid);\nawait import(${JSON.stringify(path.join(installed, 'dist/quorated.mjs'))});\n`;
-    writeFileSync(path.join(installed, 'quorated.mjs'), text);
-  });
-  afterAll(() => {
-    for (const directory of [dir, installed]) rmSync(directory, { recursive: true, force: true });
-  });
-  const binaries = {
-    executable: (name: 'quorated' | 'quorate') =>
-      name === 'quorated' ? path.join(installed, 'quorated.mjs') : executable(name),
-    childEnv: (extra = {}) => childEnv({ PATH: `${from?.dir}:${process.env['PATH']}`, ...extra }),
-  };
+  const installation = useUpgradableInstallation('upgrade');
+  afterAll(() => rmSync(dir, { recursive: true, force: true }));
+  const binaries = withEtcd(installation.binaries, findEtcdVersion('stale').dir);
   const getCluster = useCluster('upgrade', {
     count: 3,
     block: 111,
@@ -64,12 +44,7 @@ describe('upgrading three replicas', () => {
     await cluster.addReplica(cluster.replica(1));
     await cluster.addReplica(cluster.replica(2));
     await fillDatabase(cluster.replica(0), 10);
-    const program = path.join(installed, 'dist/quorated-program.js');
-    writeFileSync(
-      program,
-      readFileSync(program, 'latin1').replaceAll(`"${QUORATE_VERSION}"`, `"${NEXT_VERSION}"`),
-      'latin1',
-    );
+    installation.installVersion(NEXT_VERSION);
     const etcdPaths = upgradePath.map(({ dir: etcdDir }) => path.join(etcdDir, 'etcd'));
     expectSuccess(
       'quorate backup create',
@@ -99,19 +74,7 @@ describe('upgrading three replicas', () => {
     ]);
     expect(rotation.stderr).toContain('an upgrade is in progress');
     expect(`${restore.stdout}${restore.stderr}`).toContain('an upgrade is in progress');
-    const startedAt = performance.now();
-    let lastStep = '';
-    await waitFor(
-      async () => {
-        supervise(cluster.replicas);
-        const status = await getUpgradeStatus(cluster.replica(0));
-        if (status !== null && status.now !== lastStep)
-          process.stderr.write(`${Math.round(performance.now() - startedAt)} ms: ${status.state} ${status.now}\n`);
-        lastStep = status?.now ?? lastStep;
-        return status?.state === 'done' || status?.state === 'stopped';
-      },
-      { timeoutMs: 300_000, everyMs: 200, description: 'the upgrade to finish' },
-    );
+    await superviseUpgrade(cluster);
     const writeResults = await writes.stop();
     process.stderr.write(`${JSON.stringify(writeResults)}\n`);
     const last = upgradePath.at(-1)?.version;

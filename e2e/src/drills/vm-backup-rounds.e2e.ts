@@ -20,12 +20,14 @@ import { z } from 'zod';
 import { createNodeHosts, createVmHelpers, type NodeHost } from '../harness/node-host';
 import { childEnv } from '../harness/paths';
 import { sendSignal } from '../harness/processes';
+import { repetitions } from '../harness/repetitions';
 import { useCluster } from '../harness/test-cluster';
 import { findNodeProcesses, hasQemu, type RunQmp, withSpareMonitor } from '../harness/vm-processes';
 import { runVmRequest, waitForJob } from '../harness/vm-requests';
 
 const SEED = process.env['DRILL_SEED'] ?? '1';
-const ROUNDS = Number(process.env['DRILL_ROUNDS'] ?? 110);
+const SHORT_ROUNDS = 12;
+const ROUNDS = Number(process.env['DRILL_ROUNDS'] ?? repetitions(SHORT_ROUNDS, 110));
 const MIB = 2 ** 20;
 const SECTOR_BYTES = 512;
 const CLUSTER_BYTES = 64 * 1_024;
@@ -224,7 +226,9 @@ describe.runIf(hasQemu())(`random rounds of VM backups with seed ${SEED}`, () =>
   it(`restores the disks byte for byte in ${ROUNDS} rounds`, { timeout: ROUNDS * 30_000 }, async () => {
     for (let round = 1; round <= ROUNDS; round += 1) {
       await write(chooseWrites(random(5)));
-      const [name, runEvent] = events[random(events.length + 8)] ?? ['rounds without an event'];
+      // The first rounds run each event once, so that a short run also covers all of them.
+      const index = round <= SHORT_ROUNDS ? round - 1 : random(events.length + 8);
+      const [name, runEvent] = events[index] ?? ['rounds without an event'];
       await runEvent?.();
       count(name);
       await write(chooseWrites(random(5)));

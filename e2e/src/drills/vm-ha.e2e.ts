@@ -12,6 +12,7 @@ import { hasNamespaces } from '../harness/namespaces';
 import { createNodeHosts, createVmHelpers, type NodeHost } from '../harness/node-host';
 import { childEnv } from '../harness/paths';
 import { isAlive, sendSignal } from '../harness/processes';
+import { repetitions } from '../harness/repetitions';
 import { useCluster } from '../harness/test-cluster';
 import { hasQemu, sendQmpCommand } from '../harness/vm-processes';
 import { waitFor } from '../harness/wait-for';
@@ -19,7 +20,7 @@ import { waitFor } from '../harness/wait-for';
 const LEASE_MS = 6_000;
 const REPLICAS = 3;
 const HOSTS = 4;
-const ROUNDS = 10;
+const ROUNDS = repetitions(1, 10);
 const FAULTS = ['frozen', 'killed', 'cut off'] as const;
 type Fault = (typeof FAULTS)[number];
 
@@ -181,7 +182,7 @@ describe.runIf(canRun)('HA VMs', { timeout: 120_000 }, () => {
       const gap = `at least ${seconds(Math.min(...faultResults.map(({ gapMs }) => gapMs)))} between the two processes`;
       const goal = `goal ${seconds(LEASE_MS + 5_000)}`;
       process.stderr.write(
-        `${fault}, ${faultResults.length} times: runs elsewhere after ${seconds(after[faultResults.length / 2])}, at worst ${seconds(after.at(-1))} (${goal}); ${gap}\n`,
+        `${fault}, ${faultResults.length} times: runs elsewhere after ${seconds(after[Math.floor(after.length / 2)])}, at worst ${seconds(after.at(-1))} (${goal}); ${gap}\n`,
       );
     }
     expect(results.filter(({ gapMs }) => !(gapMs > 0))).toEqual([]);

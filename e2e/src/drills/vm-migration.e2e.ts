@@ -135,6 +135,7 @@ describe.skipIf(!hasQemu())('VM migration', () => {
 
   it.each(['marked', 'prepared', 'mirrored', 'brought', 'decided', 'let-go'])(
     'is finished by the next attempt after a crash at "%s"',
+    { tags: ['extended'] },
     async (point) => {
       const to = otherNode((await getVm()).node);
       const jobId = await crashMigrationAt(point, to);
@@ -148,14 +149,18 @@ describe.skipIf(!hasQemu())('VM migration', () => {
     ['mirrored', false],
     ['brought', false],
     ['decided', true],
-  ])('is resolved by the nodes alone when its job is canceled after a crash at "%s"', async (point, isMigrated) => {
-    const { node } = await getVm();
-    const jobId = await crashMigrationAt(point, otherNode(node));
-    await runCli(`job cancel ${jobId}`);
-    // The restarted replica finishes the canceled job without running it.
-    await restartJobRunner();
-    await expectVmIntact(isMigrated ? otherNode(node) : node);
-  });
+  ])(
+    'is resolved by the nodes alone when its job is canceled after a crash at "%s"',
+    { tags: ['extended'] },
+    async (point, isMigrated) => {
+      const { node } = await getVm();
+      const jobId = await crashMigrationAt(point, otherNode(node));
+      await runCli(`job cancel ${jobId}`);
+      // The restarted replica finishes the canceled job without running it.
+      await restartJobRunner();
+      await expectVmIntact(isMigrated ? otherNode(node) : node);
+    },
+  );
 
   it.each([
     ['the target', 'quorate-2'],

@@ -52,10 +52,9 @@ END`;
 
 /**
  * Starts the private Docker engine and waits until it can reach the network.
- * @param dataDir - Keeps images and the build cache for the next run. By default they are deleted on `close`.
  * @throws Error that says what to install, if a tool is missing.
  */
-export const startContainerEngine = async (dataDir?: string): Promise<ContainerEngine> => {
+export const startContainerEngine = async (): Promise<ContainerEngine> => {
   const toolCheck = await runCommand(
     ['sh', '-ec', `${COMPOSE}; command -v dockerd; command -v slirp4netns; compose version`],
     { env: childEnv() },
@@ -66,7 +65,7 @@ export const startContainerEngine = async (dataDir?: string): Promise<ContainerE
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-docker-'));
   const env = childEnv({ DOCKER_HOST: `unix://${dir}/socket`, COMPOSE_PROJECT_NAME: 'quorate', BASE_IMAGE });
   const start = `ip link set lo up; exec dockerd --dns ${SLIRP_DNS} --data-root "$1" --exec-root "$0/run" --pidfile "$0/pid" -H "$DOCKER_HOST"`;
-  const engine = spawn('unshare', ['--net', '--mount', 'sh', '-ec', start, dir, dataDir ?? path.join(dir, 'data')], {
+  const engine = spawn('unshare', ['--net', '--mount', 'sh', '-ec', start, dir, path.join(dir, 'data')], {
     env,
     stdio: 'ignore',
   });

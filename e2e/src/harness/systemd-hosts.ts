@@ -67,7 +67,7 @@ export const checkSystemdHostsSupport = async (): Promise<string | null> => {
  * `suite` is the Debian release, such as "bookworm", and defaults to this host's release. `packages` is the directory
  * to mount at /packages. `volumes` lists additional mounts as "SOURCE:TARGET".
  */
-type HostsOptions = {
+export type HostsOptions = {
   readonly suite?: string;
   readonly packages?: string;
   readonly volumes?: readonly string[];

@@ -1,0 +1,81 @@
+/**
+ * Upgrades Quorate on three replicas that are also nodes, with default timers. No write may fail, and VMs with and
+ * without HA must keep their QEMU processes.
+ */
+import { mkdirSync } from 'node:fs';
+import path from 'node:path';
+import { UpgradePlanSchema } from '@quorate/core/api/upgrade';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { createVmHelpers } from '../harness/node-host';
+import { isAlive } from '../harness/processes';
+import { expectSuccess } from '../harness/run-command';
+import { useCluster } from '../harness/test-cluster';
+import { superviseUpgrade, useUpgradableInstallation } from '../harness/upgradable-installation';
+import { hasQemu } from '../harness/vm-processes';
+import { startClientWrites } from '../traffic/client-writes';
+
+const NEXT_VERSION = '9.9.9';
+const POLL = { timeout: 60_000, interval: 200 };
+
+describe.runIf(hasQemu())('a rolling upgrade', () => {
+  const { binaries, installVersion } = useUpgradableInstallation('rolling-upgrade');
+  const config = { node: { enabled: true, accel: 'tcg' } };
+  const getCluster = useCluster('rolling-upgrade', {
+    count: 3,
+    founders: 3,
+    block: 171,
+    story: true,
+    binaries,
+    config,
+  });
+  const vms = () => createVmHelpers(getCluster().replica(0));
+  const pids = new Map<string, number>();
+
+  it('starts with a VM on each replica', async () => {
+    const cluster = getCluster();
+    await cluster.bootstrap();
+    const nodes = cluster.replicas.map(({ name }) => name);
+    for (const node of nodes) await vms().waitForNodeState(node, 'ready');
+    const pool = path.join(cluster.dir, 'pool');
+    mkdirSync(pool);
+    await vms().createSharedPool('shared', { path: pool, nodes });
+    for (const [index, node] of nodes.entries()) {
+      const name = `vm-${index}`;
+      await vms().task('create', { name, node, image: 'tiny', memoryBytes: 2 ** 24, nics: [], ha: index !== 1 });
+      pids.set(name, (await vms().vm(name)).pid ?? expect.fail(`${name} has no process`));
+    }
+  });
+
+  it('replaces every daemon without a failed write', async () => {
+    const cluster = getCluster();
+    installVersion(NEXT_VERSION);
+    const listFailedChecks = async () =>
+      UpgradePlanSchema.parse(await cluster.replica(1).query('upgrade.plan', {})).gates.filter(
+        ({ outcome }) => outcome === 'red',
+      );
+    await expect.poll(listFailedChecks, POLL).toEqual([]);
+    const writes = startClientWrites(cluster);
+    onTestFinished(async () => void (await writes.stop()));
+    await writes.warmUp();
+    expectSuccess(
+      'quorate upgrade start',
+      await cluster.replica(1).quorate(['upgrade', 'start', '--yes', '--no-wait']),
+    );
+    expect(await superviseUpgrade(cluster)).toMatchObject({
+      state: 'done',
+      replicas: Array(3).fill({ quorate: NEXT_VERSION }),
+    });
+    const { acknowledged, failed } = await writes.stop();
+    expect(failed).toEqual([]);
+    expect(acknowledged).toBeGreaterThan(0);
+  });
+
+  it('leaves each VM running in its original process, which the new daemon controls', async () => {
+    for (const [name, pid] of pids) {
+      await expect.poll(() => vms().vm(name), POLL).toMatchObject({ state: 'running', pid });
+      expect(isAlive(pid)).toBe(true);
+      await vms().task('stop', { name, force: true });
+      await expect.poll(() => isAlive(pid), POLL).toBe(false);
+    }
+  });
+});

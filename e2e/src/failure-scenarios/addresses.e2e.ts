@@ -1,0 +1,4 @@
+import { describeTopic } from './describe-topic';
+import { addresses } from './topics/addresses';
+
+describeTopic(addresses);

@@ -1,0 +1,4 @@
+import { describeTopic } from './describe-topic';
+import { administration } from './topics/administration';
+
+describeTopic(administration);

@@ -1,0 +1,4 @@
+import { describeTopic } from './describe-topic';
+import { clocks } from './topics/clocks';
+
+describeTopic(clocks);

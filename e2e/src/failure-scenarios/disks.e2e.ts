@@ -1,0 +1,4 @@
+import { describeTopic } from './describe-topic';
+import { disks } from './topics/disks';
+
+describeTopic(disks);

@@ -1,0 +1,4 @@
+import { describeTopic } from './describe-topic';
+import { etcdVersions } from './topics/etcd-versions';
+
+describeTopic(etcdVersions);

@@ -1,0 +1,4 @@
+import { describeTopic } from './describe-topic';
+import { generations } from './topics/generations';
+
+describeTopic(generations);

@@ -1,0 +1,4 @@
+import { describeTopic } from './describe-topic';
+import { processes } from './topics/processes';
+
+describeTopic(processes);

@@ -1,0 +1,4 @@
+import { describeTopic } from './describe-topic';
+import { upgrades } from './topics/upgrades';
+
+describeTopic(upgrades);

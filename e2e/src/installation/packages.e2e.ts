@@ -1,0 +1,166 @@
+/** Tests installation, joins, upgrades and removal on Debian hosts with a real systemd. */
+import path from 'node:path';
+import { QUORATE_VERSION } from '@quorate/core/version';
+import { it } from 'vitest';
+import { repackWithVersion } from '../harness/packages';
+import {
+  expectBundledNode,
+  expectVersion,
+  findRunningNode,
+  firstLine,
+  type Hosts,
+  runInstallCommand,
+  runUpgrade,
+  testJoinRollback,
+  testVirtualIpFailover,
+  WAIT_MS,
+  waitForUpgradeState,
+  waitForVoters,
+} from './install-steps';
+import { INSTALLATION, startHosts, step, usePackages } from './test-hosts';
+
+const NEXT_VERSION = '90.0.0';
+const BROKEN_VERSION = '91.0.0';
+/** Code that makes a repacked release exit as soon as the daemon starts. */
+const FAILING_PRELUDE = "if (process.argv.includes('serve')) process.exit(78);";
+/** The highest accepted score from `systemd-analyze security`. A score of 10 means no protection. */
+const MAX_EXPOSURE = 2.5;
+/** The expected maximum duration of a join with the install command. */
+const EXPECTED_JOIN_MS = 10_000;
+
+const getPackages = usePackages();
+
+it.each(['bookworm', 'trixie'])(
+  'Quorate is installed, upgraded and removed on Debian %s',
+  INSTALLATION,
+  async (suite) => {
+    const packages = getPackages();
+    const archive = (name: string) => path.join(packages, `quorate-${name}.tar.gz`);
+    await repackWithVersion(packages, { version: NEXT_VERSION, to: archive(NEXT_VERSION), hasNode: true });
+    await repackWithVersion(packages, {
+      version: BROKEN_VERSION,
+      to: archive(BROKEN_VERSION),
+      prelude: FAILING_PRELUDE,
+      hasNode: true,
+    });
+    await repackWithVersion(packages, { version: QUORATE_VERSION, to: archive('broken'), prelude: FAILING_PRELUDE });
+    const hosts = (await startHosts(3, { suite, packages })) as Hosts;
+    await testInstallation(hosts);
+    await testUpgradesAndRemoval(hosts);
+  },
+);
+
+/** Creates a cluster on three hosts, and tests backups and reboots. */
+const testInstallation = async (hosts: Hosts): Promise<void> => {
+  const [first, second, third] = hosts;
+  await step('install both packages on the first host and start the service', async () => {
+    const summary = await first.runOrThrow(
+      'apt-get install --simulate /packages/quorate*.deb | grep "newly installed"',
+      {
+        timeoutMs: WAIT_MS,
+      },
+    );
+    if (!summary.includes(' 2 newly installed')) throw new Error(`apt would install other packages too: ${summary}`);
+    await first.runOrThrow('dpkg -i /packages/quorate*.deb && systemctl start quorated', { timeoutMs: WAIT_MS });
+    return firstLine(await first.runOrThrow('quorate cluster status'));
+  });
+  await step('systemd-analyze security', async () => {
+    const exposure = Number(
+      /level for quorated\.service: ([\d.]+)/.exec(
+        await first.runOrThrow('systemd-analyze security --no-pager quorated'),
+      )?.[1] ?? Number.NaN,
+    );
+    if (!(exposure <= MAX_EXPOSURE))
+      throw new Error(`the exposure score of the service is ${exposure}, which exceeds ${MAX_EXPOSURE}`);
+    return String(exposure);
+  });
+  await second.runOrThrow('dpkg -i /packages/quorate-runtime*.deb', { timeoutMs: WAIT_MS });
+  await step('the install command fails when the cluster rolls back the join', () => testJoinRollback(first, second));
+  await step('run the install command on a host that has Node.js and etcd', async () => {
+    const startedAtMs = performance.now();
+    await runInstallCommand(first, second);
+    await waitForVoters(first, 2);
+    const durationMs = performance.now() - startedAtMs;
+    // The duration also depends on the hardware, so a slow join is reported but does not fail the test.
+    return `a voter after ${(durationMs / 1_000).toFixed(1)} s${durationMs > EXPECTED_JOIN_MS ? `, MORE THAN ${EXPECTED_JOIN_MS / 1_000} s` : ''}`;
+  });
+  await step('run the install command on a host without packages', async () => {
+    await runInstallCommand(first, third);
+    await waitForVoters(first, 3);
+    return firstLine(await first.runOrThrow('quorate cluster status'));
+  });
+  await step('change the backup directory and create a backup', async () => {
+    await first.runOrThrow('quorate backup policy set --yes --dir /var/backups/quorate');
+    const backupOutput = await first.runOrThrow('quorate backup create --wait', { timeoutMs: WAIT_MS });
+    return `${firstLine(backupOutput)}; on the disk: ${(await first.runOrThrow('ls /var/backups/quorate')).split('\n')[0]}`;
+  });
+  await step('one host reboots, another loses its power', async () => {
+    await second.reboot();
+    await waitForVoters(first, 3);
+    await third.powerCut();
+    await third.boot();
+    await waitForVoters(first, 3);
+    return 'three voters again';
+  });
+};
+
+/** Tests upgrades, rollbacks and the virtual IP on the installed cluster, and then uninstalls Quorate. */
+const testUpgradesAndRemoval = async (hosts: Hosts): Promise<void> => {
+  const [first, second, third] = hosts;
+  await step('"node enable" without a package mirror', async () => {
+    const { code, stderr } = await first.run('quorated node enable', { timeoutMs: WAIT_MS });
+    if (code === 0 || !stderr.includes('--no-install-recommends'))
+      throw new Error(`the command exited with status ${code}: ${stderr}`);
+    return firstLine(stderr);
+  });
+  await step('configure a virtual IP and kill its holder', () => testVirtualIpFailover(hosts));
+  await step('a release that does not start is rolled back together with its Node.js', async () => {
+    const before = await Promise.all(hosts.map(findRunningNode));
+    await first.runOrThrow(`quorate upgrade upload /packages/quorate-${BROKEN_VERSION}.tar.gz`, { timeoutMs: WAIT_MS });
+    await first.runOrThrow('quorate upgrade start --yes --no-wait --no-snapshot');
+    const message = await waitForUpgradeState(first, 'stopped');
+    await waitForVoters(first, 3);
+    for (const host of hosts) await expectVersion(host, QUORATE_VERSION);
+    const after = await Promise.all(hosts.map(findRunningNode));
+    if (after.join() !== before.join())
+      throw new Error(`the hosts ran ${before.join(', ')}, and now run ${after.join(', ')}`);
+    return `${message}; all run ${QUORATE_VERSION}, with ${after.join(', ')} as before`;
+  });
+  await step('manually install a broken build of the running version', async () => {
+    const { code, stderr } = await first.run('quorated install /packages/quorate-broken.tar.gz', {
+      timeoutMs: 2 * WAIT_MS,
+    });
+    if (code === 0) throw new Error('the broken build was accepted');
+    await waitForVoters(first, 3);
+    return firstLine(stderr);
+  });
+  await step('upload and install a release with a bundled Node.js', async () => {
+    await first.runOrThrow(`quorate upgrade upload /packages/quorate-${NEXT_VERSION}.tar.gz`, { timeoutMs: WAIT_MS });
+    const result = await runUpgrade(first, '');
+    for (const host of hosts) await expectVersion(host, NEXT_VERSION);
+    const nodes = await Promise.all(hosts.map((host) => expectBundledNode(host, NEXT_VERSION)));
+    return `${result}; ${nodes.join(', ')}`;
+  });
+  await step('a release without Node.js keeps the bundled one', async () => {
+    await third.runOrThrow(`quorated install /packages/quorate-${QUORATE_VERSION}.tar.gz`, { timeoutMs: 2 * WAIT_MS });
+    return expectBundledNode(third, QUORATE_VERSION);
+  });
+  await step('uninstall from all hosts', async () => {
+    await third.runOrThrow('quorated uninstall --purge --yes', {
+      timeoutMs: WAIT_MS,
+    });
+    await second.runOrThrow(
+      'quorated uninstall --purge --yes && test -x /usr/lib/quorate-runtime/bin/etcd && dpkg --purge quorate-runtime',
+      { timeoutMs: WAIT_MS },
+    );
+    await first.runOrThrow('dpkg --purge quorate quorate-runtime', { timeoutMs: WAIT_MS });
+    const leftovers = await Promise.all(
+      hosts.map((host) =>
+        host.runOrThrow('ls -d /etc/quorate /var/lib/quorate /usr/lib/quorate* /usr/bin/quorate* 2> /dev/null || true'),
+      ),
+    );
+    if (leftovers.some((text) => text.trim() !== ''))
+      throw new Error(`the uninstallation left files behind: ${leftovers.join(' ')}`);
+    return 'nothing is left';
+  });
+};

@@ -1,0 +1,4 @@
+import { describeTopic } from '../failure-scenarios/describe-topic';
+import { systemd } from '../failure-scenarios/topics/systemd';
+
+describeTopic(systemd);

@@ -1,0 +1,53 @@
+/** The shared setup of the installation tests, which install the packages on Debian hosts with a real systemd. */
+import { beforeAll, beforeEach, onTestFinished } from 'vitest';
+import { buildPackages } from '../harness/packages';
+import {
+  checkSystemdHostsSupport,
+  createSystemdHosts,
+  type HostsOptions,
+  type SystemdHost,
+} from '../harness/systemd-hosts';
+
+/** The timeout of a test, which may have to build images first. Each step has its own timeout. */
+export const INSTALLATION = { timeout: 3_600_000 };
+
+/** Prints a line of progress. */
+export const log = (line: string): void => void process.stderr.write(`${line}\n`);
+
+/** Runs one step, and prints its duration, its label and the text that it returns. An error names the step. */
+export const step = async (label: string, action: () => Promise<string>): Promise<void> => {
+  const startedAtMs = performance.now();
+  const result = await action().catch((cause: unknown) => {
+    throw new Error(`the step "${label}" failed: ${String(cause)}`, { cause });
+  });
+  log(`  ${((performance.now() - startedAtMs) / 1_000).toFixed(1).padStart(6)} s  ${label}: ${result}`);
+};
+
+/**
+ * Builds the packages before the tests of a file, or skips the tests if this host cannot run containers.
+ * @returns A getter for the directory of the packages.
+ */
+export const usePackages = (): (() => string) => {
+  let skipReason: string | null = null;
+  let packages = '';
+  beforeAll(async () => {
+    skipReason = await checkSystemdHostsSupport();
+    if (skipReason === null) packages = await buildPackages(log);
+  }, INSTALLATION.timeout);
+  beforeEach(({ skip }) => skip(skipReason !== null, skipReason ?? ''));
+  return () => packages;
+};
+
+/** Boots hosts that are removed when the current test ends. If the test fails, the end of each journal is printed. */
+export const startHosts = async (count: number, options: HostsOptions): Promise<readonly SystemdHost[]> => {
+  const { hosts, close } = await createSystemdHosts(count, log, options);
+  onTestFinished(async ({ task }) => {
+    try {
+      for (const host of task.result?.state === 'fail' ? hosts : [])
+        log(`===== ${host.name}\n${(await host.run("journalctl --unit 'quorate*' --lines 60 --output cat")).stdout}`);
+    } finally {
+      await close();
+    }
+  });
+  return hosts;
+};

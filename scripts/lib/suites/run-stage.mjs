@@ -1,0 +1,93 @@
+// Runs the files of one stage with Vitest or Playwright.
+import { closeSync, openSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { capture, runInTerminal } from '../exec.mjs';
+import { root, testDir } from '../paths.mjs';
+import { appendResult, readResults } from './results.mjs';
+
+/**
+ * NIC hot-plug needs the mode 0666 that udev gives to /dev/net/tun. On a host without udev, this command prefix creates
+ * such a device in a private mount namespace, which leaves the host's device unchanged.
+ */
+const withOwnTunDevice = [
+  ...['unshare', '--mount', 'sh', '-ec'],
+  'mount -t tmpfs -o mode=755 tun /dev/net; mknod -m 666 /dev/net/tun c 10 200; : <>/dev/net/tun; exec "$@"',
+  'sh',
+];
+
+/**
+ * Runs a stage with its output in `.quorate/test/NAME.log`, and prints that log if the stage fails.
+ *
+ * @param {import('./plan.mjs').Stage} stage
+ * @param {{ env: NodeJS.ProcessEnv, resultsFile: string, tree?: string, logName?: string }} options
+ * @returns {Promise<import('./results.mjs').FileResult[]>} One result for each file, which is also stored.
+ */
+export async function runStage(stage, { env, resultsFile, tree, logName = stage.name }) {
+  const target = { resultsFile, stage: stage.name, tree };
+  const earlierCount = readResults(resultsFile).length;
+  const logFile = join(testDir, `${logName}.log`);
+  const output = openSync(logFile, 'w');
+  const [program, ...args] = [
+    ...((await needsOwnTunDevice(stage)) ? withOwnTunDevice : []),
+    process.execPath,
+    ...(stage.isBrowser ? playwrightArguments(stage, logName) : vitestArguments(stage)),
+    ...stage.files,
+  ];
+  const stageEnv = {
+    ...env,
+    ...stage.env,
+    TEST_EXTENDED: stage.isExtended ? '1' : '0',
+    TEST_RESULT_TARGET: JSON.stringify(target),
+    ...(stage.workers === undefined ? {} : { VITEST_MAX_WORKERS: String(stage.workers) }),
+  };
+  const status = await runInTerminal(program, args, { env: stageEnv, output });
+  closeSync(output);
+  if (status !== 0) process.stdout.write(readFileSync(logFile));
+  const readNew = () =>
+    readResults(resultsFile)
+      .slice(earlierCount)
+      .filter((result) => result.stage === stage.name);
+  for (const file of findUnreportedFailures({ stage, status, results: readNew() })) {
+    const failed = [`the test runner exited with status ${status} without a complete result`];
+    appendResult({ file: join(root, file), passed: 0, failed, skipped: [], seconds: 0 }, target);
+  }
+  return [...new Map(readNew().map((result) => [result.file, result])).values()];
+}
+
+/**
+ * Returns the files that count as failed although no test of theirs failed: those without a result, or else the last
+ * one if the runner failed without a reported failure.
+ */
+export function findUnreportedFailures({ stage, status, results }) {
+  // Playwright reports nothing for a file whose tests are all extended.
+  if (status === 0 && stage.isBrowser && !stage.isExtended) return [];
+  const missing = stage.files.filter((file) => !results.some((result) => result.file === file));
+  const isExplained = status === 0 || missing.length > 0 || results.some(({ failed }) => failed.length > 0);
+  return isExplained ? missing : [results.at(-1).file];
+}
+
+function vitestArguments({ project, isExtended }) {
+  return [
+    ...[join(root, 'node_modules/vitest/vitest.mjs'), 'run', `--project=${project}`, '--allowOnly=false'],
+    ...['--reporter=minimal', `--reporter=${join(import.meta.dirname, 'vitest-reporter.mjs')}`],
+    ...(isExtended ? [] : ['--tags-filter=!extended', '--passWithNoTests']),
+  ];
+}
+
+function playwrightArguments({ project, isExtended, workers }, logName) {
+  return [
+    ...[join(root, 'node_modules/@playwright/test/cli.js'), 'test', `--project=${project}`, '--forbid-only'],
+    `--reporter=list,${join(import.meta.dirname, 'playwright-reporter.mjs')}`,
+    `--output=${join(testDir, 'traces', logName)}`,
+    ...(workers === undefined ? [] : [`--workers=${workers}`]),
+    ...(isExtended ? [] : ['--grep-invert=@extended', '--pass-with-no-tests']),
+  ];
+}
+
+async function needsOwnTunDevice({ needs }) {
+  const mode = statSync('/dev/net/tun', { throwIfNoEntry: false })?.mode;
+  if (!needs.includes('qemu') || process.getuid?.() !== 0 || mode === undefined || (mode & 0o006) === 0o006)
+    return false;
+  const [program, ...args] = withOwnTunDevice;
+  return (await capture(program, [...args, 'true'])).status === 0;
+}

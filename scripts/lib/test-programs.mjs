@@ -1,0 +1,54 @@
+// The programs that setup installs, by purpose. Each table maps a program or a file to its Debian package.
+
+/** The programs that run VMs. */
+export const qemuPrograms = { 'qemu-system-x86_64': 'qemu-system-x86', 'qemu-img': 'qemu-utils' };
+
+/** The programs of overlay networks, for the lab and the tests. */
+export const networkPrograms = {
+  conntrack: 'conntrack',
+  dnsmasq: 'dnsmasq-base',
+  haproxy: 'haproxy',
+  ip: 'iproute2',
+  nft: 'nftables',
+  pasta: 'passt',
+  ping: 'iputils-ping',
+  socat: 'socat',
+  ssh: 'openssh-client',
+  wg: 'wireguard-tools',
+  'wireguard-go': 'wireguard-go',
+};
+
+/** The programs that only a few VM tests of `npm test` need. */
+export const vmTestPrograms = {
+  '/usr/share/OVMF': 'ovmf',
+  bindfs: 'bindfs',
+  bwrap: 'bubblewrap',
+  fusermount: 'fuse3',
+  'qemu-ga': 'qemu-guest-agent',
+  restic: 'restic',
+  swtpm: 'swtpm',
+};
+
+/** The shells whose completion scripts are tested. */
+export const shellPrograms = { fish: 'fish', zsh: 'zsh' };
+
+/** The additional programs of the extended tests and the drills. */
+export const extendedPrograms = {
+  '/usr/share/AAVMF': 'qemu-efi-aarch64',
+  as: 'binutils',
+  caddy: 'caddy',
+  faketime: 'faketime',
+  keepalived: 'keepalived',
+  nginx: 'nginx',
+  python3: 'python3',
+  'qemu-system-aarch64': 'qemu-system-arm',
+  strace: 'strace',
+  xz: 'xz-utils',
+  zstd: 'zstd',
+};
+
+/** The programs that run Debian hosts with systemd as containers. */
+export const podmanPrograms = { debootstrap: 'debootstrap', ip: 'iproute2', podman: 'podman', runc: 'runc' };
+
+/** The programs that run the Compose file. */
+export const dockerPrograms = { dockerd: 'docker.io', 'docker-compose': 'docker-compose', slirp4netns: 'slirp4netns' };
