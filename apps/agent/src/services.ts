@@ -68,6 +68,7 @@ export const startServices = async (
     removeVolume: ({ pool, name }) => pools.getDriver(pool).remove(name),
     withVolumeFile: (volume, use, signal) => pools.getDriver(volume.pool).withFile(volume, use, signal),
     fencing: pools.fencing,
+    poolWatch: pools.watch,
     updateSeed: seeds.update,
     networks,
   });
@@ -90,6 +91,7 @@ export const startServices = async (
     qemuVersion: qemu?.version ?? null,
     hasUnexpectedSharedUser,
     transferPorts: config.transfer_ports,
+    lostPools: pools.watch.listLost(),
     watchdogFailure: hostWatchdog.getFailure(),
   });
 };

@@ -3,9 +3,10 @@
  * key history of a stopped member. A bbolt file is a B+tree of pages with two meta pages, of which the newer valid one
  * applies.
  */
-import { type FileHandle, open } from 'node:fs/promises';
+
 import { fromBinary } from '@bufbuild/protobuf';
 import { AppError } from '@quorate/core/errors/app-error';
+import { type FileHandle, open } from '@quorate/kit/isolated-fs';
 import { KeyValueSchema } from './gen/kv_pb';
 
 const MAGIC = 0xed0cdaed;

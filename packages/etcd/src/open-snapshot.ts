@@ -4,11 +4,11 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { mkdir, readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { mkdir, readdir, rm, stat } from '@quorate/kit/isolated-fs';
 import type { Logger } from '@quorate/kit/logger';
 import { isProcessAlive, processStartTime } from '@quorate/kit/process-info';
 import { z } from 'zod';

@@ -8,8 +8,8 @@
  *   (`chunk-encryption.ts`) of the plain or gzip data. The line is an input to key derivation, so decryption fails if
  *   the line is modified.
  */
+
 import { hkdfSync } from 'node:crypto';
-import { open } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
@@ -17,6 +17,7 @@ import { createGunzip, gzip } from 'node:zlib';
 import { type EncodingOptions, SNAPSHOT_COMPRESSIONS } from '@quorate/core/backup/encoding';
 import { AppError } from '@quorate/core/errors/app-error';
 import { decryptChunks, encryptChunks } from '@quorate/kit/chunk-encryption';
+import { open } from '@quorate/kit/isolated-fs';
 import { z } from 'zod';
 
 /** The key of one file, created by the pki package. `wrapped` is `fileKey` encrypted with the cluster key `keyId`. */

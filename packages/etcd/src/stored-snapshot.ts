@@ -5,12 +5,11 @@
  */
 
 import { createHash, type Hash } from 'node:crypto';
-import { createReadStream } from 'node:fs';
-import { type FileHandle, open, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { SnapshotEncoding } from '@quorate/core/backup/encoding';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
+import { createReadStream, type FileHandle, open, rm, stat } from '@quorate/kit/isolated-fs';
 import { type Etcdutl, type RestoreTarget, restoreSnapshot } from './etcdutl';
 import { decodeSnapshot, type FileKeyDecryptor, readSnapshotFormat, type SnapshotFormat } from './snapshot-codec';
 import { createSnapshotHasher, type SnapshotDigest } from './snapshot-hasher';

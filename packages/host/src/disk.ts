@@ -1,9 +1,10 @@
 // Measures the latency and free space of file systems, for preflight checks and health checks.
 
 import { randomBytes } from 'node:crypto';
-import { access, constants, open, realpath, rm, stat, statfs } from 'node:fs/promises';
+import { constants } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { access, nullUnlessHung, open, realpath, rm, stat, statfs } from '@quorate/kit/isolated-fs';
 import { percentile } from './percentile';
 
 /** Imitates etcd's write-ahead log, which appends about one page per batch and then flushes. */
@@ -61,7 +62,7 @@ export const freeBytes = async (dir: string): Promise<number> => {
  * system where the path would be created.
  */
 export const nearestDirectory = async (path: string): Promise<string> => {
-  const stats = await stat(path).catch(() => null);
+  const stats = await stat(path).catch(nullUnlessHung);
   if (stats?.isDirectory() || dirname(path) === path) return path;
   return nearestDirectory(dirname(path));
 };

@@ -4,11 +4,11 @@
  */
 
 import { createHash } from 'node:crypto';
-import { type FileHandle, open } from 'node:fs/promises';
 import type { CompletedPart, S3Client } from '@aws-sdk/client-s3';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import type { ExternalPass } from '@quorate/kit/external-gate';
+import { type FileHandle, open } from '@quorate/kit/isolated-fs';
 import { isNotImplemented, isObjectNotFound } from './object-store-failure';
 
 export type UploadFile = {

@@ -1,8 +1,8 @@
 // Crash-safe file operations: atomic replacement, durable removal, and reads that tolerate a missing file.
 
 import { randomBytes } from 'node:crypto';
-import { open, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { open, readdir, readFile, rename, rm, stat } from './isolated-fs';
 
 /** A temporary file older than this is considered abandoned, even if a running process has reused its PID. */
 const STALE_AFTER_MS = 10 * 60_000;

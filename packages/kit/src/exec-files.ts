@@ -1,32 +1,37 @@
 // Runs a command whose standard input and output are open files, so that the command needs no access to their paths.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import type { Socket } from 'node:net';
 
 const MAX_STDERR_CHARS = 4_096;
 
 export type ExecFiles = {
-  /** The file descriptor for standard input. */
-  readonly input: number;
-  /** The file descriptor for standard output, or a function that consumes the output. */
-  readonly output: number | ((content: AsyncIterable<Buffer>) => Promise<void>);
+  /** The path of the file for standard input, or a socket. */
+  readonly input: string | Socket;
+  /** The path of an existing file for standard output, or a function that consumes the output. */
+  readonly output: string | ((content: AsyncIterable<Buffer>) => Promise<void>);
 };
 /** `code` is null if a signal terminated the command. `stderr` is the start of its error output. */
 export type ExecFilesResult = { readonly code: number | null; readonly stderr: string };
 
 /**
- * Runs a command without a shell in the root directory, and waits for it to exit. `env` is its complete environment.
- * The command is killed if the signal aborts or `output` throws.
+ * Runs a command in the root directory, and waits for it to exit. `env` is its complete environment.
+ * The command is killed if the signal aborts or `output` throws. A shell opens the files and then replaces itself with
+ * the command, so that this process holds no descriptor on a file system that may hang. If the shell fails, the exit
+ * status is not 0.
  *
- * @throws An `AbortError`, the error of `output`, or the system error if the command cannot be started.
+ * @throws An `AbortError` or the error of `output`.
  */
 export const execWithFiles = async (
-  [file = '', ...args]: readonly string[],
+  command: readonly string[],
   { input, output, env }: ExecFiles & { readonly env: Readonly<Record<string, string>> },
   signal: AbortSignal,
 ): Promise<ExecFilesResult> => {
   signal.throwIfAborted();
-  const child = spawn(file, args, {
-    stdio: [input, typeof output === 'number' ? output : 'pipe', 'pipe'],
+  const [inputPath = '', outputPath = ''] = [input, output].map((file) => (typeof file === 'string' ? file : ''));
+  const script = `exec ${inputPath && '< "$1"'} ${outputPath && '1<> "$2"'}; shift 2; exec "$@"`;
+  const child = spawn('/bin/sh', ['-c', script, 'sh', inputPath, outputPath, ...command], {
+    stdio: [typeof input === 'string' ? 'ignore' : input, typeof output === 'string' ? 'ignore' : 'pipe', 'pipe'],
     cwd: '/',
     env: env as NodeJS.ProcessEnv,
   });
@@ -35,12 +40,14 @@ export const execWithFiles = async (
     stderr = `${stderr}${chunk}`.slice(0, MAX_STDERR_CHARS);
   });
   try {
-    const consumed = typeof output === 'number' || child.stdout === null ? undefined : output(child.stdout);
+    const consumed = typeof output === 'string' || child.stdout === null ? undefined : output(child.stdout);
     await Promise.all([once(child, 'close', { signal }), consumed]);
     return { code: child.exitCode, stderr };
   } catch (error) {
     child.kill('SIGKILL');
     child.stdout?.destroy();
+    child.stderr?.destroy();
+    child.unref();
     throw error;
   }
 };

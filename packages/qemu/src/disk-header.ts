@@ -2,8 +2,8 @@
  * Validates disk headers before a QEMU tool opens the disk. A qcow2 header can make QEMU open any file on the host, and
  * it may have been written by another node or by a compromised QEMU. Symbolic links are never followed.
  */
+
 import { constants } from 'node:fs';
-import { open } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import {
   findHeaderProblem,
@@ -12,6 +12,7 @@ import {
   readQcow2Header,
 } from '@quorate/core/compute/image-header';
 import { AppError } from '@quorate/core/errors/app-error';
+import { open } from '@quorate/kit/isolated-fs';
 import { isFilePath } from './disk-location';
 
 type Base = ReturnType<typeof parseBaseImage>;

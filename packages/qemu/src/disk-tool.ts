@@ -1,8 +1,10 @@
 /** Wraps `qemu-img` and `qemu-io` for volumes that no VM has open. Paths are absolute, and formats are never probed. */
-import { open } from 'node:fs/promises';
+
 import { basename } from 'node:path';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { type ExecOptions, type ExecResult, exec } from '@quorate/kit/exec';
+import { abortOnHang } from '@quorate/kit/isolated-directories';
+import { open } from '@quorate/kit/isolated-fs';
 import { z } from 'zod';
 import { hasExternalDataFile } from './disk-header';
 
@@ -41,13 +43,13 @@ const InfoSchema = z.object({
  */
 export const createDiskTool = (searchPath: string) => {
   const runTool = (program: string, args: readonly string[], options: ExecOptions): Promise<ExecResult> =>
-    exec(program, args, { timeoutMs: SHORT_TIMEOUT_MS, env: { PATH: searchPath }, ...options }).catch(
-      (cause: unknown) => {
-        throw isAppError(cause, 'UNSUPPORTED')
-          ? new AppError('QEMU_MISSING', { message: `${program} is not installed on this node`, cause })
-          : cause;
-      },
-    );
+    abortOnHang(args, options.signal, (signal) =>
+      exec(program, args, { timeoutMs: SHORT_TIMEOUT_MS, env: { PATH: searchPath }, ...options, signal }),
+    ).catch((cause: unknown) => {
+      throw isAppError(cause, 'UNSUPPORTED')
+        ? new AppError('QEMU_MISSING', { message: `${program} is not installed on this node`, cause })
+        : cause;
+    });
   const runQemuImg = async (args: readonly string[], options: ExecOptions): Promise<void> => {
     const result = await runTool('qemu-img', args, options);
     if (result.code !== 0) throw toToolError(result);

@@ -6,12 +6,13 @@
  * implement that API, which `process.binding` exposes. No other file may depend on them.
  */
 import { randomUUID } from 'node:crypto';
-import { closeSync, constants, existsSync, open } from 'node:fs';
+import { constants, existsSync } from 'node:fs';
 import { type Server, Socket, type SocketConstructorOpts } from 'node:net';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isTimeout, withTimeout } from '@quorate/kit/abort';
+import { execWithFiles } from '@quorate/kit/exec-files';
+import { abortOnHang } from '@quorate/kit/isolated-directories';
 import { z } from 'zod';
 import { FILES } from './arguments';
 import { openQmp, type Qmp } from './qmp';
@@ -25,18 +26,18 @@ const FdSetsSchema = z.array(
 
 /** A libuv pipe. The methods that return a number return 0 or a negative error number. */
 type Pipe = {
-  readonly open: (fd: number) => number;
   readonly writeUtf8String: (request: object, text: string, attachment: object) => number;
-  readonly close: () => void;
 };
 type Bindings = {
-  binding(name: 'pipe_wrap'): { Pipe: new (type: number) => Pipe; constants: { IPC: number; SOCKET: number } };
+  binding(name: 'pipe_wrap'): { Pipe: new (type: number) => Pipe; constants: { IPC: number } };
   binding(name: 'stream_wrap'): { WriteWrap: new () => { oncomplete?: (status: number) => void } };
 };
 
 /** Hardware version 1 has no monitor for files. */
 const chooseMonitor = (dir: string): string =>
   existsSync(join(dir, FILES.fileMonitor)) ? FILES.fileMonitor : FILES.spareMonitor;
+
+const formatCommand = (command: object): string => `{"execute":"qmp_capabilities"}\n${JSON.stringify(command)}\n`;
 
 const passError = (status: number): AppError =>
   new AppError('QEMU_FAILED', { message: `failed to pass a file to QEMU (error number ${-status})` });
@@ -46,7 +47,7 @@ const sendWithHandle = async (monitorPath: string, command: object, getHandle: (
   const bindings = process as unknown as Bindings;
   const { Pipe, constants: pipeTypes } = bindings.binding('pipe_wrap');
   const { WriteWrap } = bindings.binding('stream_wrap');
-  const text = `{"execute":"qmp_capabilities"}\n${JSON.stringify(command)}\n`;
+  const text = formatCommand(command);
   const channel = new Pipe(pipeTypes.IPC);
   // The connection is never read, so QEMU cannot send descriptors to the agent.
   const socket = new Socket({ handle: channel, manualStart: true } as SocketConstructorOpts).pause();
@@ -64,18 +65,31 @@ const sendWithHandle = async (monitorPath: string, command: object, getHandle: (
   }
 };
 
-/** Like `sendWithHandle`, but attaches `fd` and closes it. */
-const sendWithDescriptor = async (monitorPath: string, command: object, fd: number): Promise<Socket> => {
-  const { Pipe, constants: pipeTypes } = (process as unknown as Bindings).binding('pipe_wrap');
-  const attachment = new Pipe(pipeTypes.SOCKET);
-  try {
-    const status = attachment.open(fd);
-    if (status === 0) return await sendWithHandle(monitorPath, command, () => attachment);
-    closeSync(fd);
-    throw passError(status);
-  } finally {
-    attachment.close();
-  }
+/** Opens a file and sends it with a text over the socket on standard input. */
+const SEND_FILE_SOURCE = `
+const [path, flags, text] = process.argv.slice(1);
+const { Pipe, constants } = process.binding('pipe_wrap');
+const { WriteWrap } = process.binding('stream_wrap');
+const fail = (reason) => { console.error(reason); process.exit(1); };
+const check = (status) => status === 0 || fail('error number ' + -status);
+process.on('uncaughtException', (error) => fail(error.message));
+const channel = new Pipe(constants.IPC);
+const attachment = new Pipe(constants.SOCKET);
+check(channel.open(0));
+check(attachment.open(require('node:fs').openSync(path, Number(flags))));
+check(channel.writeUtf8String(Object.assign(new WriteWrap(), { oncomplete: check }), text, attachment));
+`;
+
+type FileMessage = { readonly command: object; readonly path: string; readonly flags: number };
+
+/** Sends a QMP command with a file attached. A child process opens the file, because its file system may hang. */
+const sendWithFile = async (monitor: Socket, { command, path, flags }: FileMessage, signal: AbortSignal) => {
+  const node = [`/proc/${process.pid}/exe`, '--no-deprecation', '--eval', SEND_FILE_SOURCE];
+  const args = [path, String(flags), formatCommand(command)];
+  const { code, stderr } = await abortOnHang([path], signal, (runSignal) =>
+    execWithFiles([...node, ...args], { input: monitor, output: '/dev/null', env: {} }, runSignal),
+  );
+  if (code !== 0) throw new AppError('QEMU_FAILED', { message: `failed to pass a file to QEMU: ${stderr.trim()}` });
 };
 
 /**
@@ -117,9 +131,14 @@ export const passDevice = async (
 ): Promise<Qmp> => {
   const monitorPath = join(dir, chooseMonitor(dir));
   const command = { execute: 'getfd', arguments: { fdname: name } };
-  const connection = await sendWithDescriptor(monitorPath, command, await promisify(open)(path, constants.O_RDWR));
-  connection.end();
-  return waitForMonitor(monitorPath, signal).finally(() => connection.destroy());
+  const connection = await connectSocket(monitorPath);
+  try {
+    await sendWithFile(connection, { command, path, flags: constants.O_RDWR }, signal);
+    connection.end();
+    return await waitForMonitor(monitorPath, signal);
+  } finally {
+    connection.destroy();
+  }
 };
 
 const waitForMonitor = async (monitorPath: string, signal: AbortSignal): Promise<Qmp> => {
@@ -153,7 +172,7 @@ export type PassFile = (path: string, options: { readonly isWritable: boolean })
  * Calls for the same process must not overlap.
  *
  * @param dir - The VM's directory. Hardware version 1 has no monitor for files, so its spare monitor must be free.
- * @throws AppError `QEMU_FAILED`, a timeout, or the system error of opening a file.
+ * @throws AppError `QEMU_FAILED`, `POOL_UNUSABLE` or a timeout.
  */
 export const withPassedFiles = async <T>(
   { qmp, dir, signal }: { readonly qmp: Qmp; readonly dir: string; readonly signal: AbortSignal },
@@ -163,9 +182,10 @@ export const withPassedFiles = async <T>(
   const pass: PassFile = async (path, { isWritable }) => {
     const opaque = LABEL_PREFIX + randomUUID();
     const command = { execute: 'add-fd', arguments: { opaque } };
-    const fd = await promisify(open)(path, (isWritable ? constants.O_RDWR : constants.O_RDONLY) | constants.O_NOFOLLOW);
-    const connection = await sendWithDescriptor(join(dir, monitor), command, fd);
+    const flags = isWritable ? constants.O_RDWR : constants.O_RDONLY;
+    const connection = await connectSocket(join(dir, monitor));
     try {
+      await sendWithFile(connection, { command, path, flags: flags | constants.O_NOFOLLOW }, signal);
       const findId = async () => (await findFdSets(qmp, opaque))[0] ?? null;
       return `/dev/fdset/${await qmp.until(findId, { signal: withTimeout(signal, PASS_TIMEOUT_MS), everyMs: 5 })}`;
     } catch (cause) {

@@ -1,12 +1,13 @@
 /** The disk image of a cloud-init seed: its files on a FAT file system with the label `cidata`. */
-import { createReadStream } from 'node:fs';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+
+import { mkdtemp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { SEED_BYTES } from '@quorate/core/compute/seed-calls';
 import type { Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
+import { createReadStream, rm, writeFile } from '@quorate/kit/isolated-fs';
 import { isFilePath, toLocation } from './disk-location';
 import { renderSeedFiles, STATE_FILE } from './seed-files';
 import { parseJson } from './seed-network';

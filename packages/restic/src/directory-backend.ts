@@ -1,11 +1,12 @@
 /** Stores a repository in a directory, in the layout that restic's local backend reads. */
-import { mkdir, open, readdir, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
+
 import { dirname, join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { raceAbort } from '@quorate/kit/abort';
 import { removeFile, syncDirectory } from '@quorate/kit/atomic-file';
 import { randomHex } from '@quorate/kit/ids';
+import { mkdir, open, readdir, rename, rm, stat, statfs, writeFile } from '@quorate/kit/isolated-fs';
 import {
   type Backend,
   type ByteRange,

@@ -1,7 +1,6 @@
 /** Verifies a VM backup: checks all of its data, and then boots a temporary VM without a network from it. */
+
 import { createHash, randomUUID } from 'node:crypto';
-import { createReadStream } from 'node:fs';
-import { copyFile, mkdir, readdir } from 'node:fs/promises';
 import { freemem } from 'node:os';
 import { join } from 'node:path';
 import {
@@ -14,6 +13,7 @@ import type { VmDisk, VmSpec, Volume } from '@quorate/core/compute/vm';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
+import { copyFile, createReadStream, mkdir, readdir } from '@quorate/kit/isolated-fs';
 import { type BootTestResult, bootTestRunName, runBootTest } from '@quorate/qemu/boot-test';
 import { stopSwtpm } from '@quorate/qemu/firmware/swtpm';
 import type { Qemu } from '@quorate/qemu/probe';

@@ -7,7 +7,6 @@
  */
 
 import { constants } from 'node:fs';
-import { link, lstat, mkdir, open, readdir, rename, rm, stat, statfs, unlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readQcow2Header } from '@quorate/core/compute/image-header';
 import type { FoundVolume } from '@quorate/core/compute/pool-calls';
@@ -17,6 +16,21 @@ import { getLowSpaceThreshold } from '@quorate/core/health/disk';
 import { formatBytes } from '@quorate/core/text/format';
 import { readFileIfExists, removeFile, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { randomHex } from '@quorate/kit/ids';
+import {
+  link,
+  lstat,
+  mkdir,
+  nullUnlessHung,
+  open,
+  readdir,
+  rename,
+  rm,
+  stat,
+  statfs,
+  unlink,
+  writeFile,
+} from '@quorate/kit/isolated-fs';
+import { isolatePool, pingDirectory } from './directory-isolation';
 import type { DriverContext, PoolDriver, Workspace } from './driver';
 
 const MARKER_FILE = '.quorate-pool';
@@ -42,7 +56,7 @@ export const createDirectoryDriver = (
   pool: PoolLocation,
   { dir, nowMs, agentStartMs, pendingBytes, tool }: DriverContext,
 ): PoolDriver => {
-  const root = pool.path ?? join(dir, 'pools', pool.name);
+  const root = isolatePool(pool, dir);
   const getPath = (name: string): string => join(root, name);
   const readMarker = async (): Promise<string | null> => (await readFileIfExists(getPath(MARKER_FILE)))?.trim() ?? null;
   const withPoolErrors = <T>(work: () => Promise<T>): Promise<T> =>
@@ -98,6 +112,7 @@ export const createDirectoryDriver = (
     unmark: () =>
       withPoolErrors(async () => ((await readMarker()) === pool.name ? removeFile(getPath(MARKER_FILE)) : undefined)),
     space: () => withPool(space),
+    ping: () => pingDirectory(root, pool.name),
     requireSpace: (bytes) => withPool(() => requireSpace(bytes)),
     names: () =>
       withPool(async () =>
@@ -263,11 +278,11 @@ const publishFile = async (from: string, to: string): Promise<void> => {
 };
 
 const describeFile = async (path: string, name: string): Promise<FoundVolume | null> => {
-  const stats = await lstat(path).catch(() => null);
+  const stats = await lstat(path).catch(nullUnlessHung);
   if (stats?.isFile() !== true) return null;
   const sizeBytes = stats.blocks * 512;
   // O_NONBLOCK is needed because the file may have been replaced with a FIFO since the check.
-  const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOFOLLOW).catch(() => null);
+  const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOFOLLOW).catch(nullUnlessHung);
   const unreadable = { name, format: null, sizeBytes, virtualBytes: null, base: null };
   if (file === null) return unreadable;
   const read = async (offset: number, bytes: number): Promise<Buffer> => {
@@ -279,8 +294,8 @@ const describeFile = async (path: string, name: string): Promise<FoundVolume | n
     if (header === null) return { name, format: 'raw', sizeBytes, virtualBytes: stats.size, base: null };
     const base = header.backing === null ? null : (await read(header.backing.offset, header.backing.bytes)).toString();
     return { name, format: 'qcow2', sizeBytes, virtualBytes: header.virtualBytes, base };
-  } catch {
-    return unreadable;
+  } catch (error) {
+    return nullUnlessHung(error) ?? unreadable;
   } finally {
     await file.close();
   }

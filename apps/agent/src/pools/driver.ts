@@ -11,6 +11,11 @@ import type { DiskTool } from '@quorate/qemu/disk-tool';
 /** A volume in the driver's pool. */
 export type PoolEntry = Pick<Volume, 'name' | 'format'>;
 
+/** `rejectsFencedWrites` means that the storage rejects this node's writes after another node has taken over a disk. */
+export type PingResult =
+  | { readonly kind: 'responding'; readonly rejectsFencedWrites: boolean }
+  | { readonly kind: 'lost'; readonly error: AppError };
+
 /** A disk to create. */
 export type NewDisk = PoolEntry & {
   /** The size that a guest sees. */
@@ -46,6 +51,8 @@ export type PoolDriver = {
   /** Removes the marker file, or this node's copy of the Ceph key. */
   readonly unmark: () => Promise<void>;
   readonly space: () => Promise<{ readonly freeBytes: number; readonly totalBytes: number }>;
+  /** Checks cheaply whether the storage responds. Throws if the pool is unusable for another reason. */
+  readonly ping: () => Promise<PingResult>;
   /** Throws `POOL_FULL` if writing this many more bytes would use the space that is reserved for running VMs. */
   readonly requireSpace: (bytes: number) => Promise<void>;
   /** Returns the sorted file names, including those of incomplete volumes. */

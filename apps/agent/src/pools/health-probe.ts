@@ -9,8 +9,7 @@ const PROBE_TIMEOUT_MS = 15_000;
  * Creates the function that reads a pool's free space for the health checks. That function throws `POOL_UNUSABLE` if
  * the pool is unavailable or does not respond within `timeoutMs`.
  *
- * A file operation on a hung network mount blocks a thread of Node.js until the mount recovers. All callers therefore
- * share one operation per pool. Otherwise, the periodic checks would soon block every thread.
+ * All callers share one operation per pool, so that repeated requests do not pile up processes while Ceph hangs.
  */
 export const createHealthProbe = (
   getDriver: (pool: PoolLocation) => Pick<PoolDriver, 'space'>,

@@ -1,13 +1,14 @@
 /** Copies base images between this node and the object store, so that the images survive the loss of all nodes. */
+
 import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
-import { chmod, open, stat, writeFile } from 'node:fs/promises';
 import { imageBackupCalls } from '@quorate/core/compute/image-backup-calls';
 import type { PoolLocation } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getEncrypted, putEncrypted } from '@quorate/host/encrypted-object';
 import { openObjectStore } from '@quorate/host/object-store';
 import type { ExternalPass } from '@quorate/kit/external-gate';
+import { chmod, open, stat, writeFile } from '@quorate/kit/isolated-fs';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
 import { createRateLimit } from '@quorate/kit/rate-limit';
 import type { DiskTool } from '@quorate/qemu/disk-tool';

@@ -3,8 +3,8 @@
  * It is then decompressed, validated and converted in a private directory of the pool, and only a complete base image
  * gets its final name.
  */
+
 import { createHash } from 'node:crypto';
-import { chmod, open, rename, truncate } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { addAbortSignal } from 'node:stream';
@@ -21,6 +21,7 @@ import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { createExternalGate } from '@quorate/kit/external-gate';
+import { chmod, open, rename, truncate } from '@quorate/kit/isolated-fs';
 import { openDownload } from '@quorate/kit/outgoing-request';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
 import { findStandaloneQcow2Problem, validateDiskHeader } from '@quorate/qemu/disk-header';

@@ -1,7 +1,7 @@
 /** Writes and reads the temporary files of an image import, with memory that does not depend on their size. */
+
 import { createHash } from 'node:crypto';
-import { createReadStream } from 'node:fs';
-import { open } from 'node:fs/promises';
+import { createReadStream, open } from '@quorate/kit/isolated-fs';
 import type { ImageFile } from '@quorate/qemu/import/allocation';
 import type { Workspace } from './driver';
 

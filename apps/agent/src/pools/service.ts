@@ -6,13 +6,13 @@
  * has locked, and never lets QEMU guess a format.
  */
 
-import { open } from 'node:fs/promises';
 import { LOCAL_POOL } from '@quorate/core/api/pools';
 import { poolCalls, poolStreams, VOLUMES_PER_PAGE, volumeCalls } from '@quorate/core/compute/pool-calls';
 import { cephDaemonsCall, isRbdVolume, testRbdPoolCall } from '@quorate/core/compute/rbd';
 import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { untilAborted } from '@quorate/kit/abort';
+import { open } from '@quorate/kit/isolated-fs';
 import { DIRECT, type ProxySettings } from '@quorate/kit/proxy-settings';
 import { validateDiskHeader } from '@quorate/qemu/disk-header';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
@@ -29,6 +29,7 @@ import { createCephConnections } from './rbd/connections';
 import { createRbdDriver, testRbdPool } from './rbd/driver';
 import { createRbdFencing } from './rbd/fencing';
 import { createDuplex, registerVolumeStreams } from './streams';
+import { createPoolWatch, type PoolWatch } from './watch';
 
 type PoolContext = Pick<
   AgentContext,
@@ -48,7 +49,13 @@ export const createPoolService = (context: PoolContext, proxySettings: ProxySett
     agentStartMs: context.clock.now() - 100,
     pendingBytes: new Map<number, number>(),
   };
-  const connections = createCephConnections(context);
+  const watch = createPoolWatch(context, (pool) => getDriver(pool).ping());
+  const storedConnections = createCephConnections(context);
+  // Every Ceph operation starts with `refresh`, so no further process is started for a lost pool.
+  const connections = {
+    ...storedConnections,
+    refresh: (pool: PoolLocation) => storedConnections.refresh(pool).then(() => watch.requireResponsive([pool])),
+  };
   const fencing = createRbdFencing(context, connections);
   const staging = createDirectoryDriver({ name: LOCAL_POOL, type: 'dir', path: null }, driverContext);
   const getDriver = (pool: PoolLocation): PoolDriver =>
@@ -70,7 +77,7 @@ export const createPoolService = (context: PoolContext, proxySettings: ProxySett
     await connections.refresh(pool);
     return readDaemons(createCephTools(pool, context.searchPath, () => connections.getLogin(pool)));
   });
-  registerPoolCalls(context, deps);
+  registerPoolCalls(context, deps, watch);
   registerVolumeStreams(context, { ...deps, requireIdle });
   registerImageBackups(context, { ...deps, proxySettings });
   registerImageImport(context, { ...deps, searchPath: context.searchPath, proxySettings });
@@ -104,6 +111,7 @@ export const createPoolService = (context: PoolContext, proxySettings: ProxySett
   return {
     getPath,
     fencing,
+    watch,
     locate: (volume: Volume) => getDriver(volume.pool).locate(volume),
     freeBytes: async (pool: PoolLocation): Promise<number> => (await getDriver(pool).space()).freeBytes,
     /**
@@ -131,18 +139,23 @@ const withFsync =
 
 const isFinished = (name: string): boolean => !name.startsWith('.');
 
-const registerPoolCalls = ({ handle, serve }: PoolContext, { getDriver, tool }: PoolDeps): void => {
+const registerPoolCalls = ({ handle, serve }: PoolContext, { getDriver, tool }: PoolDeps, watch: PoolWatch): void => {
   handle(poolCalls.mark, async ({ pool }) => ({ wasMarked: await getDriver(pool).mark() }));
   handle(poolCalls.unmark, async ({ pool }) => {
+    watch.forget(pool);
     await getDriver(pool).unmark();
     return {};
   });
-  handle(poolCalls.space, async ({ pool }) => ({
-    ...(await getDriver(pool).space()),
+  const probeHealth = createHealthProbe(getDriver);
+  const readSpace = (pool: PoolLocation, signal: AbortSignal) => {
+    watch.track(pool);
+    return probeHealth(pool, signal);
+  };
+  handle(poolCalls.space, async ({ pool }, { signal }) => ({
+    ...(await readSpace(pool, signal)),
     volumes: (await getDriver(pool).names()).filter(isFinished).length,
   }));
-  const probeHealth = createHealthProbe(getDriver);
-  handle(poolCalls.health, ({ pool }, { signal }) => probeHealth(pool, signal));
+  handle(poolCalls.health, ({ pool }, { signal }) => readSpace(pool, signal));
   handle(poolCalls.list, async ({ pool, after = '' }, { signal }) => {
     const driver = getDriver(pool);
     if (after === '') await driver.sweep();

@@ -5,7 +5,6 @@
 
 import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
-import { chmod, type FileHandle, open } from 'node:fs/promises';
 import { addAbortSignal, Duplex, PassThrough, pipeline } from 'node:stream';
 import { volumeCalls, volumeStreams } from '@quorate/core/compute/pool-calls';
 import { toTransferProgress } from '@quorate/core/compute/transfer-progress';
@@ -13,6 +12,7 @@ import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { legacyErrorCode } from '@quorate/core/versions/legacy-names';
+import { chmod, type FileHandle, open } from '@quorate/kit/isolated-fs';
 import { findStandaloneQcow2Problem, validateDiskHeader } from '@quorate/qemu/disk-header';
 import type { DiskTool } from '@quorate/qemu/disk-tool';
 import type { z } from 'zod';

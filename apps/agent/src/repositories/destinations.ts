@@ -1,5 +1,5 @@
 /** Opens the backend for each kind of backup destination. */
-import { readdir, statfs } from 'node:fs/promises';
+
 import { dirname, join } from 'node:path';
 import type { RepositoryDestination } from '@quorate/core/compute/repository-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
@@ -8,6 +8,7 @@ import { getLowSpaceThreshold } from '@quorate/core/health/disk';
 import { openObjectStore } from '@quorate/host/object-store';
 import { raceAbort } from '@quorate/kit/abort';
 import type { ExternalPass } from '@quorate/kit/external-gate';
+import { readdir, statfs } from '@quorate/kit/isolated-fs';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
 import { createRateLimit } from '@quorate/kit/rate-limit';
 import { type Backend, type FileHandle, readAll, toRelativePath } from '@quorate/restic/backend';

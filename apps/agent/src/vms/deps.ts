@@ -9,6 +9,7 @@ import type { AgentContext } from '../context';
 import type { FirmwareService } from '../firmware/service';
 import type { NetworkService } from '../networks/service';
 import type { RbdFencing } from '../pools/rbd/fencing';
+import type { PoolWatch } from '../pools/watch';
 import type { RecordStore } from './record';
 
 /** A QEMU process that needs a claim. `name` is the name of this run, which is also its unit name under systemd. */
@@ -41,6 +42,8 @@ export type VmDeps = {
   /** Provides a volume as a read-only file while `use` runs. */
   readonly withVolumeFile: (volume: Volume, use: (path: string) => Promise<void>, signal: AbortSignal) => Promise<void>;
   readonly fencing: RbdFencing;
+  /** If this is missing, every pool counts as responsive. */
+  readonly poolWatch?: PoolWatch;
   /** Updates the VM's cloud-init seed to match its NICs, and applies a change of its settings. */
   readonly updateSeed: (spec: VmSpec, signal: AbortSignal, change?: SeedChange) => Promise<void>;
   /** If `hotPlug` is missing, every change of a NIC requires a restart. */

@@ -1,11 +1,12 @@
 /** Detects a full storage pool, and reserves the space that a node needs to migrate a VM out of one. */
+
 import { randomBytes } from 'node:crypto';
 import { appendFileSync, rmSync, statSync, truncateSync } from 'node:fs';
-import { statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isRbdVolume } from '@quorate/core/compute/rbd';
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { statfs } from '@quorate/kit/isolated-fs';
 import type { VmContext } from './deps';
 
 /** A pool with less free space than this counts as full. */

@@ -362,7 +362,7 @@ export class ManagedVm {
   }
 
   /** Cleans up after the process has exited, and records the new state. Runs only once per process. */
-  private handleExit(activeRun: ActiveRun): Promise<void> {
+  handleExit(activeRun: ActiveRun): Promise<void> {
     activeRun.exitHandled ??= (async () => {
       // A failed start is returned as an error to its caller, so it is not reported as a state change.
       const observed =

@@ -27,6 +27,7 @@ import type { AgentContext } from '../context';
 import type { VmContext } from './deps';
 import { queryMachineType } from './disk-operations';
 import { releaseReservedSpace, reserveSpace } from './full-pool';
+import { requireResponsivePools } from './lost-pools';
 import type { ManagedVm } from './managed-vm';
 import { acquireClaim, launch, requireQemu, stop } from './power';
 import type { LocalVmRecord } from './record';
@@ -71,7 +72,11 @@ export const registerMigrationCalls = (
     }),
   );
   handle(migrationCalls.leave, (input, call) =>
-    change(input, call.signal, (vm, signal) => prepareSource(vm, input, signal)),
+    change(input, call.signal, (vm, signal) => {
+      // The migration would wait for the pool, and would occupy a migration slot of both nodes.
+      requireResponsivePools(vm);
+      return prepareSource(vm, input, signal);
+    }),
   );
   handle(migrationCalls.settle, async ({ id }, { signal }) => {
     const vm = find(id);

@@ -3,13 +3,14 @@
  * write, is saved to a temporary volume in the target pool and loaded into a new process. See
  * apps/daemon/src/modules/compute/vms/DESIGN.md.
  */
+
 import { constants } from 'node:fs';
-import { open, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import type { Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { open, writeFile } from '@quorate/kit/isolated-fs';
 import { FILES } from '@quorate/qemu/arguments';
 import { prepareIncomingMigration, receiveGuest } from '@quorate/qemu/migration';
 import type { Qmp } from '@quorate/qemu/qmp';

@@ -24,6 +24,7 @@ import { createSnapshot, deleteSnapshot, resizeDisk } from './disk-operations';
 import { toFirmwareVm } from './firmware-sync';
 import type { GuestAgent } from './guest-agent';
 import { tryApplyNics } from './live-nics';
+import { requireResponsivePools, startLostPoolFailover, untilPoolIsLost } from './lost-pools';
 import { ManagedVm } from './managed-vm';
 import { pollMigrationVerdict, registerMigrationCalls, settleMigration } from './migration';
 import { registerTransferCalls } from './migration-transfer';
@@ -56,7 +57,7 @@ export type LockedVm = {
 export type VmService = {
   /**
    * Runs `work` under a VM's lock. A forced stop aborts the signal that `work` receives. Throws `NOT_FOUND`,
-   * `JOB_LEASE_LOST` or `VM_BUSY`.
+   * `JOB_LEASE_LOST`, `VM_BUSY`, or `POOL_UNUSABLE` as soon as one of the VM's pools is lost.
    */
   readonly use: <T>(
     target: MaybeFenced,
@@ -109,6 +110,7 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
   void restartAfterReboot(context, toRestart).catch(() => undefined);
 
   const table = createVmTable(context, vms, settleMigration);
+  startLostPoolFailover(context, table);
   registerChangeCalls(agent, table);
   registerReadCalls(agent, table);
   registerFirmwareCalls(agent, context, table);
@@ -118,16 +120,18 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
   registerTransferCalls(agent, table);
   return {
     use: (target, callerSignal, work) =>
-      table.change(target, callerSignal, ({ record: { spec }, activeRun, dir }, lockSignal) =>
-        work(
-          {
-            spec,
-            runName: activeRun?.run.name ?? null,
-            qmp: activeRun?.qmp ?? null,
-            guestAgent: activeRun?.guestAgent,
-            dir,
-          },
-          lockSignal,
+      untilPoolIsLost(table.find(target.id), callerSignal, (useSignal) =>
+        table.change(target, useSignal, ({ record: { spec }, activeRun, dir }, lockSignal) =>
+          work(
+            {
+              spec,
+              runName: activeRun?.run.name ?? null,
+              qmp: activeRun?.qmp ?? null,
+              guestAgent: activeRun?.guestAgent,
+              dir,
+            },
+            lockSignal,
+          ),
         ),
       ),
     listRunning: () =>
@@ -151,6 +155,12 @@ const registerChangeCalls = ({ handle }: ServiceContext, { find, get, change }: 
       await work(vm, signal);
       return vm.status();
     });
+  /** Registers a call that would wait for a lost pool without a timeout, and would occupy a job slot until then. */
+  const handleDiskCall: typeof handle = (definition, handler) =>
+    handle(definition, async (input, call) => {
+      requireResponsivePools(find((input as Fenced).id));
+      return handler(input, call);
+    });
 
   handle(vmCalls.define, (input, call) => changeAndGetStatus(input, call, (vm) => vm.save({ spec: input.spec })));
   handle(vmCalls.apply, (input, call) =>
@@ -170,17 +180,17 @@ const registerChangeCalls = ({ handle }: ServiceContext, { find, get, change }: 
       await vm.save({ spec: input.spec });
     }),
   );
-  handle(vmCalls.reset, (input, call) => changeAndGetStatus(input, call, reset));
-  handle(vmCalls.pause, (input, call) => changeAndGetStatus(input, call, pause));
+  handleDiskCall(vmCalls.reset, (input, call) => changeAndGetStatus(input, call, reset));
+  handleDiskCall(vmCalls.pause, (input, call) => changeAndGetStatus(input, call, pause));
   handle(vmCalls.resume, (input, call) => changeAndGetStatus(input, call, resume));
-  handle(vmCalls.resizeDisk, (input, call) => changeAndGetStatus(input, call, (vm) => resizeDisk(vm, input)));
-  handle(vmCalls.revert, (input, call) =>
+  handleDiskCall(vmCalls.resizeDisk, (input, call) => changeAndGetStatus(input, call, (vm) => resizeDisk(vm, input)));
+  handleDiskCall(vmCalls.revert, (input, call) =>
     changeAndGetStatus(input, call, (vm, signal) => revertToSnapshot(vm, input, signal)),
   );
-  handle(vmCalls.snapshot, (input, call) =>
+  handleDiskCall(vmCalls.snapshot, (input, call) =>
     change(input, call.signal, (vm, signal) => createSnapshot(vm, input.name, signal)),
   );
-  handle(vmCalls.deleteSnapshot, async (input, call) => {
+  handleDiskCall(vmCalls.deleteSnapshot, async (input, call) => {
     await change(input, call.signal, (vm) => deleteSnapshot(vm, input.name));
     return {};
   });

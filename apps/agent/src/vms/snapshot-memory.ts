@@ -2,11 +2,12 @@
  * Saves and loads a snapshot that includes memory. QEMU stores memory only in a qcow2 image, which is normally the
  * VM's first disk. If that disk is in Ceph, each snapshot gets a hidden volume that contains an otherwise empty qcow2 image.
  */
-import { truncate } from 'node:fs/promises';
+
 import { dirname } from 'node:path';
 import { isRbdVolume } from '@quorate/core/compute/rbd';
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { findDisk, getAttachedDisks } from '@quorate/core/compute/vm-disks';
+import { truncate } from '@quorate/kit/isolated-fs';
 import { diskNode } from '@quorate/qemu/arguments';
 import { createDiskTool } from '@quorate/qemu/disk-tool';
 import { onlineDisks } from '@quorate/qemu/disks';

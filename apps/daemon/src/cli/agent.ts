@@ -23,6 +23,7 @@ import { checkFilePermissions } from '../main/file-permissions';
 import { enableNetworkService } from './install-network';
 import { withInterruptSignal } from './interrupt';
 import { type ConfigOptions, loadConfigFromOptions } from './options';
+import { shortenHangTimeouts } from '@quorate/kit/isolated-directories';
 
 export type AgentOptions = ConfigOptions & {
   readonly invite?: string;
@@ -99,6 +100,7 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
       await untilAborted(signal);
     });
   } finally {
+    shortenHangTimeouts();
     stop();
     for (const failed of await closer.close())
       logger.warn({ step: failed.name, chain: errorChain(failed.error) }, 'a shutdown step failed');

@@ -23,6 +23,7 @@ import type { Stage } from '../modules/cluster/supervisor/run-log';
 import { writeLastError } from './last-error';
 import { type ConfigOptions, loadConfigFromOptions } from './options';
 import { describeError } from './print-error';
+import { shortenHangTimeouts } from '@quorate/kit/isolated-directories';
 
 /**
  * Runs the replica until it stops. A restart, for example after `quorated join`, reloads the configuration within the
@@ -121,6 +122,7 @@ const listenForSignals = (stop: AbortController): void => {
   const onSignal = () => {
     if (!stop.signal.aborted) {
       stoppedAtMs = performance.now();
+      shortenHangTimeouts();
       stop.abort();
       return;
     }

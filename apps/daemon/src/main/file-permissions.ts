@@ -6,13 +6,14 @@
  * supplies, because another program or user may depend on them. Those problems are reported with the command that fixes
  * them.
  */
+
 import { constants, type Stats } from 'node:fs';
-import { access, chmod, lstat, readdir, realpath, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { HealthCheckFacts } from '@quorate/core/health/facts';
+import { access, chmod, lstat, readdir, realpath, stat } from '@quorate/kit/isolated-fs';
 import type { Logger } from '@quorate/kit/logger';
 
 /** A path with an unsafe mode or owner, and the shell command that fixes it. */

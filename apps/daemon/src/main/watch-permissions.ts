@@ -1,11 +1,24 @@
 /** Checks the permissions of keys and data when a replica starts, and keeps the health check up to date afterwards. */
 
+import { raceAbort, withTimeout } from '@quorate/kit/abort';
+import { statfs } from '@quorate/kit/isolated-fs';
 import { runLoop } from '@quorate/kit/loop';
+import { isolateBackupDir } from '../modules/backup/snapshots/backup-disk';
 import { readBackupMemory } from '../modules/backup/snapshots/effective-policy';
 import { checkFilePermissions, type PermissionProblem } from './file-permissions';
 import type { RunOptions } from './run-options';
 
 const RECHECK_INTERVAL_MS = 15_000;
+/** A hung backup disk must not delay the start, because the HA leases of this host are not renewed until then. */
+const BACKUP_DIR_TIMEOUT_MS = 2_000;
+
+const isBackupDirResponding = (dir: string, dataDir: string): Promise<boolean> => {
+  isolateBackupDir(dir, dataDir);
+  return raceAbort(statfs(dir), withTimeout(undefined, BACKUP_DIR_TIMEOUT_MS)).then(
+    () => true,
+    () => false,
+  );
+};
 
 /**
  * Runs the check once. While problems remain, repeats the check until `signal` aborts, so that a fix clears the health
@@ -21,7 +34,8 @@ export const watchFilePermissions = async (
   const { logger } = options;
   const check = async () => {
     const memory = await readBackupMemory(options.paths.dataDir).catch(() => null);
-    return checkFilePermissions({ ...options, backupDir: memory?.dir }, logger);
+    const isResponding = memory !== null && (await isBackupDirResponding(memory.dir, options.paths.dataDir));
+    return checkFilePermissions({ ...options, backupDir: isResponding ? memory.dir : undefined }, logger);
   };
   let problems = await check();
   if (problems.length === 0) return () => [];

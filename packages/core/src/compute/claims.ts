@@ -15,6 +15,9 @@ export type ProcessRef = z.infer<typeof ProcessRefSchema>;
 /** The most claims in one `claim.renew` request, which must fit in one etcd transaction of 1,024 operations. */
 export const MAX_CLAIMS_PER_RENEWAL = 1_000;
 
+/** The most VMs in one `claim.check-takeover` request, which must fit in 16 KiB. */
+export const MAX_VMS_PER_TAKEOVER = 300;
+
 /** The requests that an agent sends to a replica about its HA claims. */
 export const claimRequests = {
   /**
@@ -41,7 +44,16 @@ export const claimRequests = {
     }),
     z.object({ renewed: z.array(z.object({ id: VmIdSchema, ttlSeconds: z.number().int().positive() })) }),
   ),
-  /** Releases the claim. An agent may send this only after the process has exited. */
+  /**
+   * Asks which of the node's HA VMs, whose pool the node has lost, could run on other nodes now. It changes nothing. The
+   * agent powers off a VM after every response for `waitMs` has included it.
+   */
+  checkTakeover: agentRequest(
+    'claim.check-takeover',
+    z.object({ ids: z.array(VmIdSchema).max(MAX_VMS_PER_TAKEOVER) }),
+    z.object({ ids: z.array(VmIdSchema), waitMs: z.number().positive() }),
+  ),
+  /** Releases the claim. An agent may send this only after the process has exited, or was killed on fencing storage. */
   release: agentRequest('claim.release', ProcessRefSchema, z.object({})),
 };
 

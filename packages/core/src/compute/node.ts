@@ -4,6 +4,9 @@
 import { z } from 'zod';
 import { LABEL_FIELDS } from '../resources/metadata';
 
+/** The most lost pools that one heartbeat names. */
+export const MAX_LOST_POOLS = 64;
+
 const ShortTextSchema = z.string().max(64);
 export const MAX_NODE_ADDRESSES = 256;
 export const MAX_FORWARD_PORTS_LENGTH = 1_024;
@@ -41,6 +44,8 @@ export const NodeFactsSchema = z.object({
   transferPorts: ShortTextSchema.optional(),
   /** Why `node.watchdog_device` is not armed although HA VMs run, or null. Nodes older than 0.4.0 omit this. */
   watchdogFailure: z.string().max(MAX_WATCHDOG_FAILURE_LENGTH).nullable().optional(),
+  /** The names of the storage pools whose storage does not respond to this node. */
+  lostPools: z.array(ShortTextSchema).max(MAX_LOST_POOLS).optional(),
 });
 export type NodeFacts = z.infer<typeof NodeFactsSchema>;
 

@@ -253,8 +253,8 @@ export const checkFreeSpace = (
 
 /**
  * Builds the error for a request whose nodes were all rejected, with the first reason for each node. The code is
- * `NOT_FOUND` for an unknown node. It is `NODE_UNREACHABLE`, `QEMU_MISSING` or `POOL_FULL` if all nodes share that
- * reason, and otherwise `NODE_UNSCHEDULABLE`.
+ * `NOT_FOUND` for an unknown node. It is `NODE_UNREACHABLE`, `QEMU_MISSING`, `POOL_FULL` or `POOL_UNUSABLE` if all
+ * nodes share that reason, and otherwise `NODE_UNSCHEDULABLE`.
  */
 export const toPlacementError = (
   request: PlacementRequest,

@@ -159,7 +159,7 @@ export const computeMessages = {
   POOL_UNUSABLE: (directories) => ({
     severity: 'critical',
     title: `${countPools(directories)} unusable on ${pluralize(new Set(directories.map(({ node }) => node)).size, 'node')}.`,
-    why: 'A node cannot start VMs from a storage pool that it cannot access, and its running VMs may hang or be paused.',
+    why: 'A node cannot start VMs from a storage pool that it cannot access, and its running VMs may hang or be paused. Its HA VMs wait too, unless another node can use the pool and the pool is on Ceph, NFS 4.1 or NFS 4.2.',
     evidence: describeFirst(directories, (entry) => `${describeDirectory(entry)}: ${shorten(entry.reason)}`),
     remedy:
       "On the node, check that the pool's file system is mounted and responds, and that Quorate can access the directory. For an RBD pool, check Ceph's status, the key and the node's packages. The pool then becomes usable automatically.",

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
+import { abortOnHang } from '@quorate/kit/isolated-directories';
 import type { DiskLocation } from '../disk-location';
 import { toToolError } from '../disk-tool';
 import { findProgram } from '../import/sandbox';
@@ -20,7 +21,10 @@ const MAX_RUN_MS = 14 * 24 * 3_600_000;
  *
  * @throws AppError `QEMU_MISSING`, `QEMU_FAILED`, `POOL_FULL`, or `IN_USE` if another process has locked the disk.
  */
-export const withDiskServer = async <T>(
+export const withDiskServer: typeof runDiskServer = (options, disk, use) =>
+  abortOnHang([disk.path], options.signal, (signal) => runDiskServer({ ...options, signal }, disk, use));
+
+const runDiskServer = async <T>(
   { searchPath, scratch, signal }: DiskServerOptions,
   { path, format, isWritable }: DiskLocation & { readonly isWritable: boolean },
   use: (disk: NbdClient) => Promise<T>,

@@ -10,9 +10,10 @@
  * and the guest's write succeeds. A device can be moved to another node only one at a time, so each device first gets a
  * pass-through node, the switch. One `blockdev-reopen` then points all switches at their filters.
  */
-import { chmod, mkdir, rm, stat, truncate } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { withTimeout } from '@quorate/kit/abort';
+import { chmod, mkdir, rm, stat, truncate } from '@quorate/kit/isolated-fs';
 import { z } from 'zod';
 import { withoutBackupPrefix } from '../arguments';
 import type { DiskTool } from '../disk-tool';

@@ -1,9 +1,11 @@
 /** Reads and writes small volumes as a whole: UEFI variable stores and TPM state. */
-import { mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises';
+
+import { mkdtemp } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { IMAGE_HEADER_BYTES, readQcow2Header } from '@quorate/core/compute/image-header';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
+import { open, readFile, rm, writeFile } from '@quorate/kit/isolated-fs';
 import { findStandaloneQcow2Problem } from '../disk-header';
 import { isFilePath, toLocation } from '../disk-location';
 import { offlineDisks, toDiskError } from '../disks';

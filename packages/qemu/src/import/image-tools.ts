@@ -1,8 +1,10 @@
 /** Runs the decompressors and `qemu-img` on untrusted images, in a sandbox and with bounded time and output. */
-import { type FileHandle, open, readFile } from 'node:fs/promises';
+
 import type { SourceFormat } from '@quorate/core/api/images';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ExecFilesResult } from '@quorate/kit/exec-files';
+import { abortOnHang } from '@quorate/kit/isolated-directories';
+import { chmod, readFile, stat, writeFile } from '@quorate/kit/isolated-fs';
 import { z } from 'zod';
 import { HEAD_BYTES } from './boot-layout';
 import { type Compression, invalidImageError } from './formats';
@@ -41,19 +43,15 @@ const describeFailure = ({ stderr, code }: ExecFilesResult): string =>
     .slice(0, 400);
 
 const invoke = async (sandbox: Sandbox, { command, input, output }: Invocation, signal: AbortSignal) => {
-  const inputFile = await open(input, 'r');
-  let outputFile: FileHandle | undefined;
-  try {
-    const maxFileBytes = typeof output === 'function' ? 0 : output.maxBytes;
-    const timeoutMs = TIME_LIMIT.baseMs + ((await inputFile.stat()).size + maxFileBytes) / TIME_LIMIT.bytesPerMs;
-    const confined = { command, input: inputFile.fd, maxFileBytes, timeoutMs: Math.min(Math.ceil(timeoutMs), 2 ** 30) };
-    if (typeof output === 'function') return await sandbox.run({ ...confined, output }, signal);
-    outputFile = await open(output.path, 'w+');
-    await outputFile.chmod(0o666);
-    return await sandbox.run({ ...confined, output: outputFile.fd }, signal);
-  } finally {
-    await Promise.all([inputFile.close(), outputFile?.close()]);
+  const maxFileBytes = typeof output === 'function' ? 0 : output.maxBytes;
+  const timeoutMs = TIME_LIMIT.baseMs + ((await stat(input)).size + maxFileBytes) / TIME_LIMIT.bytesPerMs;
+  const limits = { maxFileBytes, timeoutMs: Math.min(Math.ceil(timeoutMs), 2 ** 30) };
+  if (typeof output !== 'function') {
+    await writeFile(output.path, '');
+    await chmod(output.path, 0o666);
   }
+  const confined = { ...limits, command, input, output: typeof output === 'function' ? output : output.path };
+  return abortOnHang([input], signal, (runSignal) => sandbox.run(confined, runSignal));
 };
 
 /** Returns the command that copies the start of the disk that the guest sees to the output file. */

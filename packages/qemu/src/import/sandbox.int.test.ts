@@ -1,5 +1,5 @@
 // Runs harmless shell commands in each sandbox that works on this host, and checks what they can do.
-import { closeSync, mkdtempSync, openSync, readlinkSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readlinkSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it, type TestContext } from 'vitest';
@@ -8,9 +8,8 @@ import { type ConfinedCommand, listSandboxes } from './sandbox';
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-sandbox-'));
 writeFileSync(join(dir, 'input'), 'data', { mode: 0o644 });
-const input = openSync(join(dir, 'input'), 'r');
+const input = join(dir, 'input');
 afterAll(() => {
-  closeSync(input);
   rmSync(dir, { recursive: true });
 });
 
@@ -43,9 +42,9 @@ it('drops root privileges without bubblewrap', async (context) => {
 
 it('limits the size of the output file and the run time', async (context) => {
   const run = await openShell(/^a process .* with resource limits/, context);
-  const output = openSync(join(dir, 'output'), 'w');
+  const output = join(dir, 'output');
+  writeFileSync(output, '');
   expect(await run('head -c 4096 /dev/zero', { output })).toBe(null);
-  closeSync(output);
   expect(statSync(join(dir, 'output')).size).toBe(1_024);
   await expect(run('exec sleep 60', { timeoutMs: 50 })).rejects.toThrow(/did not finish/);
 });

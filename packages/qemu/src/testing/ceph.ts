@@ -22,7 +22,11 @@ const findFreePort = async (): Promise<number> => {
   return port;
 };
 
-const renderConfig = (dir: string, monitor: string, copies: number): string => `[global]
+const renderConfig = (
+  dir: string,
+  monitor: string,
+  { copies, host }: { copies: number; host: string },
+): string => `[global]
 fsid = ${randomUUID()}
 mon_host = v2:${monitor}
 keyring = ${dir}/keyring
@@ -40,39 +44,45 @@ mon_data_avail_crit = 1
 mgr_initial_modules =
 paxos_propose_interval = 0.1
 [mgr]
-public_addr = 127.0.0.1
+public_addr = ${host}
 mgr_data = ${dir}/mgr
 mgr_module_path = ${dir}/mgr
 [osd]
-public_addr = 127.0.0.1
-cluster_addr = 127.0.0.1
+public_addr = ${host}
+cluster_addr = ${host}
 osd_data = ${dir}/osd$id
 osd_objectstore = ${copies === 1 ? 'memstore' : 'bluestore'}
 bluestore_block_size = ${2 ** 30}
 memstore_device_bytes = ${4 * 2 ** 30}
 `;
 
-/**
- * Starts the cluster with an RBD pool. `connection` is that of a user with only `profile rbd`. Call `stop` afterward.
- *
- * @param copies - The number of OSDs and of copies. Several OSDs use BlueStore, which reports space as in production.
- */
-export const startTestCeph = async (copies = 1) => {
+type CephOptions = {
+  /** The number of OSDs and of copies. Several OSDs use BlueStore, which reports space as in production. */
+  readonly copies?: number;
+  readonly host?: string;
+  /** A command prefix that enters the network namespace of `host`. */
+  readonly enter?: readonly string[];
+};
+
+/** Starts the cluster with an RBD pool. `connection` is that of a user with only `profile rbd`. Call `stop` afterward. */
+export const startTestCeph = async ({ copies = 1, host = '127.0.0.1', enter = [] }: CephOptions = {}) => {
   const osds = Array.from({ length: copies }, (_, id) => String(id));
   const dir = await mkdtemp(join(tmpdir(), 'quorate-ceph-'));
   const config = join(dir, 'ceph.conf');
   const keyring = join(dir, 'keyring');
-  const monitor = `127.0.0.1:${await findFreePort()}`;
+  const monitor = `${host}:${await findFreePort()}`;
   const daemons: ChildProcess[] = [];
   /** Runs a Ceph program as the administrator, and returns its output. */
   const run = async (program: string, ...args: string[]): Promise<string> => {
-    const { code, stdout, stderr } = await exec(program, ['--conf', config, ...args], { timeoutMs: 120_000 });
+    const { code, stdout, stderr } = await exec('env', [...enter, program, '--conf', config, ...args], {
+      timeoutMs: 120_000,
+    });
     if (code !== 0) throw new Error(`${program} ${args.join(' ')} failed: ${stderr}`);
     return stdout.trim();
   };
   // Debian 13's OSDs load their classes from a path that is relative to the root directory.
   const startDaemon = (program: string, id: string) =>
-    daemons.push(spawn(program, ['--conf', config, '-f', '-i', id], { stdio: 'ignore', cwd: '/' }));
+    daemons.push(spawn('env', [...enter, program, '--conf', config, '-f', '-i', id], { stdio: 'ignore', cwd: '/' }));
   /** Sends a signal to all of Ceph's daemons. */
   const signal = (name: NodeJS.Signals): void => {
     for (const daemon of daemons) daemon.kill(name);
@@ -92,7 +102,7 @@ export const startTestCeph = async (copies = 1) => {
   };
   try {
     for (const name of ['mon', 'mgr', ...osds.map((id) => `osd${id}`)]) await mkdir(join(dir, name));
-    await writeFile(config, renderConfig(dir, monitor, copies));
+    await writeFile(config, renderConfig(dir, monitor, { copies, host }));
     await run('ceph-authtool', '--create-keyring', keyring);
     const allowAll = ['mon', 'mgr', 'osd'].flatMap((service) => ['--cap', service, 'allow *']);
     for (const name of ['mon.', 'mgr.a', ...osds.map((id) => `osd.${id}`), 'client.admin'])

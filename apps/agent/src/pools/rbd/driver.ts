@@ -1,8 +1,9 @@
 /** Implements a storage pool as raw RBD images in a Ceph cluster. See DESIGN.md. */
-import { stat, truncate } from 'node:fs/promises';
+
 import type { PoolLocation } from '@quorate/core/compute/vm';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { randomHex } from '@quorate/kit/ids';
+import { stat, truncate } from '@quorate/kit/isolated-fs';
 import { findStandaloneQcow2Problem } from '@quorate/qemu/disk-header';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
 import type { DriverContext, PoolDriver } from '../driver';
@@ -36,6 +37,7 @@ type RbdContext = Pick<DriverContext, 'nowMs' | 'tool'> & {
 };
 type Context = RbdContext & ImageContext;
 
+const PING_TIMEOUT_MS = 15_000;
 /** An address from a range for documentation (RFC 5737), which no real client has. */
 const UNUSED_CLIENT_ADDRESS = '192.0.2.1:0/1';
 
@@ -58,7 +60,7 @@ export const createRbdDriver = (pool: PoolLocation, rbdContext: RbdContext): Poo
   const context = { ...rbdContext, pool, ceph };
   const withPool = <T>(work: () => Promise<T>): Promise<T> => connections.refresh(pool).then(work);
   const afterReleases = <T>(work: () => Promise<T>): Promise<T> =>
-    rbdContext.fencing.waitForReleases().then(() => withPool(work));
+    rbdContext.fencing.waitForReleases(pool).then(() => withPool(work));
   const locate: PoolDriver['locate'] = ({ name }) => ({ path: ceph.getPath(name), format: 'raw' });
   return {
     getPath: ceph.getPath,
@@ -73,6 +75,19 @@ export const createRbdDriver = (pool: PoolLocation, rbdContext: RbdContext): Poo
         await ceph.rados(['stat', 'rbd_directory'], { allowsMissing: true });
         return readSpace(ceph);
       }),
+    ping: async () => {
+      try {
+        await ceph.rados(['stat', 'rbd_directory'], {
+          allowsMissing: true,
+          timeoutMs: PING_TIMEOUT_MS,
+          signal: rbdContext.signal,
+        });
+        return { kind: 'responding', rejectsFencedWrites: true };
+      } catch (error) {
+        if (isAppError(error, 'POOL_UNUSABLE') && error.data.isFinal === false) return { kind: 'lost', error };
+        throw error;
+      }
+    },
     requireSpace: (bytes) => withPool(() => requireSpace(context, bytes)),
     names: () => withPool(() => listNames(context)),
     fileSize: (name) => withPool(async () => (await readInfo(context, name))?.size ?? null),

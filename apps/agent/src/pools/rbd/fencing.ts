@@ -67,7 +67,7 @@ export const createRbdFencing = (
   { clock, logger, searchPath, signal }: FencingContext,
   connections: CephConnections,
 ) => {
-  const releases = new Map<string, Promise<unknown>>();
+  const releases = new Map<string, { readonly spec: VmSpec; readonly done: Promise<unknown> }>();
   const connect = async (pool: PoolLocation): Promise<CephTools> => {
     await connections.refresh(pool);
     return createCephTools(pool, searchPath, () => connections.getLogin(pool));
@@ -105,7 +105,7 @@ export const createRbdFencing = (
      * unless this node may run the VM. For another VM, a client that is still connected causes `IN_USE`.
      */
     fence: async (spec: VmSpec, confirm: () => Promise<void>): Promise<void> => {
-      await releases.get(spec.id);
+      await releases.get(spec.id)?.done;
       const [clients] = await Promise.all([listClients(spec), requireWritablePools(spec)]);
       if (clients.length === 0) return;
       // The list is read first, so that a node that is delayed here cannot blocklist a later process.
@@ -139,11 +139,16 @@ export const createRbdFencing = (
       const done: Promise<unknown> = listClients(spec)
         .then((clients) => Promise.all(clients.filter(({ run }) => run === name).map(releaseClient)))
         .catch((err: unknown) => logger.warn({ vm: spec.name, err }, 'failed to release the Ceph clients of a VM'))
-        .finally(() => releases.get(spec.id) === done && releases.delete(spec.id));
-      releases.set(spec.id, done);
+        .finally(() => releases.get(spec.id)?.done === done && releases.delete(spec.id));
+      releases.set(spec.id, { spec, done });
     },
-    /** Resolves when the calls of `release` so far have finished. */
-    waitForReleases: (): Promise<unknown> => Promise.all(releases.values()),
+    /** Resolves when the calls of `release` so far have finished for the VMs in a pool. */
+    waitForReleases: (pool: PoolLocation): Promise<unknown> =>
+      Promise.all(
+        [...releases.values()]
+          .filter(({ spec }) => listPools(spec).some(({ name }) => name === pool.name))
+          .map(({ done }) => done),
+      ),
   };
 };
 export type RbdFencing = ReturnType<typeof createRbdFencing>;

@@ -95,7 +95,7 @@ describe.runIf(hasCeph)('an RBD pool', { timeout: 120_000 }, () => {
 
 describe.runIf(hasCeph)('the capacity of an RBD pool', { timeout: 240_000 }, () => {
   it('stays the same while an OSD is down, and is zero while the cluster is full', async () => {
-    const ceph = await startTestCeph(2);
+    const ceph = await startTestCeph({ copies: 2 });
     onTestFinished(ceph.stop);
     const pool = { name: 'ceph', type: 'rbd', path: ceph.pool } as const;
     const { call, createVm, driver, newVolume } = await openPoolNode(pool, () => ceph.connection);

@@ -1,5 +1,5 @@
-import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { stat } from '@quorate/kit/isolated-fs';
 import type { ServiceContext } from '../../../platform/context';
 import type { WithBackupStores } from '../stores';
 import { type BrowseDeps, createBrowseService } from './browse';

@@ -2,9 +2,9 @@
  * The role that every voter, including the coordinator, has in a cluster restore. A participant prepares the restored
  * data next to its current data, commits when ordered to, and deletes the prepared data on an abort.
  */
+
 import { createHash, type Hash } from 'node:crypto';
 import { createWriteStream } from 'node:fs';
-import { rm, stat } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import { AppError, errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
@@ -20,6 +20,7 @@ import type { RestoreProgress } from '@quorate/core/restore/wire';
 import { syncDirectory } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import type { Failpoint } from '@quorate/kit/failpoint';
+import { rm, stat } from '@quorate/kit/isolated-fs';
 import type { Logger } from '@quorate/kit/logger';
 import type { Journal } from './journal';
 import { readManifest } from './plan';

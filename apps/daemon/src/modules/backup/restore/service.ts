@@ -2,7 +2,7 @@
  * Connects the cluster restore service to the replica. The file also provides the restore steps that run at startup
  * (before etcd starts and after it serves the restored data) and at shutdown.
  */
-import { stat } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { RestorePlanSchema, RestoreStartedOutputSchema } from '@quorate/core/api/restore';
 import { isUp } from '@quorate/core/cluster/member';
@@ -18,6 +18,7 @@ import { freeBytes } from '@quorate/host/disk';
 import { findEtcdutl } from '@quorate/host/executable';
 import { systemClock } from '@quorate/kit/clock';
 import { memoizeByFile } from '@quorate/kit/file-stamp';
+import { stat } from '@quorate/kit/isolated-fs';
 import { runLoop } from '@quorate/kit/loop';
 import { readFormerCas } from '@quorate/pki/ca-trust';
 import type { ServiceContext } from '../../../platform/context';

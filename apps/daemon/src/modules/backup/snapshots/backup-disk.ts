@@ -2,10 +2,12 @@
  * Detects that the backup disk is not mounted. Without this check, backups would be written to the disk below the mount
  * point, where they fill the system disk and are hidden by the next mount.
  */
-import { rm, stat } from 'node:fs/promises';
+
 import { join, sep } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { findMountPoint } from '@quorate/host/disk';
+import { isolateDirectory } from '@quorate/kit/isolated-directories';
+import { rm, stat } from '@quorate/kit/isolated-fs';
 
 /** An administrator creates this file in the backup directory to confirm that the former disk will not return. */
 const ACCEPT_FILE = '.accept-this-disk';
@@ -17,6 +19,18 @@ export type KnownDisk = {
   /** The mount point that must be present. Null: none has to be checked. Undefined: version 0.3.2 did not record it. */
   readonly mountPoint?: string | null | undefined;
 };
+
+/** Keeps a hung backup disk from blocking the replica. File operations in `dir` then throw `BACKUP_DIR_UNUSABLE`. */
+export const isolateBackupDir = (dir: string, dataDir: string): void =>
+  isolateDirectory(dir, {
+    dataDir,
+    toError: (reason) =>
+      new AppError('BACKUP_DIR_UNUSABLE', {
+        message: `the file system of the backup directory ${dir} ${reason}`,
+        hint: 'Check the disk or the file server. Backups resume automatically when the file system responds.',
+        data: { dir },
+      }),
+  });
 
 /**
  * Checks that the file system that held the backup directory is still mounted. Writes nothing below a missing mount.

@@ -5,7 +5,7 @@
  * Snapshots of earlier lineages are listed but never deleted automatically, because such a cluster may still be
  * running.
  */
-import { stat } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import type { CatalogRecord } from '@quorate/core/backup/catalog';
 import { ManifestSchema } from '@quorate/core/backup/manifest';
@@ -15,6 +15,7 @@ import { isVerified, VerificationSchema } from '@quorate/core/backup/verificatio
 import type { ObjectStore, StoredObject } from '@quorate/host/object-store';
 import type { Clock } from '@quorate/kit/clock';
 import type { ExternalPass } from '@quorate/kit/external-gate';
+import { stat } from '@quorate/kit/isolated-fs';
 import type { Logger } from '@quorate/kit/logger';
 import { createRateLimit } from '@quorate/kit/rate-limit';
 import type { z } from 'zod';

@@ -2,12 +2,13 @@
  * Starts the background loops that keep the catalog in sync with this replica's backup directory and that copy
  * snapshots from other replicas.
  */
-import { watch } from 'node:fs/promises';
+
 import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
 import { AppError } from '@quorate/core/errors/app-error';
 import { describeStoredSnapshot } from '@quorate/etcd/stored-snapshot';
 import { systemClock } from '@quorate/kit/clock';
 import { coalesce } from '@quorate/kit/coalesce';
+import { watch } from '@quorate/kit/isolated-fs';
 import { type Loop, runLoop } from '@quorate/kit/loop';
 import { createSnapshotReader } from './backups';
 import { getBackupReplicas, getLineage, type SnapshotContext } from './context';

@@ -18,7 +18,7 @@ import type { Logger } from '@quorate/kit/logger';
 import { z } from 'zod';
 import type { ConfigOrigin } from '../../../config/config-problem';
 import type { ServiceContext } from '../../../platform/context';
-import { checkBackupDisk, isBelowMountPoint, type KnownDisk } from './backup-disk';
+import { checkBackupDisk, isBelowMountPoint, isolateBackupDir, type KnownDisk } from './backup-disk';
 import { type FoundBackupPolicy, parsePolicyRules } from './policy-store';
 
 /** The interval at which the schedule is checked: a fraction (`part`) of the backup interval, within bounds. */
@@ -88,6 +88,7 @@ export const createEffectivePolicy = (deps: PolicyDeps) => {
   const { file, said: explicitKeys, logger } = deps;
   const resolved = createFeed<ResolvedPolicy | null>(null);
   let memory = deps.memory?.clusterId === deps.cluster().clusterId ? deps.memory : null;
+  for (const { dir } of [file, memory ?? file]) isolateBackupDir(dir, deps.dataDir);
 
   const remember = async (): Promise<void> => {
     if (memory === null) return;
@@ -159,6 +160,7 @@ export const createEffectivePolicy = (deps: PolicyDeps) => {
       const before = resolved.get();
       if (before !== null && before.edit === (found === null ? null : (found.record?.edit ?? before.edit))) return;
       const after = resolve(found);
+      isolateBackupDir(after.config.dir, deps.dataDir);
       resolved.set(after);
       if (before !== null || after.edit !== null)
         logger.info(

@@ -2,12 +2,13 @@
  * Downloads a snapshot from the object store for the `backup.fetch` job. The file is checked against the recorded
  * checksum and then verified like any other copy.
  */
-import { stat } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { FETCHED_RETENTION_MS } from '@quorate/core/backup/protected-snapshots';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ObjectStore } from '@quorate/host/object-store';
 import type { Clock } from '@quorate/kit/clock';
+import { stat } from '@quorate/kit/isolated-fs';
 import type { BucketLocation } from './bucket';
 import { type PullDeps, pullSnapshot } from './pull-copies';
 

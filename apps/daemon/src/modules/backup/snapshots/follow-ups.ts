@@ -2,7 +2,7 @@
  * Starts the tasks that follow a backup: uploads to the object store, continuous backup and success pings. Also
  * provides the object store access that the fetch job and VM backups use.
  */
-import { readFile } from 'node:fs/promises';
+
 import { type ContinuousStatus, getSegmentFolder, toContinuousStatus } from '@quorate/core/backup/continuous';
 import { INITIAL_FOLLOW_UP_STATE } from '@quorate/core/backup/follow-up';
 import {
@@ -17,6 +17,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { type ObjectStore, openObjectStore } from '@quorate/host/object-store';
 import { systemClock } from '@quorate/kit/clock';
 import type { ExternalPass } from '@quorate/kit/external-gate';
+import { readFile } from '@quorate/kit/isolated-fs';
 import { runLoop } from '@quorate/kit/loop';
 import { sendOutgoing } from '@quorate/kit/outgoing-request';
 import { createSnapshotReader } from './backups';

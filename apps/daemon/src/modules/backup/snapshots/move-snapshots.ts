@@ -2,12 +2,12 @@
  * Moves this replica's snapshots when the backup directory changes. Each snapshot exists in at least one of the two
  * directories at all times, and a snapshot that cannot be moved stays in the old directory.
  */
-import { createReadStream } from 'node:fs';
-import { rm, stat } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { manifestFileName, verificationFileName } from '@quorate/core/backup/snapshot-name';
 import { errorChain } from '@quorate/core/errors/app-error';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { createReadStream, rm, stat } from '@quorate/kit/isolated-fs';
 import type { Logger } from '@quorate/kit/logger';
 import {
   isFileExistsError,

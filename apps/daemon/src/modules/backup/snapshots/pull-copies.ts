@@ -3,7 +3,7 @@
  * the recorded checksum and then verified with a test restore. An interrupted copy restarts from the beginning, and a
  * file gets its final name only when it is complete.
  */
-import { rm } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import type { Snapshot } from '@quorate/core/api/backups';
@@ -13,6 +13,7 @@ import { manifestFileName } from '@quorate/core/backup/snapshot-name';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import { writeFileAtomic } from '@quorate/kit/atomic-file';
 import { type Clock, systemClock } from '@quorate/kit/clock';
+import { rm } from '@quorate/kit/isolated-fs';
 import type { Logger } from '@quorate/kit/logger';
 import { createRateLimit } from '@quorate/kit/rate-limit';
 import type { MountGuard } from './effective-policy';

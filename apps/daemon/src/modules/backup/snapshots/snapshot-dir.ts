@@ -2,8 +2,8 @@
  * Accesses a replica's backup directory: lists, reads and deletes snapshots and their metadata files, signs manifests,
  * checks free space, and translates file system errors. Files that Quorate did not create are never changed.
  */
+
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
-import { mkdir, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join, relative, resolve, sep } from 'node:path';
 import { type Manifest, ManifestSchema, signedText } from '@quorate/core/backup/manifest';
 import { manifestFileName, parseSnapshotTime, verificationFileName } from '@quorate/core/backup/snapshot-name';
@@ -13,6 +13,7 @@ import { getLowSpaceThreshold } from '@quorate/core/health/disk';
 import { formatBytes } from '@quorate/core/text/format';
 import { freeBytes, inspectDisk, nearestDirectory } from '@quorate/host/disk';
 import { readFileIfExists, syncDirectory } from '@quorate/kit/atomic-file';
+import { mkdir, readdir, readFile, rm, stat, writeFile } from '@quorate/kit/isolated-fs';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import type { z } from 'zod';
 

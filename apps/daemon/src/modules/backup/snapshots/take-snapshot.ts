@@ -2,7 +2,7 @@
  * Creates a cluster backup: checks the free space, writes the snapshot and its manifest, adds it to the catalog,
  * enqueues its verification and prunes old snapshots. A replica creates one backup at a time.
  */
-import { rm } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import type { BackupState, CatalogRecord } from '@quorate/core/backup/catalog';
 import type { EncodingOptions } from '@quorate/core/backup/encoding';
@@ -19,6 +19,7 @@ import type { EtcdClient, EtcdStatus } from '@quorate/etcd/api';
 import type { StreamSnapshot } from '@quorate/etcd/snapshot-api';
 import { writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
+import { rm } from '@quorate/kit/isolated-fs';
 import type { Logger } from '@quorate/kit/logger';
 import { createMutex } from '@quorate/kit/mutex';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';

@@ -2,8 +2,7 @@
  * Implements downloads and uploads of snapshot files. An API call issues a ticket, which the client then redeems at a
  * REST route. If this replica does not have the requested file, it proxies the download from another replica.
  */
-import { createReadStream } from 'node:fs';
-import { rm } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import type { ImportedSnapshot, SnapshotDownload, SnapshotUpload } from '@quorate/core/api/backups';
@@ -12,6 +11,7 @@ import { isOffSite } from '@quorate/core/backup/off-site-location';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import type { StoredSnapshot } from '@quorate/etcd/stored-snapshot';
+import { createReadStream, rm } from '@quorate/kit/isolated-fs';
 import type { Logger } from '@quorate/kit/logger';
 import type { ByteRange, TransferTickets } from '@quorate/kit/transfer-tickets';
 import { type BackupReplica, offSiteOnlyError } from './choose-replica';

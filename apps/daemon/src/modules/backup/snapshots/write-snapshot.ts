@@ -2,8 +2,8 @@
  * Writes snapshot files safely. The data is written to a temporary file and flushed before the file gets its final
  * name, so that a crash never leaves a truncated snapshot.
  */
+
 import { createHash } from 'node:crypto';
-import { link, open, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
@@ -17,6 +17,7 @@ import { detectSnapshotKind, encodeSnapshot } from '@quorate/etcd/snapshot-codec
 import { createSnapshotHasher, type SnapshotDigest, type SnapshotHasher } from '@quorate/etcd/snapshot-hasher';
 import { syncDirectory } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
+import { link, nullUnlessHung, open, rename, rm, stat } from '@quorate/kit/isolated-fs';
 import { createRateLimit } from '@quorate/kit/rate-limit';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import { createFileKey, type FileKey } from '@quorate/pki/snapshot-keys';
@@ -324,7 +325,7 @@ const renameWithoutReplacing = async (temporary: string, path: string): Promise<
     if (code === 'EEXIST') return false;
     if (code !== 'EPERM' && code !== 'ENOTSUP' && code !== 'EOPNOTSUPP' && code !== 'ENOSYS') throw error;
     // The file system does not support hard links, so fall back to a check followed by a rename.
-    if ((await stat(path).catch(() => null)) !== null) return false;
+    if ((await stat(path).catch(nullUnlessHung)) !== null) return false;
     await rename(temporary, path);
     return true;
   }

@@ -1,5 +1,6 @@
 /** Asks the nodes for the state of their storage pools, and keeps the latest results for the health checks. */
 import type { NodeLinks } from '@quorate/agent/client/links';
+import type { NodeInfo } from '@quorate/core/compute/node';
 import { poolCalls } from '@quorate/core/compute/pool-calls';
 import type { PoolLocation } from '@quorate/core/compute/vm';
 import { isAppError } from '@quorate/core/errors/app-error';
@@ -59,6 +60,13 @@ export const createPoolMonitor = ({ links, clock }: MonitorDeps) => {
         }),
       );
       targets = new Map(entries);
+    },
+    /** Makes the checks due whose last result lacks a pool that the node has since reported as lost. */
+    noteLostPools: (nodes: readonly Pick<NodeInfo, 'name' | 'lostPools'>[]): void => {
+      const lostPools = new Map(nodes.map((node) => [node.name, node.lostPools]));
+      for (const { pool, node, state } of targets.values())
+        if (state.problem === null && Number.isFinite(state.dueAtMs) && lostPools.get(node)?.includes(pool.name))
+          state.dueAtMs = 0;
     },
     /** Starts the checks that are due on connected nodes. Returns one promise for each, which never rejects. */
     checkDuePools: (): Promise<void>[] => {

@@ -96,6 +96,7 @@ export const startComputeHealth = (context: HealthContext, { links, listNodes, l
       // A node that is not ready has its own health check.
       const alive = new Set(nodes.filter(({ isAlive }) => isAlive).map(({ name }) => name));
       poolMonitor.setPools(pools.map((pool) => ({ ...pool, nodes: pool.nodes.filter((node) => alive.has(node)) })));
+      poolMonitor.noteLostPools(nodes);
       evaluateVms();
       publishPools();
       checkPools();

@@ -34,6 +34,8 @@ type PresenceDeps = {
 const RETRY_DELAY_MS = 1_000;
 /** The minimum interval between writes of a node's changed facts. */
 const FACTS_WRITE_INTERVAL_MS = 60_000;
+/** The interval if a storage pool was lost or has returned, which placement must learn soon. */
+const LOST_POOLS_WRITE_INTERVAL_MS = 5_000;
 /** The interval when there is nothing to do. A change of the records wakes the loop. */
 const IDLE_DELAY_MS = 3_600_000;
 
@@ -136,7 +138,7 @@ const createHeartbeatHandler = (context: PresenceContext, { store, ttlSeconds, g
     if (!record?.isAlive || lease === undefined) return false;
     if (
       areFactsUnchanged(record.facts, facts) ||
-      clock.monotonic() < (changedAtMs.get(name) ?? -FACTS_WRITE_INTERVAL_MS) + FACTS_WRITE_INTERVAL_MS
+      clock.monotonic() < (changedAtMs.get(name) ?? -FACTS_WRITE_INTERVAL_MS) + getWriteIntervalMs(record.facts, facts)
     )
       return store.keepAlive(lease, runSignal);
     changedAtMs.set(name, clock.monotonic());
@@ -202,3 +204,6 @@ const createHeartbeatHandler = (context: PresenceContext, { store, ttlSeconds, g
 
 const areFactsUnchanged = (recorded: NodeFacts, reported: NodeFacts): boolean =>
   Object.entries(reported).every(([key, value]) => isDeepStrictEqual(recorded[key as keyof NodeFacts], value));
+
+const getWriteIntervalMs = (recorded: NodeFacts, reported: NodeFacts): number =>
+  isDeepStrictEqual(recorded.lostPools, reported.lostPools) ? FACTS_WRITE_INTERVAL_MS : LOST_POOLS_WRITE_INTERVAL_MS;

@@ -70,7 +70,7 @@ const toFailedStatus = (pool: PoolLocation, node: string, error: unknown): PoolN
     : {
         node,
         state: 'unknown',
-        problem: `the node ${pool.type === 'rbd' ? 'or Ceph ' : ''}is not responding`,
+        problem: `the node ${pool.path === null ? '' : "or the pool's storage "}is not responding`,
         ...sizes,
       };
 };

@@ -7,6 +7,7 @@ import type { NicRequest } from '@quorate/core/api/vms';
 import { getRequiredCapabilities } from '@quorate/core/compute/capabilities';
 import { createClusterLoad, type PlacementVm } from '@quorate/core/compute/cluster-load';
 import { findBridgeProblem } from '@quorate/core/compute/nic-options';
+import type { NodeInfo } from '@quorate/core/compute/node';
 import {
   checkFreeSpace,
   compareEvaluations,
@@ -127,7 +128,7 @@ export const readPlacementState = async (deps: VmsDeps, signal: AbortSignal) => 
       const { request, evaluations } = await evaluate(requirements);
       const probed = new Map<string, NodeEvaluation>();
       for (const group of groupCandidates(evaluations)) {
-        const probe = { requirements, pool, maxAgeMs: probed.size === 0 ? 0 : BRIDGES_MAX_AGE_MS, signal };
+        const probe = { requirements, pool, nodes, maxAgeMs: probed.size === 0 ? 0 : BRIDGES_MAX_AGE_MS, signal };
         const results = await Promise.all(group.map((evaluation) => probeNode(deps, evaluation, probe)));
         const chosen = results.find(isSuitable);
         if (chosen !== undefined) return chosen.node;
@@ -140,7 +141,7 @@ export const readPlacementState = async (deps: VmsDeps, signal: AbortSignal) => 
     reserve: (requirements: VmRequirements, node: string): void => cluster.load.add(node, toVm(deps, requirements)),
     /** Evaluates all nodes, including the free space and bridges of each node that is otherwise suitable. */
     evaluateAll: async (requirements: VmRequirements): Promise<NodeEvaluation[]> => {
-      const probe = { requirements, pool, maxAgeMs: BRIDGES_MAX_AGE_MS, signal };
+      const probe = { requirements, pool, nodes, maxAgeMs: BRIDGES_MAX_AGE_MS, signal };
       const { evaluations } = await evaluate(requirements);
       return Promise.all(evaluations.map((entry) => (isSuitable(entry) ? probeNode(deps, entry, probe) : entry)));
     },
@@ -253,6 +254,7 @@ function* groupCandidates(evaluations: readonly NodeEvaluation[]): Generator<rea
 type Probe = {
   readonly requirements: VmRequirements;
   readonly pool: (name: string) => KnownPool;
+  readonly nodes: readonly Pick<NodeInfo, 'name' | 'lostPools'>[];
   readonly maxAgeMs: number;
   readonly signal: AbortSignal;
 };
@@ -261,12 +263,16 @@ type Probe = {
 const probeNode = async (
   deps: VmsDeps,
   evaluation: NodeEvaluation,
-  { requirements, pool, maxAgeMs, signal }: Probe,
+  { requirements, pool, nodes, maxAgeMs, signal }: Probe,
 ): Promise<NodeEvaluation> => {
   const { node } = evaluation;
   const rejections: Rejection[] = [];
   for (const { name, bytes } of requirements.pools) {
     if (bytes === null) continue;
+    if (nodes.find((info) => info.name === node)?.lostPools?.includes(name)) {
+      rejections.push({ code: 'POOL_UNUSABLE', message: `storage pool ${name} is not responding on node ${node}` });
+      continue;
+    }
     const freeBytes = await deps.pools.getFreeBytes(pool(name).place, node, signal);
     const rejection = checkFreeSpace({ node, pool: name, bytes }, freeBytes);
     if (rejection !== null) rejections.push(rejection);

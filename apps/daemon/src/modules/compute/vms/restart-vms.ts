@@ -20,7 +20,14 @@ type PlacedRestart = Restart & { readonly record: VmRecord };
 /** A restart writes a record, an event and a job, and the job queue writes at most `LANE_OPS_MAX` operations. */
 const MAX_RESTARTS_PER_TRANSACTION = 25;
 const SYSTEM_ACTOR = 'quorate';
-const PLACEMENT_ERROR_CODES = ['NODE_UNSCHEDULABLE', 'NODE_UNREACHABLE', 'QEMU_MISSING', 'POOL_FULL', 'NOT_FOUND'];
+const PLACEMENT_ERROR_CODES = [
+  'NODE_UNSCHEDULABLE',
+  'NODE_UNREACHABLE',
+  'QEMU_MISSING',
+  'POOL_FULL',
+  'POOL_UNUSABLE',
+  'NOT_FOUND',
+];
 
 /**
  * Restarts the VMs in the given order, and reports those that no node can take. It stops at the first conflict, which
@@ -90,6 +97,12 @@ export const updateUnclaimedVm = async (
   );
 };
 
+/** Returns what a restart requires. `bytes: 0` enables the checks that keep the VM out of a full or lost pool. */
+export const getRestartRequirements = (spec: VmRecord['spec']) => {
+  const requirements = getRequirements(spec);
+  return { ...requirements, pools: requirements.pools.map((pool) => ({ ...pool, bytes: 0 })) };
+};
+
 /** Chooses a node for each VM. Each choice counts the VMs that were placed before it. */
 const planRestarts = async (cluster: PlacementState, restarts: readonly Restart[]) => {
   const placed: PlacedRestart[] = [];
@@ -97,9 +110,7 @@ const planRestarts = async (cluster: PlacementState, restarts: readonly Restart[
   for (const restart of restarts) {
     const { stored, restartsMs } = restart;
     const { spec, node: previousNode } = stored.value;
-    const requirements = getRequirements(spec);
-    // `bytes: 0` enables the free space check, so that the VM is not started in a full pool.
-    const request = { ...requirements, pools: requirements.pools.map((pool) => ({ ...pool, bytes: 0 })) };
+    const request = getRestartRequirements(spec);
     // The first restart prefers the current node. After repeated failures, that node is the last choice.
     const preference = restartsMs.length === 1 ? { node: previousNode } : { excludedNodes: [previousNode] };
     try {

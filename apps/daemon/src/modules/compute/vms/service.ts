@@ -42,6 +42,7 @@ import { createSnapshotHandlers, createSnapshotOperations } from './snapshots';
 import { startVmStatuses } from './status';
 import { createVmsStore } from './store';
 import { createVmSummary } from './summary';
+import { checkTakeover } from './takeover';
 import { createUsageCache } from './usage';
 import { waitForChange } from './wait-for-change';
 import { type WatchOptions, watchVms } from './watch';
@@ -167,5 +168,6 @@ const registerNodeHandlers = (deps: VmsDeps, reconcile: (node: string) => void):
   });
   links.handle(claimRequests.hold, claims.hold);
   links.handle(claimRequests.renew, claims.renew);
+  links.handle(claimRequests.checkTakeover, ({ ids }, requester) => checkTakeover(deps, ids, requester));
   links.handle(claimRequests.release, claims.release);
 };

@@ -2,10 +2,11 @@
  * Compares the entries of a directory scan with the inventory of the previous scan, and writes the new inventory. Both
  * are in the same order, so they are merged in one pass.
  */
+
 import { createHash } from 'node:crypto';
 import { type BigIntStats, constants } from 'node:fs';
-import { open } from 'node:fs/promises';
 import { join } from 'node:path';
+import { open } from '@quorate/kit/isolated-fs';
 import type { InventoryLine, InventoryReader, InventoryWriter } from './storage-pool-scan-inventory';
 import { getErrorCode, toErrorEntry, toSortKey, type WalkEntry } from './storage-pool-scan-walk';
 

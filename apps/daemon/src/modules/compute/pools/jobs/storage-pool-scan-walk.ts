@@ -2,9 +2,10 @@
  * Walks a directory tree in a fixed order for the directory scan job, without following symbolic links. Only the
  * current directory and its ancestors are held in memory.
  */
+
 import type { BigIntStats } from 'node:fs';
-import { lstat, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { lstat, readdir } from '@quorate/kit/isolated-fs';
 
 /** One entry of the walk. `path` is relative to the root, with "/" as the separator. */
 export type WalkEntry =

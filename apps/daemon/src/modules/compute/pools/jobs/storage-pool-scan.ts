@@ -3,12 +3,15 @@
  * changed or removed since the previous scan, and hashes only files whose size or modification time has changed. The
  * inventory stays in the replica's data directory, and the job's result contains counters and the first paths.
  */
+
 import { createHash } from 'node:crypto';
-import { opendir, realpath } from 'node:fs/promises';
-import { join } from 'node:path';
+import { constants } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes, pluralize } from '@quorate/core/text/format';
 import type { Clock } from '@quorate/kit/clock';
+import { abortOnHang, isolateDirectory } from '@quorate/kit/isolated-directories';
+import { open, realpath } from '@quorate/kit/isolated-fs';
 import { z } from 'zod';
 import { type DeclaredJobKind, defineJobKind, type JobResult, type JobRun } from '../../../jobs/job-kind';
 import {
@@ -62,7 +65,11 @@ export const storagePoolScanKind = (deps: ScanDeps): DeclaredJobKind =>
           message: `this replica does not allow scanning ${pool}`,
           hint: "Add the directory to workers.pools in the replica's configuration.",
         });
-      return scan(deps, { pool, run });
+      isolateDirectory(pool, {
+        dataDir: dirname(deps.directory),
+        toError: (reason) => new AppError('POOL_UNUSABLE', { message: `the file system of ${pool} ${reason}` }),
+      });
+      return abortOnHang([pool], run.signal, (signal) => scan(deps, { pool, run: { ...run, signal } }));
     },
   });
 
@@ -143,7 +150,7 @@ const scanAll = async (compare: CompareDeps, { run, last }: ScanState): Promise<
 const resolveRoot = async (pool: string): Promise<string> => {
   try {
     const root = await realpath(pool);
-    await (await opendir(root)).close();
+    await (await open(root, constants.O_RDONLY | constants.O_DIRECTORY)).close();
     return root;
   } catch (error) {
     const reason = getErrorCode(error);

@@ -1,0 +1,35 @@
+/** Connects directory pools to `@quorate/kit/isolated-fs`, so that a hung file system cannot block the agent. */
+import { join } from 'node:path';
+import type { PoolLocation } from '@quorate/core/compute/vm';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { findFileHelper, isolateDirectory } from '@quorate/kit/isolated-directories';
+import type { PingResult } from './driver';
+
+/** The errors of a mount whose server is gone or no longer accepts this node. */
+const LOST_MOUNT_CODES = ['EIO', 'ESTALE', 'ENOTCONN', 'ETIMEDOUT', 'EHOSTDOWN'];
+
+const lostPoolError = (pool: string, reason: string): AppError =>
+  new AppError('POOL_UNUSABLE', {
+    message: `the file system of storage pool ${pool} ${reason}`,
+    hint: 'Check the file server and the network between the server and the node. The pool becomes usable automatically when its file system responds.',
+  });
+
+/** Returns the pool's directory, in which file operations throw `POOL_UNUSABLE` from now on if it hangs. */
+export const isolatePool = ({ name, path }: PoolLocation, agentDir: string): string => {
+  const root = path ?? join(agentDir, 'pools', name);
+  isolateDirectory(root, { dataDir: agentDir, toError: (reason) => lostPoolError(name, reason) });
+  return root;
+};
+
+/** Implements `PoolDriver.ping` for the directory `root`. */
+export const pingDirectory = async (root: string, pool: string): Promise<PingResult> => {
+  try {
+    await findFileHelper(root)?.probe();
+    return { kind: 'responding', rejectsFencedWrites: false };
+  } catch (error) {
+    if (isAppError(error)) return { kind: 'lost', error };
+    const { code = '' } = error as NodeJS.ErrnoException;
+    if (LOST_MOUNT_CODES.includes(code)) return { kind: 'lost', error: lostPoolError(pool, `fails with ${code}`) };
+    throw error;
+  }
+};

@@ -1,0 +1,87 @@
+/**
+ * Pings the storage of this node's pools, each in its own loop. A pool whose storage does not respond is "lost". See
+ * DESIGN.md.
+ */
+import { MAX_LOST_POOLS } from '@quorate/core/compute/node';
+import type { PoolLocation } from '@quorate/core/compute/vm';
+import { runLoop } from '@quorate/kit/loop';
+import type { AgentContext } from '../context';
+import type { PingResult } from './driver';
+
+type WatchedPool = {
+  readonly pool: PoolLocation;
+  readonly stop: AbortController;
+  /** Aborted with the error while the pool is lost, and replaced when the pool returns. */
+  lost: AbortController;
+  /** The result of the last successful ping. */
+  rejectsFencedWrites: boolean;
+  trackedAtMs: number;
+};
+export type PoolWatch = ReturnType<typeof createPoolWatch>;
+
+const PING_INTERVAL_MS = { responding: 10_000, lost: 1_000 };
+/** The replicas check each pool every minute, so a pool that has not been named for this long was removed. */
+const UNUSED_AFTER_MS = 300_000;
+
+const toKey = ({ name, path }: PoolLocation): string => `${name} ${path}`;
+
+/** Creates the watch. Its loops run until the agent stops. */
+export const createPoolWatch = (
+  { clock, logger, signal }: Pick<AgentContext, 'clock' | 'logger' | 'signal'>,
+  ping: (pool: PoolLocation) => Promise<PingResult>,
+) => {
+  const watched = new Map<string, WatchedPool>();
+  const forget = (pool: PoolLocation): void => {
+    watched.get(toKey(pool))?.stop.abort();
+    watched.delete(toKey(pool));
+  };
+  const check = async (entry: WatchedPool): Promise<void> => {
+    const { pool, lost } = entry;
+    if (clock.monotonic() - entry.trackedAtMs > UNUSED_AFTER_MS) return forget(pool);
+    // The health check reports other failures, such as a revoked key. They do not affect running VMs.
+    const result = await ping(pool).catch(() => null);
+    if (result?.kind === 'responding') entry.rejectsFencedWrites = result.rejectsFencedWrites;
+    if (signal.aborted || lost.signal.aborted === (result?.kind === 'lost')) return;
+    if (result?.kind === 'lost') {
+      logger.warn({ pool: pool.name, reason: result.error.message }, 'a storage pool is not responding');
+      return lost.abort(result.error);
+    }
+    logger.info({ pool: pool.name }, 'a storage pool is responding again');
+    entry.lost = new AbortController();
+  };
+  const start = (pool: PoolLocation): WatchedPool => {
+    const stop = new AbortController();
+    const entry = {
+      pool,
+      stop,
+      lost: new AbortController(),
+      rejectsFencedWrites: false,
+      trackedAtMs: clock.monotonic(),
+    };
+    watched.set(toKey(pool), entry);
+    const everyMs = () => PING_INTERVAL_MS[entry.lost.signal.aborted ? 'lost' : 'responding'];
+    const loopSignal = AbortSignal.any([signal, stop.signal]);
+    runLoop({ name: 'pool-watch', everyMs, clock, logger, signal: loopSignal, run: () => check(entry) });
+    return entry;
+  };
+  const track = (pool: PoolLocation) => {
+    const entry = watched.get(toKey(pool)) ?? start(pool);
+    entry.trackedAtMs = clock.monotonic();
+    return { name: pool.name, lost: entry.lost.signal, rejectsFencedWrites: entry.rejectsFencedWrites };
+  };
+  return {
+    /** Starts or keeps watching a pool, and returns its state. `lost` aborts with `POOL_UNUSABLE`. */
+    track,
+    forget,
+    /** Throws `POOL_UNUSABLE` if one of the pools is lost. */
+    requireResponsive: (pools: readonly PoolLocation[]): void => {
+      for (const pool of pools) track(pool).lost.throwIfAborted();
+    },
+    /** Returns the sorted names of the lost pools, for the heartbeat. */
+    listLost: (): string[] =>
+      [...watched.values()]
+        .flatMap(({ pool, lost }) => (lost.signal.aborted ? [pool.name] : []))
+        .sort()
+        .slice(0, MAX_LOST_POOLS),
+  };
+};
