@@ -96,6 +96,13 @@ groups:
         annotations:
           summary: "An overlay network is degraded ({{ $labels.code }})"
           description: 'Run "quorate status" to see the nodes, the cause and the remedy.'
+      - alert: QuoratePoolMountUnsafe
+        expr: max(quorate_health_check_status{code="POOL_MOUNT_UNSAFE"}) == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "A storage pool is mounted with unsafe NFS settings"
+          description: 'Run "quorate status" to see the node and the setting. Mount the export with "vers=4.2,hard".'
       - alert: QuoratePoolNearlyFull
         expr: max(quorate_health_check_status{code="POOL_NEARLY_FULL"}) == 1
         for: 5m

@@ -20,6 +20,7 @@ import { listFirmwareCapabilities } from './firmware/capabilities';
 import { startHostWatchdog } from './host-watchdog';
 import { startNetworkService } from './networks/service';
 import { locateNetworkService, requestServiceInstallation } from './networks/service-location';
+import { registerGuestTest } from './pools/guest-test';
 import { createPoolService } from './pools/service';
 import { createRepositoryService } from './repositories/service';
 import { startSeedService } from './seeds';
@@ -74,6 +75,7 @@ export const startServices = async (
   });
   const repositories = createRepositoryService(context, { pools, proxySettings });
   await startBackupService(context, { qemu, launcher, pools, repositories, vms });
+  registerGuestTest(context, { qemu, launcher, pools });
   registerMigrationLimits(context, config);
   const hasUnexpectedSharedUser = qemu !== null && launcher.users === null && !config.allow_shared_user;
   const getQemuCapabilities = watchQemuCapabilities(qemu);

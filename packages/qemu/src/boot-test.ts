@@ -48,6 +48,9 @@ const BlockStatsSchema = z.array(
   z.object({ 'node-name': z.string().optional(), stats: z.object({ rd_bytes: z.number(), wr_bytes: z.number() }) }),
 );
 
+/** Test processes run in this subdirectory of the agent's directory, where a restarted agent finds and kills them. */
+export const BOOT_TEST_DIR = 'proofs';
+
 /** Returns the run name of a boot test, by which a restarted agent can kill a leftover test VM. */
 export const bootTestRunName = (id: string): string => `quorate-proof-${id}`;
 

@@ -25,6 +25,17 @@ describe.skipIf(installedQemu === null)('creating an empty disk', () => {
     expect(output).toMatch(/^read 512/);
   });
 
+  it('gives subclusters to an overlay and to its copy', async () => {
+    const base = { name: 'base', format: 'raw' };
+    const from = { path, format: 'qcow2' } as const;
+    const to = { ...from, path: `${path}.copy` };
+    writeFileSync(join(dir, 'base'), Buffer.alloc(MIB, 7));
+    await tool.create({ ...from, sizeBytes: MIB, base }, signal);
+    await tool.convert({ from, to, base }, { signal });
+    for (const disk of [from, to])
+      expect(String(execFileSync('qemu-img', ['info', disk.path]))).toContain('extended l2: true');
+  });
+
   it('creates a sparse raw file that only its owner can read', async () => {
     await tool.create({ path, format: 'raw', sizeBytes: 64 * MIB, base: null }, signal);
     const { size, blocks, mode } = statSync(path);

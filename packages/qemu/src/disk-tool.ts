@@ -27,6 +27,8 @@ type ProgressOptions = { readonly signal: AbortSignal; readonly onPercent?: (per
 const SHORT_TIMEOUT_MS = 60_000;
 const LONG_TIMEOUT_MS = 24 * 3_600_000;
 const HOLD_MS = 60_000;
+/** With subclusters of 4 KiB, a guest's first write to a block copies nothing from the backing file. */
+const OVERLAY_OPTIONS = ['-o', 'extended_l2=on,cluster_size=128k'];
 const LOCK_ERROR = /Failed to get .* lock/;
 /** The exit status of `qemu-img check` for leaked clusters, which waste space but lose no data. */
 const EXIT_LEAKS_ONLY = 3;
@@ -62,7 +64,7 @@ export const createDiskTool = (searchPath: string) => {
      * mode 0600. The base is not opened, so it does not have to exist yet.
      */
     create: async ({ path, format, sizeBytes, base, clusterBytes }: NewDisk, signal: AbortSignal): Promise<void> => {
-      const backing = base === null ? [] : ['-u', '-b', base.name, '-F', base.format];
+      const backing = base === null ? [] : ['-u', '-b', base.name, '-F', base.format, ...OVERLAY_OPTIONS];
       const cluster = clusterBytes === undefined ? [] : ['-o', `cluster_size=${clusterBytes}`];
       // If qemu-img created the file, other users could read it.
       const file = await open(path, 'w', 0o600);
@@ -78,7 +80,7 @@ export const createDiskTool = (searchPath: string) => {
      * copied.
      */
     convert: ({ from, to, base, isTargetEmpty = false }: Conversion, { signal, onPercent }: ProgressOptions) => {
-      const backing = base === null ? [] : ['-B', base.name, '-F', base.format];
+      const backing = base === null ? [] : ['-B', base.name, '-F', base.format, ...OVERLAY_OPTIONS];
       const onOutput = (_: unknown, chunk: Buffer): void => {
         const percent = /\(([\d.]+)\/100%\)\s*$/.exec(chunk.toString())?.[1];
         if (percent !== undefined) onPercent?.(Math.floor(Number(percent)));

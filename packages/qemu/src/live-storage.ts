@@ -6,11 +6,12 @@
 import { chmod, copyFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isRbdVolume } from '@quorate/core/compute/rbd';
-import type { DiskLimits, Volume } from '@quorate/core/compute/vm';
+import type { DiskLimits, VmSpec, Volume } from '@quorate/core/compute/vm';
 import type { SlottedDisk } from '@quorate/core/compute/vm-disks';
 import type { SomeVmSettings } from '@quorate/core/compute/vm-settings';
 import { z } from 'zod';
 import { diskNode, FILES, withoutBackupPrefix } from './arguments';
+import { prepareWritableVolume } from './disk-access';
 import { toUncachedOptions } from './disk-location';
 import { buildDiskDevice, cdDeviceId, cdNode, diskDeviceId } from './hardware/devices';
 import type { Properties } from './hardware/options';
@@ -51,7 +52,12 @@ type PlugRequest = {
   /** Must call `open`, which makes QEMU open the volume. The guest gets the disk only after this has resolved. */
   readonly aroundOpen: (open: () => Promise<void>) => Promise<void>;
 };
-type NodeRequest = { readonly name: string; readonly volume: Volume; readonly base: Volume | null };
+type NodeRequest = {
+  readonly name: string;
+  readonly volume: Volume;
+  readonly base: Volume | null;
+  readonly isDirect?: boolean;
+};
 
 /**
  * Opens an RBD volume as a block node with the given properties. A confined QEMU cannot read the pool's configuration
@@ -75,7 +81,11 @@ export const openRbdNode = async (
 };
 
 /** Opens a volume as a block node. As on the command line, QEMU is not allowed to follow the volume's header. */
-const openNode = async (live: LiveProcess, { name, volume, base }: NodeRequest, isWritable: boolean): Promise<void> => {
+const openNode = async (
+  live: LiveProcess,
+  { name, volume, base, isDirect = false }: NodeRequest,
+  isWritable: boolean,
+): Promise<void> => {
   await closeNode(live.qmp, name);
   if (isRbdVolume(volume))
     return openRbdNode(live, volume, {
@@ -88,7 +98,11 @@ const openNode = async (live: LiveProcess, { name, volume, base }: NodeRequest, 
       'read-only': !writes,
       // QEMU cannot reopen a passed file with other flags.
       'auto-read-only': false,
-      file: { driver: 'file', filename: await pass(live.getPath(entry), { isWritable: writes }) },
+      cache: { direct: writes && isDirect },
+      file: {
+        driver: 'file',
+        filename: await pass(live.getPath(entry), { isWritable: writes, isDirect: writes && isDirect }),
+      },
       ...(entry.format === 'raw' ? {} : { backing }),
     });
     const options = await describe(volume, base && (await describe(base, null, false)), isWritable);
@@ -100,16 +114,18 @@ const openNode = async (live: LiveProcess, { name, volume, base }: NodeRequest, 
 /**
  * Hot-plugs a virtio disk into its slot. `base` is the disk's validated backing volume.
  *
- * @throws AppError `QEMU_FAILED`, for example if another process has locked the volume.
+ * @throws AppError `QEMU_FAILED`, for example if another process has locked the volume, and the errors of
+ *   `prepareWritableVolume`.
  */
 export const plugDisk = async (
   live: LiveProcess,
-  vm: SomeVmSettings,
+  vm: SomeVmSettings & Pick<VmSpec, 'ha'>,
   { disk, base, aroundOpen }: PlugRequest,
 ): Promise<void> => {
   const name = diskNode(disk.slot);
+  const { isDirect } = await prepareWritableVolume(disk.volume, { path: live.getPath(disk.volume), ha: vm.ha });
   try {
-    await aroundOpen(() => openNode(live, { name, volume: disk.volume, base }, true));
+    await aroundOpen(() => openNode(live, { name, volume: disk.volume, base, isDirect }, true));
     await live.qmp.run('device_add', buildDiskDevice(vm, disk, disk.slot), { timeoutMs: null });
   } catch (error) {
     await closeNode(live.qmp, name).catch(() => undefined);

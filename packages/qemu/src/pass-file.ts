@@ -164,7 +164,10 @@ const findFdSets = async (qmp: Qmp, labelPrefix: string): Promise<readonly numbe
     .map((set) => set['fdset-id']);
 
 /** Opens a file for QEMU, and returns the name by which QEMU can open it, such as "/dev/fdset/1". */
-export type PassFile = (path: string, options: { readonly isWritable: boolean }) => Promise<string>;
+export type PassFile = (
+  path: string,
+  options: { readonly isWritable: boolean; readonly isDirect?: boolean },
+) => Promise<string>;
 
 /**
  * Runs `use`, which passes files to QEMU and makes QEMU open them. QEMU duplicates a descriptor when it opens the file,
@@ -179,10 +182,11 @@ export const withPassedFiles = async <T>(
   use: (pass: PassFile) => Promise<T>,
 ): Promise<T> => {
   const monitor = chooseMonitor(dir);
-  const pass: PassFile = async (path, { isWritable }) => {
+  const pass: PassFile = async (path, { isWritable, isDirect }) => {
     const opaque = LABEL_PREFIX + randomUUID();
     const command = { execute: 'add-fd', arguments: { opaque } };
-    const flags = isWritable ? constants.O_RDWR : constants.O_RDONLY;
+    // Since version 9.1, QEMU uses a descriptor only if its O_DIRECT flag matches the cache mode of the block node.
+    const flags = (isWritable ? constants.O_RDWR : constants.O_RDONLY) | (isDirect ? constants.O_DIRECT : 0);
     const connection = await connectSocket(join(dir, monitor));
     try {
       await sendWithFile(connection, { command, path, flags: flags | constants.O_NOFOLLOW }, signal);

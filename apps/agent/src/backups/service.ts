@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { backupCalls } from '@quorate/core/compute/backup-calls';
 import type { Progress } from '@quorate/core/compute/link';
 import { createMutex } from '@quorate/kit/mutex';
+import { BOOT_TEST_DIR } from '@quorate/qemu/boot-test';
 import type { AgentContext, CallContext } from '../context';
 import { createBackup } from './create';
 import { type BackupContext, type BackupDeps, LOCAL_POOL_LOCATION } from './deps';
@@ -28,7 +29,7 @@ export const startBackupService = async (
   deps: BackupDeps,
 ): Promise<void> => {
   const scratch = join(dir, 'backups');
-  const context: BackupContext = { ...deps, logger, searchPath, scratch, bootTestRoot: join(dir, 'proofs') };
+  const context: BackupContext = { ...deps, logger, searchPath, scratch, bootTestRoot: join(dir, BOOT_TEST_DIR) };
   await rm(scratch, { recursive: true, force: true });
   await mkdir(scratch, { recursive: true, mode: 0o700 });
   await removeBootTests(context);

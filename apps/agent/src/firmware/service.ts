@@ -9,6 +9,7 @@ import {
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { type GuestArchitecture, getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
+import { prepareWritableVolume } from '@quorate/qemu/disk-access';
 import { findSnapshot, offlineDisks, requireWritable } from '@quorate/qemu/disks';
 import { findUefiFirmware, listUefiFirmware, requireUefiFirmware } from '@quorate/qemu/firmware/descriptors';
 import {
@@ -124,9 +125,13 @@ const planRun = async ({ getPath, getTools, searchPath }: Context, spec: VmSpec)
   const { arch, firmware, secureBoot, tpm } = getVmSettings(spec);
   const args: string[] = [];
   if (firmware === 'uefi') {
-    const path = getPath(requireVolume(spec, spec.firmwareVars, 'UEFI variables'));
+    const volume = requireVolume(spec, spec.firmwareVars, 'UEFI variables');
+    const path = getPath(volume);
     const storeBytes = await inspectSmallVolume(getTools(), path);
-    args.push(...buildUefiArguments(requireUefiFirmware(listUefiFirmware(), { arch, secureBoot, storeBytes }), path));
+    const access = await prepareWritableVolume(volume, { path, ha: spec.ha });
+    args.push(
+      ...buildUefiArguments(requireUefiFirmware(listUefiFirmware(), { arch, secureBoot, storeBytes }), path, access),
+    );
   }
   if (tpm) {
     requireSwtpm(searchPath);

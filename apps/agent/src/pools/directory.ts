@@ -30,6 +30,7 @@ import {
   unlink,
   writeFile,
 } from '@quorate/kit/isolated-fs';
+import { keepDirectoryPrivate, readMount } from '@quorate/qemu/disk-access';
 import { isolatePool, pingDirectory } from './directory-isolation';
 import type { DriverContext, PoolDriver, Workspace } from './driver';
 
@@ -72,7 +73,9 @@ export const createDirectoryDriver = (
     });
   const space = async () => {
     const { bavail, blocks, bsize } = await statfs(root);
-    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
+    const { fileSystem } = await readMount(root);
+    await keepDirectoryPrivate(getPath(MARKER_FILE), fileSystem);
+    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize, fileSystem };
   };
   const sweep = async (): Promise<void> => {
     for (const name of (await readdir(root)).filter((entry) => /^\.quorate-(part|trial|import)-/.test(entry))) {
@@ -310,6 +313,7 @@ const toPoolError = (error: unknown, pool: string): unknown => {
     'The systemd unit restricts where Quorate can write. Use "systemctl edit" to add this directory to ReadWritePaths=, then restart the service.';
   return new AppError('POOL_UNUSABLE', {
     message: `cannot use storage pool ${pool}: ${error.message}`,
+    data: { systemError: getErrorCode(error) },
     ...(getErrorCode(error) === 'EROFS' ? { hint } : {}),
   });
 };

@@ -2,7 +2,7 @@
  * The interface that every type of storage pool implements. A volume is not always a file: give QEMU and its tools the
  * result of `locate`, and use `withFile` and `create` to read or write a volume with Node.js.
  */
-import type { FoundVolume } from '@quorate/core/compute/pool-calls';
+import type { FoundVolume, PoolSpace } from '@quorate/core/compute/pool-calls';
 import type { Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
@@ -50,7 +50,7 @@ export type PoolDriver = {
   readonly mark: () => Promise<boolean>;
   /** Removes the marker file, or this node's copy of the Ceph key. */
   readonly unmark: () => Promise<void>;
-  readonly space: () => Promise<{ readonly freeBytes: number; readonly totalBytes: number }>;
+  readonly space: () => Promise<PoolSpace>;
   /** Checks cheaply whether the storage responds. Throws if the pool is unusable for another reason. */
   readonly ping: () => Promise<PingResult>;
   /** Throws `POOL_FULL` if writing this many more bytes would use the space that is reserved for running VMs. */

@@ -20,6 +20,7 @@ import { createDiskTool, type DiskTool } from '@quorate/qemu/disk-tool';
 import type { AgentContext, CallContext } from '../context';
 import { createDirectoryDriver } from './directory';
 import { type PoolDriver, requireIdleVolume } from './driver';
+import { withExportHint } from './guest-test';
 import { createHealthProbe } from './health-probe';
 import { registerImageBackups } from './image-backup';
 import { registerImageImport } from './image-import';
@@ -140,7 +141,7 @@ const withFsync =
 const isFinished = (name: string): boolean => !name.startsWith('.');
 
 const registerPoolCalls = ({ handle, serve }: PoolContext, { getDriver, tool }: PoolDeps, watch: PoolWatch): void => {
-  handle(poolCalls.mark, async ({ pool }) => ({ wasMarked: await getDriver(pool).mark() }));
+  handle(poolCalls.mark, async ({ pool }) => ({ wasMarked: await withExportHint(pool, getDriver(pool).mark) }));
   handle(poolCalls.unmark, async ({ pool }) => {
     watch.forget(pool);
     await getDriver(pool).unmark();

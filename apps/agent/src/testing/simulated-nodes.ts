@@ -130,6 +130,7 @@ const handleHostCalls = (
   handle(seedCalls.update, succeed);
   handle(volumeCalls.create, succeed);
   handle(poolCalls.mark, async () => ({ wasMarked: false }));
+  handle(poolCalls.testGuestAccess, succeed);
   handle(poolCalls.space, async () => ({ freeBytes: FREE_DISK_BYTES, totalBytes: FREE_DISK_BYTES, volumes: 0 }));
   handle(poolCalls.witness, async ({ trial }) => ({
     seen: (probeFiles.get(trial) ?? []).map((part) => ({ part, isLocked: true })),

@@ -88,6 +88,19 @@ describe.skipIf(installedQemu === null)('disks and CDs of a running VM', () => {
     expect(await findNode('iso1')).toBeUndefined();
   });
 
+  it('uses direct I/O outside the local pool, after a hot-plug and after a start', async () => {
+    const { node, vm, apply, findNode, createDisk } = await boot();
+    const local = createDisk(3);
+    const disk = { ...local, volume: { ...local.volume, pool: { ...POOL, path: join(node.dir, POOL.name) } } };
+    const spec = withSlots(vm.spec, [disk], [0, 3]);
+    await apply(spec);
+    expect(await findNode('disk3')).toMatchObject({ cache: { direct: true } });
+    await node.call(vmCalls.stop, { ...vm, isForced: true, waitMs: 0 });
+    await node.call(vmCalls.start, { ...vm, spec });
+    expect(await findNode('disk3')).toMatchObject({ cache: { direct: true } });
+    expect(await findNode('disk0')).toMatchObject({ cache: { direct: false } });
+  });
+
   it('shows a removal as pending until the guest releases the disk', EXTENDED, async () => {
     const { node, vm, apply, isLocked, createDisk } = await boot();
     const disk = createDisk(3);

@@ -11,6 +11,7 @@ import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { isTimeout, raceAbort, withTimeout } from '@quorate/kit/abort';
 import { FILES } from '@quorate/qemu/arguments';
+import { prepareDisks } from '@quorate/qemu/disk-access';
 import { resolveBackingVolumes } from '@quorate/qemu/disk-chain';
 import { isFilePath } from '@quorate/qemu/disk-location';
 import { findFailedDisk } from '@quorate/qemu/disks';
@@ -102,6 +103,7 @@ export const launch = async (
     // The source of a migration still uses the volumes, and its clients stay recorded until it exits.
     await (isIncoming ? context.fencing.connect(spec) : fencePreviousRuns(vm, spec, signal));
     const bases = await resolveBackingVolumes(withBootIso(spec, bootIso), context.getPath);
+    const directPaths = await prepareDisks(spec, context.getPath);
     // A guest that is migrated here keeps the seed that it booted with.
     if (!isIncoming) await context.updateSeed(spec, signal);
     const { args } = await context.networks.connect(spec, { accel }, signal);
@@ -116,6 +118,7 @@ export const launch = async (
         accel,
         getPath: context.getPath,
         bases,
+        directPaths,
         network: args,
         firmware: await context.firmware.prepareRun({ spec, dir, isIncoming }, signal),
         board,

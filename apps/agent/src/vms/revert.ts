@@ -9,6 +9,7 @@ import { decodeHardware, describeHardware, getHardware, isSameHardware } from '@
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { diskNode } from '@quorate/qemu/arguments';
+import { prepareDisks } from '@quorate/qemu/disk-access';
 import { resolveBackingVolumes } from '@quorate/qemu/disk-chain';
 import { type Disks, findSnapshot, onlineDisks, requireWritable } from '@quorate/qemu/disks';
 import { selectEmulator, supportsMachineType } from '@quorate/qemu/hardware/emulators';
@@ -144,6 +145,7 @@ const requireStartable = async (context: VmContext, spec: VmSpec, signal: AbortS
     });
   if (hasOverlayNic(spec)) await context.networks.requireOverlays(signal);
   await resolveBackingVolumes(spec, context.getPath);
+  await prepareDisks(spec, context.getPath);
   await context.firmware.requireSupport(spec);
 };
 

@@ -14,6 +14,7 @@ import {
   PoolTaskSchema,
   type PoolVolume,
 } from '@quorate/core/api/pools';
+import { formatFileSystem } from '@quorate/core/compute/pool-file-system';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withoutTrailingSlashes } from '@quorate/core/text/strings';
 import { type Command, Option } from 'commander';
@@ -93,6 +94,9 @@ const describeSharing = ({ isShared, supportsLocks }: Pool): string => {
 
 const formatNodeState = ({ problem, state }: PoolNode): string => sanitizeLine(problem ?? state);
 
+const formatMount = ({ fileSystem }: PoolNode): string =>
+  fileSystem === undefined ? '' : ` (${sanitizeLine(formatFileSystem(fileSystem))})`;
+
 const formatLastScan = ({ lastScan }: Pool, { terminal }: Session): string =>
   lastScan === null
     ? 'never'
@@ -146,7 +150,7 @@ const formatPool = (pool: Pool, session: Session): string =>
         [
           `Node ${poolNode.node}`,
           poolNode.state === 'ready'
-            ? `${formatSize(poolNode.freeBytes)} of ${formatSize(poolNode.totalBytes)} free`
+            ? `${formatSize(poolNode.freeBytes)} of ${formatSize(poolNode.totalBytes)} free${formatMount(poolNode)}`
             : formatNodeState(poolNode),
         ] as const,
     ),

@@ -70,6 +70,7 @@ const DETAIL_LINKS: readonly { readonly page: string; readonly codes: readonly E
   { page: 'guides/key-value-store.md#limits', codes: ['QUOTA_EXCEEDED'] },
   { page: 'guides/replicated-files.md#troubleshooting', codes: ['FILE_CORRUPT', 'FILE_UNAVAILABLE'] },
   { page: 'guides/virtual-machines.md#troubleshooting', codes: ['QEMU_MISSING', 'QEMU_FAILED', 'NODE_UNSCHEDULABLE'] },
+  { page: 'guides/nfs.md#high-availability', codes: ['POOL_UNSAFE_FOR_HA'] },
   { page: 'guides/storage-and-images.md#troubleshooting', codes: ['POOL_UNUSABLE', 'POOL_FULL', 'IMAGE_INVALID'] },
   { page: 'guides/projects.md#allowed-pools-bridges-and-ports', codes: ['PROJECT_RESTRICTED'] },
   { page: 'guides/projects.md#deletion-protection', codes: ['VM_PROTECTED'] },

@@ -16,12 +16,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import type { NodeLinks } from '@quorate/agent/client/links';
+import { registerGuestTest } from '@quorate/agent/pools/guest-test';
 import { createPoolService } from '@quorate/agent/pools/service';
 import { linkInMemory } from '@quorate/agent/testing/link-in-memory';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import { poolCalls, VOLUMES_PER_PAGE, volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { systemClock } from '@quorate/kit/clock';
+import { canChangeUser, readGuestUsers } from '@quorate/qemu/guest-users';
+import { detachedLauncher } from '@quorate/qemu/launcher';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { checkImageOnNodes } from '../modules/compute/pools/image-jobs';
@@ -51,11 +54,15 @@ const tryMount = (program: string, args: readonly string[]): string | null => {
   return mountPoint;
 };
 
+const guestUsers = (await canChangeUser()) ? await readGuestUsers() : null;
+
 const createTwoNodes = () => {
   const node1 = linkInMemory();
   const node2 = linkInMemory({ node: 'n2', replica: node1.replica });
   const pools = createPoolService(node1.context);
-  createPoolService(node2.context);
+  const launcher = detachedLauncher(node1.context.searchPath, guestUsers, installedQemu?.version);
+  registerGuestTest(node1.context, { qemu: installedQemu, launcher, pools });
+  registerGuestTest(node2.context, { qemu: installedQemu, launcher, pools: createPoolService(node2.context) });
   onTestFinished(async () => void (await Promise.all([node1.close(), node2.close()])));
   return {
     links: node1.links,
@@ -358,6 +365,17 @@ describe.skipIf(installedQemu === null)('probePool', () => {
     const mount = () => tryMount('bindfs', [dir]) ?? skip('bindfs is not installed, or may not mount');
     expect(await probe({ n1: mount(), n2: mount() }, true)).toBe(false);
     await expect.poll(() => readdirSync(dir)).toEqual(['.quorate-pool']);
+  });
+
+  it.for([
+    ['a+rX', 'can read the disks of other VMs'],
+    ['a+wX', 'can write to the disks of other VMs'],
+  ])('rejects a file system that forces the permissions %s, and leaves no files', async ([mode, reason], { skip }) => {
+    if (guestUsers === null) skip('VMs have their own users only if the agent runs as root');
+    const dir = newDir();
+    const path = tryMount('bindfs', [`--perms=${mode}`, dir]) ?? skip('bindfs is not installed, or may not mount');
+    await expect(probe({ n1: path, n2: path }, true)).rejects.toThrow(reason);
+    await expect.poll(() => readdirSync(dir)).toEqual([]);
   });
 
   it('rejects a pool whose shared setting does not match its directories, and leaves no files', async () => {

@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
+import { PoolFileSystemSchema } from '../compute/pool-file-system';
 import { CephConnectionSchema, RbdPathSchema } from '../compute/rbd';
 import { ComputeNameSchema, PoolLocationSchema } from '../compute/vm';
 import { LABEL_FIELDS } from '../resources/metadata';
@@ -39,6 +40,8 @@ export const PoolSchema = z.object({
       freeBytes: z.number().nullable(),
       totalBytes: z.number().nullable(),
       volumes: z.number().nullable(),
+      /** How the node has mounted a directory pool. Absent unless the state is `ready`. */
+      fileSystem: PoolFileSystemSchema.optional(),
     }),
   ),
   /** The names of the VMs that have a volume in the pool. */

@@ -7,6 +7,7 @@ import { z } from 'zod';
 import { currentErrorCode } from '../versions/legacy-names';
 import { ChannelIdSchema } from './channel-calls';
 import { nodeCall, nodeStream } from './link';
+import { PoolFileSystemSchema } from './pool-file-system';
 import { PoolLocationSchema, VolumeSchema } from './vm';
 
 /** The maximum number of volumes in one response to `pool.list`. */
@@ -31,6 +32,14 @@ const FoundVolumeSchema = z.object({
 });
 export type FoundVolume = z.infer<typeof FoundVolumeSchema>;
 
+/** The space of a pool on one node. Only a directory pool has a `fileSystem`. */
+const PoolSpaceSchema = z.object({
+  freeBytes: z.number(),
+  totalBytes: z.number(),
+  fileSystem: PoolFileSystemSchema.optional(),
+});
+export type PoolSpace = z.infer<typeof PoolSpaceSchema>;
+
 /** The calls about a pool as a whole. */
 export const poolCalls = {
   /**
@@ -38,18 +47,16 @@ export const poolCalls = {
    * belonged to the pool. Throws `CONFLICT` if it belongs to another pool.
    */
   mark: nodeCall('pool.mark', PoolInputSchema, z.object({ wasMarked: z.boolean() })),
+  /** Checks the mount options of a marked directory, and verifies that a VM's user can use its own disk and no other. */
+  testGuestAccess: nodeCall('pool.test-guest-access', PoolInputSchema, EmptySchema),
   /** Removes the marker file and keeps the volumes. */
   unmark: nodeCall('pool.unmark', PoolInputSchema, EmptySchema),
-  space: nodeCall(
-    'pool.space',
-    PoolInputSchema,
-    z.object({ freeBytes: z.number(), totalBytes: z.number(), volumes: z.number() }),
-  ),
+  space: nodeCall('pool.space', PoolInputSchema, PoolSpaceSchema.extend({ volumes: z.number() })),
   /**
    * Like `space`, but for periodic checks: it does not read the directory, and throws `POOL_UNUSABLE` if the file
    * system hangs. Nodes older than 0.4.0 do not have this call.
    */
-  health: nodeCall('pool.health', PoolInputSchema, z.object({ freeBytes: z.number(), totalBytes: z.number() })),
+  health: nodeCall('pool.health', PoolInputSchema, PoolSpaceSchema),
   /**
    * Lists one page of volumes, in the order of their names. If more volumes follow, `isComplete` is false, and `next`
    * is the value of `after` for the next page. A 0.3.2 node returns only the first page, without `next`.

@@ -81,6 +81,11 @@ export const computeErrors = {
     remedy:
       'Make sure that the directory of the storage pool exists on the node, is mounted and is writable by Quorate.',
   },
+  POOL_UNSAFE_FOR_HA: {
+    ...conflict,
+    remedy:
+      'Mount the pool with the options "vers=4.2,hard" or "vers=4.1,hard" on every node, and leave nfs.recover_lost_locks off. Otherwise, use another pool or disable high availability for the VM.',
+  },
   RESTIC_MISSING: {
     ...conflict,
     exit: 69,

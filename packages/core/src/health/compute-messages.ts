@@ -2,6 +2,8 @@
  * The messages of the health checks about VMs, storage pools and VM backups. Each check covers the whole cluster: it
  * names the first few resources and counts the rest. Part of `message-catalog.ts`.
  */
+
+import { NFS_MOUNT_OPTIONS } from '../compute/pool-file-system';
 import { formatBytes, formatTime, pluralize } from '../text/format';
 import type { HealthCheck } from './health-check';
 
@@ -50,6 +52,7 @@ export type ComputeFacts = NetworkFacts & {
     readonly isFull: boolean;
   })[];
   POOL_UNUSABLE: readonly { readonly pool: string; readonly node: string; readonly reason: string }[];
+  POOL_MOUNT_UNSAFE: readonly { readonly pool: string; readonly node: string; readonly reason: string }[];
   VM_BACKUP_REPOSITORY_CORRUPT: readonly { readonly id: string; readonly location: string }[];
   SITE_BACKUP_INCOMPLETE: readonly { readonly kind: 'file' | 'image'; readonly name: string }[];
   /** `used` and `limit` are formatted amounts, such as "64 GiB". */
@@ -141,6 +144,14 @@ export const computeMessages = {
     evidence: describeFirst(nodes, ({ node, reason }) => `${node}: ${reason}`),
     remedy:
       "Load the device's driver without nowayout and with a timeout of at least 5 seconds, and make sure that no other program uses the device. The node retries every minute. To run without the device, remove node.watchdog_device and restart the node's daemon.",
+    subject: null,
+  }),
+  POOL_MOUNT_UNSAFE: (directories) => ({
+    severity: 'critical',
+    title: `${countPools(directories)} mounted with unsafe NFS settings.`,
+    why: 'These settings can corrupt VM disks. HA VMs in the pool cannot start on the affected nodes or fail over to them.',
+    evidence: describeFirst(directories, (entry) => `${describeDirectory(entry)}: ${shorten(entry.reason)}`),
+    remedy: `Drain the node, unmount the export, and mount it with the options "${NFS_MOUNT_OPTIONS}". Leave the kernel parameter nfs.recover_lost_locks off.`,
     subject: null,
   }),
   POOL_NEARLY_FULL: (directories) => ({

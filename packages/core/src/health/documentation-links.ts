@@ -42,6 +42,7 @@ export const healthCheckDocumentationLinks = {
   VM_FIREWALL_NOT_ENFORCED: 'guides/security-groups#nodes-that-cannot-enforce-rules',
   NODE_KVM_UNAVAILABLE: 'guides/nodes#kvm-and-emulation',
   NODE_WATCHDOG_FAILED: 'guides/vm-high-availability#use-a-watchdog-device',
+  POOL_MOUNT_UNSAFE: 'guides/nfs#high-availability',
   POOL_NEARLY_FULL: 'guides/storage-and-images#health-checks',
   NETWORK_PEER_UNREACHABLE: 'guides/vm-networking#health-checks',
   NETWORK_PATH_MTU_LOW: 'guides/vm-networking#health-checks',

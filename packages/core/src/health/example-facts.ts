@@ -107,6 +107,9 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   VM_FIREWALL_NOT_ENFORCED: [{ vm: 'db1', reason: "Node host-4 cannot enforce the VM's rules." }],
   NODE_KVM_UNAVAILABLE: [{ node: 'host-4', reason: '/dev/kvm does not exist' }],
   NODE_WATCHDOG_FAILED: [{ node: 'host-4', reason: '/dev/watchdog0 has a timeout of less than 5 seconds' }],
+  POOL_MOUNT_UNSAFE: [
+    { pool: 'nas', node: 'host-4', reason: "NFS 3 may accept a failed node's delayed writes after a failover" },
+  ],
   POOL_NEARLY_FULL: [{ pool: 'nas', node: null, freeBytes: 2 ** 35, totalBytes: 2 ** 40, isFull: false }],
   NETWORK_PEER_UNREACHABLE: [{ node: 'host-4', endpoint: '192.0.2.4:61820', from: ['host-5'] }],
   NETWORK_PATH_MTU_LOW: [{ node: 'host-4', endpoint: '192.0.2.4:61820', from: ['host-5'] }],

@@ -11,11 +11,12 @@
  * pass-through node, the switch. One `blockdev-reopen` then points all switches at their filters.
  */
 
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { withTimeout } from '@quorate/kit/abort';
 import { chmod, mkdir, rm, stat, truncate } from '@quorate/kit/isolated-fs';
 import { z } from 'zod';
 import { withoutBackupPrefix } from '../arguments';
+import { allowGuestWrites, readMount } from '../disk-access';
 import type { DiskTool } from '../disk-tool';
 import { finishJob } from '../disks';
 import { withPassedFiles } from '../pass-file';
@@ -83,6 +84,7 @@ export const preparePointInTime = async (
   await tool.create({ path, format: 'qcow2', sizeBytes, base: null, clusterBytes: CLUSTER_BYTES }, signal);
   const size = Math.ceil(((await stat(path)).size + maxBytes) / MIB) * MIB;
   await truncate(path, size);
+  await allowGuestWrites(path, (await readMount(dirname(path))).fileSystem);
   await withPassedFiles(vm, async (pass) => {
     const file = { driver: 'file', filename: await pass(path, { isWritable: true }), locking: 'off' };
     await run(qmp, 'blockdev-add', {

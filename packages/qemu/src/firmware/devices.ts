@@ -20,7 +20,11 @@ const NodesSchema = z.array(
 );
 
 /** Returns the arguments that boot this firmware with the variable store at `varsPath`. */
-export const buildUefiArguments = ({ code, features }: UefiFirmware, varsPath: string): string[] => [
+export const buildUefiArguments = (
+  { code, features }: UefiFirmware,
+  varsPath: string,
+  { isDirect }: { readonly isDirect: boolean },
+): string[] => [
   // QEMU would lock the code, which all VMs share and which can be on a file system without locks.
   ...jsonOption('-blockdev', {
     'node-name': CODE_NODE,
@@ -32,7 +36,7 @@ export const buildUefiArguments = ({ code, features }: UefiFirmware, varsPath: s
   ...jsonOption('-blockdev', {
     'node-name': VARS_NODE,
     ...(isFilePath(varsPath)
-      ? { driver: 'qcow2', file: { driver: 'file', filename: varsPath }, backing: null }
+      ? { driver: 'qcow2', file: { driver: 'file', filename: varsPath }, backing: null, cache: { direct: isDirect } }
       : toUncachedOptions(varsPath)),
     // QEMU rewrites the whole store after a migration. For aarch64, nearly all of its 64 MiB are zeros.
     'detect-zeroes': 'on',

@@ -21,6 +21,8 @@ export type HardwareInput = {
    * disks.
    */
   readonly bases?: readonly (Volume | null)[];
+  /** The paths of the disks that bypass the host's page cache. */
+  readonly directPaths?: ReadonlySet<string>;
   /** The QEMU machine type, or null for the latest. Saved or migrated memory requires the type on which it ran. */
   readonly board: string | null;
 };
@@ -28,6 +30,7 @@ export type HardwareInput = {
 /** Formats an option whose value is JSON. Undefined properties are left out. */
 export const jsonOption = (option: string, value: Properties): string[] => [option, JSON.stringify(value)];
 
+/** A backing image never changes and several VMs read it, so it stays cached even if its overlay uses direct I/O. */
 const describeVolume = (getPath: HardwareInput['getPath'], volume: Volume, base?: Volume | null): Properties =>
   isRbdVolume(volume)
     ? toUncachedOptions(getPath(volume))
@@ -36,7 +39,7 @@ const describeVolume = (getPath: HardwareInput['getPath'], volume: Volume, base?
         file: { driver: 'file', filename: getPath(volume) },
         ...(volume.format === 'raw' || base === undefined
           ? {}
-          : { backing: base && describeVolume(getPath, base, null) }),
+          : { backing: base && { ...describeVolume(getPath, base, null), cache: { direct: false } } }),
       };
 
 /** Returns the `-blockdev` option of a read-only volume. */
@@ -45,13 +48,14 @@ export const readOnlyNodeOption = ({ getPath }: HardwareInput, node: string, vol
 
 /** Returns the `-blockdev` option of a disk. `index` is the disk's position in the spec. */
 export const diskNodeOption = (
-  { getPath, bases }: HardwareInput,
+  { getPath, bases, directPaths }: HardwareInput,
   volume: Volume,
   { index, slot }: { readonly index: number; readonly slot: number },
 ): string[] =>
   jsonOption('-blockdev', {
     'node-name': diskNode(slot),
     ...describeVolume(getPath, volume, bases?.[index]),
+    ...(directPaths?.has(getPath(volume)) && { cache: { direct: true } }),
     discard: 'unmap',
   });
 

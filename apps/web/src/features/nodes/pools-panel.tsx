@@ -1,6 +1,7 @@
 'use client';
 
 import type { Pool, PoolScanResult, PoolTask, PoolVolume } from '@quorate/core/api/pools';
+import { formatFileSystem } from '@quorate/core/compute/pool-file-system';
 import { useQuery } from '@tanstack/react-query';
 import { HardDrive, Plus } from 'lucide-react';
 import { useState } from 'react';
@@ -212,6 +213,13 @@ const PoolCapacity = ({ name, type, isShared, nodes }: Pool) => {
             on {isShared ? formatList(ready.map((poolNode) => poolNode.node)) : node}
           </span>
         </div>
+      ))}
+      {[
+        ...new Set(ready.flatMap(({ fileSystem }) => (fileSystem?.nfsVersion ? formatFileSystem(fileSystem) : []))),
+      ].map((text) => (
+        <span key={text} className="text-xs text-soft">
+          {text}
+        </span>
       ))}
       {nodes
         .filter(({ state }) => state !== 'ready')

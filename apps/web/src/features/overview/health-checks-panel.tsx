@@ -32,6 +32,7 @@ const FIX_LINKS: Partial<Record<HealthCheckCode, { readonly label: string; reado
   NETWORK_FALLBACK: { label: 'View nodes', href: '/nodes' },
   NETWORK_RANGE_CONFLICT: { label: 'View networks', href: '/networks' },
   VM_NETWORK_RESTART_NEEDED: { label: 'View networks', href: '/networks' },
+  POOL_MOUNT_UNSAFE: { label: 'View storage', href: '/storage' },
   POOL_NEARLY_FULL: { label: 'View storage', href: '/storage' },
   POOL_UNUSABLE: { label: 'View storage', href: '/storage' },
   PROJECT_OVER_QUOTA: { label: 'View projects', href: '/projects' },

@@ -1,7 +1,8 @@
 /** Asks the nodes for the state of their storage pools, and keeps the latest results for the health checks. */
 import type { NodeLinks } from '@quorate/agent/client/links';
 import type { NodeInfo } from '@quorate/core/compute/node';
-import { poolCalls } from '@quorate/core/compute/pool-calls';
+import { type PoolSpace, poolCalls } from '@quorate/core/compute/pool-calls';
+import { findHaProblem, findMountProblem } from '@quorate/core/compute/pool-file-system';
 import type { PoolLocation } from '@quorate/core/compute/vm';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { evaluatePoolSpace } from '@quorate/core/health/compute-checks';
@@ -10,14 +11,13 @@ import { withTimeout } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
 import type { KnownPool } from '../pools/deps';
 
-type Space = { readonly freeBytes: number; readonly totalBytes: number };
 /** One pool on one node. At most one of `space` and `problem` is set, and neither before the first response. */
 type Target = {
   readonly pool: PoolLocation;
   readonly isShared: boolean;
   readonly node: string;
   /** The monotonic time of the next check. It is infinite while a check is running. */
-  readonly state: { dueAtMs: number; space: Space | null; problem: string | null };
+  readonly state: { dueAtMs: number; space: PoolSpace | null; problem: string | null };
 };
 type MonitorDeps = {
   readonly links: Pick<NodeLinks, 'call' | 'connectedNodes'>;
@@ -78,6 +78,13 @@ export const createPoolMonitor = ({ links, clock }: MonitorDeps) => {
         .slice(0, MAX_CHECKS_PER_ROUND)
         .map(check);
     },
+    /** Returns the unsafe mounts. Stricter rules apply to `haPools`, the names of the pools that HA VMs use. */
+    getUnsafeMounts: (haPools: ReadonlySet<string>): ComputeFacts['POOL_MOUNT_UNSAFE'] =>
+      [...targets.values()].flatMap(({ pool, node, state }) => {
+        const findProblem = haPools.has(pool.name) ? findHaProblem : findMountProblem;
+        const reason = state.space?.fileSystem && findProblem(state.space.fileSystem);
+        return reason ? [{ pool: pool.name, node, reason }] : [];
+      }),
     /** Returns the current problems. A nearly full shared pool is listed once, and the fullest pool is first. */
     getProblems: (): Pick<ComputeFacts, 'POOL_NEARLY_FULL' | 'POOL_UNUSABLE'> => {
       const nearlyFull = new Map<string, ComputeFacts['POOL_NEARLY_FULL'][number]>();

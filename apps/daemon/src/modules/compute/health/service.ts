@@ -21,6 +21,7 @@ import type { KnownPool } from '../pools/deps';
 import { findExceededQuotas } from '../projects/usage';
 import { findUnenforcedVms } from '../security-groups/enforcement';
 import { createSecurityGroupsStore } from '../security-groups/store';
+import { listHaPools } from '../vms/admission';
 import { createVmsStore, type VmsStore } from '../vms/store';
 import { findCapacityProblems } from './capacity';
 import { createPoolMonitor } from './pool-monitor';
@@ -73,7 +74,11 @@ export const startComputeHealth = (context: HealthContext, { links, listNodes, l
     { everyMs: DEBOUNCE_MS, isLazy: true, signal },
   );
   signal.addEventListener('abort', vms.subscribe(evaluateVms), { once: true });
-  const publishPools = coalesce(() => publish(poolMonitor.getProblems()), { everyMs: DEBOUNCE_MS, signal });
+  let haPools = new Set<string>();
+  const publishPools = coalesce(
+    () => publish({ ...poolMonitor.getProblems(), POOL_MOUNT_UNSAFE: poolMonitor.getUnsafeMounts(haPools) }),
+    { everyMs: DEBOUNCE_MS, signal },
+  );
 
   let lastInputs: readonly unknown[] = [];
   let overdueDueAtMs = 0;
@@ -97,6 +102,7 @@ export const startComputeHealth = (context: HealthContext, { links, listNodes, l
       const alive = new Set(nodes.filter(({ isAlive }) => isAlive).map(({ name }) => name));
       poolMonitor.setPools(pools.map((pool) => ({ ...pool, nodes: pool.nodes.filter((node) => alive.has(node)) })));
       poolMonitor.noteLostPools(nodes);
+      haPools = new Set(resources.flatMap(({ value }) => listHaPools(value.spec)));
       evaluateVms();
       publishPools();
       checkPools();

@@ -32,7 +32,7 @@ const LIST_TIMEOUT_MS = 5_000;
 /** Creates the pool operations. */
 export const createPools = (deps: PoolsDeps) => {
   const { store } = deps;
-  const { getFreeBytes, readCurrent, readRecent } = createSpaceCache(deps);
+  const { findHaProblem, getFreeBytes, readCurrent, readRecent } = createSpaceCache(deps);
   const describe = async (pools: readonly KnownPool[], readSpace: ReadSpace, signal: AbortSignal): Promise<Pool[]> => {
     const [{ vms }, scans] = await Promise.all([deps.vms.inventory(signal), store.scans.all(signal)]);
     return Promise.all(
@@ -53,6 +53,14 @@ export const createPools = (deps: PoolsDeps) => {
   return {
     /** Returns a pool's cached free space on a node, or null if it is unknown. Waits if the value is missing or low. */
     getFreeBytes,
+    /** Returns why one of the connected `nodes` cannot run HA VMs in the pool, or null. */
+    findHaProblem: ({ place, nodes }: Pick<KnownPool, 'place' | 'nodes'>): Promise<string | null> => {
+      const connected = new Set(deps.links.connectedNodes());
+      return findHaProblem(
+        place,
+        nodes.filter((node) => connected.has(node)),
+      );
+    },
     /**
      * Lists the pools with their cached free space on every node. The call waits for a node only if its value is
      * missing or low.

@@ -23,7 +23,7 @@ type ProbeDeps = Pick<PoolsDeps, 'links'> & { readonly clock: Pick<PoolsDeps['cl
 /** What one node sees: the nodes whose probe files are visible to it, and whether it finds all these files locked. */
 type Observation = { readonly node: string; readonly visibleNodes: readonly string[]; readonly areAllLocked: boolean };
 
-const PROBE_TIMEOUT_MS = 25_000;
+const PROBE_TIMEOUT_MS = 50_000;
 const CLEANUP_TIMEOUT_MS = 3_000;
 /** The probe is repeated, because a network file system may show a new file with a delay. */
 const POLLING = { attempts: 4, intervalMs: 400 };
@@ -31,8 +31,9 @@ const POLLING = { attempts: 4, intervalMs: 400 };
 const GROUP_SIZE = 32;
 
 /**
- * Verifies a pool's directory before the pool is saved. Writes the pool's marker file on each node, and checks that the
- * directory is shared if and only if `isShared` is true. If a step fails, the new marker files are removed.
+ * Verifies a pool's directory before the pool is saved. Writes the pool's marker file on each node, tests the
+ * directory as a VM's user, and checks that the directory is shared if and only if `isShared` is true. If a step fails,
+ * the new marker files are removed.
  *
  * On success, calls `save`. Its argument says whether file locks work across nodes, and is null if the pool is not
  * shared or has only one node.
@@ -52,10 +53,13 @@ export const probePool = async (
     const call = deps.links.call({ node, call: poolCalls.mark }, { pool }, { signal });
     if (!(await withNodeName(node, call)).wasMarked) newlyMarkedNodes.push(node);
   };
+  const testGuestAccess = (node: string) =>
+    withNodeName(node, deps.links.call({ node, call: poolCalls.testGuestAccess }, { pool }, { signal }));
   try {
     // The first node goes first, so that the other nodes of a shared pool find its marker file.
     await waitForAll(nodes.slice(0, 1).map(mark));
     await waitForAll(nodes.slice(1).map(mark));
+    await waitForAll(nodes.map(testGuestAccess));
     if (nodes.length > 1) locksWork = await verifySharing(deps, request, signal);
   } catch (error) {
     await unmarkPool(deps, { pool, nodes: newlyMarkedNodes });

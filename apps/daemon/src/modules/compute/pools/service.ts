@@ -38,7 +38,7 @@ export const createPoolsService = (context: PoolsContext, services: PoolsService
   const { links } = deps;
   serveCephConnections(deps);
   startCephDiscovery(deps);
-  const { usable, getFreeBytes, ...pools } = createPools(deps);
+  const { usable, getFreeBytes, findHaProblem, ...pools } = createPools(deps);
   const provider = createImageProvider(deps);
   return {
     ...provider,
@@ -55,6 +55,7 @@ export const createPoolsService = (context: PoolsContext, services: PoolsService
     importDisk: importDisk.bind(null, deps),
     usable,
     getFreeBytes,
+    findHaProblem,
     /** Lists the pools and their nodes without calling a node. */
     known: (signal: AbortSignal) => listPools(deps, signal),
     pools,

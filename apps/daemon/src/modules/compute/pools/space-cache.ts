@@ -2,6 +2,7 @@
 import type { NodeLinks } from '@quorate/agent/client/links';
 import type { Pool } from '@quorate/core/api/pools';
 import { poolCalls } from '@quorate/core/compute/pool-calls';
+import { findHaProblem } from '@quorate/core/compute/pool-file-system';
 import type { PoolLocation } from '@quorate/core/compute/vm';
 import { toAppError } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
@@ -51,6 +52,21 @@ export const createSpaceCache = ({ clock, links }: Deps) => {
     readCurrent,
     /** Calls the node only if the pool was not found ready on it within the last 10 seconds. */
     readRecent,
+    /**
+     * Returns why one of these nodes cannot run HA VMs in the pool, or null. A node that does not respond is ignored,
+     * because each node checks its own mount again before it opens a disk.
+     */
+    findHaProblem: async (pool: PoolLocation, nodes: readonly string[]): Promise<string | null> => {
+      if (pool.type !== 'dir') return null;
+      const check = async (read: ReadSpace, node: string): Promise<string | null> => {
+        const { fileSystem } = await read(pool, node);
+        const problem = fileSystem === undefined ? null : findHaProblem(fileSystem);
+        return problem && `on node ${node}, ${problem}`;
+      };
+      // A cached problem is read again, because the administrator may have just corrected the mount.
+      const checks = nodes.map(async (node) => (await check(readRecent, node)) && check(refresh, node));
+      return (await Promise.all(checks)).find((problem) => problem !== null) ?? null;
+    },
     /** Returns the cached free space in bytes, or null if it is unknown. Waits only if the value is missing or low. */
     getFreeBytes: async (pool: PoolLocation, node: string, signal: AbortSignal): Promise<number | null> => {
       const cached = cache.get(toKey(pool, node));

@@ -4,8 +4,10 @@
  * ../projects/DESIGN.md.
  */
 import type { ProjectSpec } from '@quorate/core/api/projects';
+import { unsafeForHaError } from '@quorate/core/compute/pool-file-system';
 import { getVmDemand, getVmUsage, needsMore } from '@quorate/core/compute/project-limits';
 import type { VmSpec } from '@quorate/core/compute/vm';
+import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { getProjectOf } from '@quorate/core/resources/names';
 import type { Txn } from '../../../platform/store/txn';
 import { admitToProject } from '../projects/admission';
@@ -30,13 +32,15 @@ type VmWrite = {
  * Admits a write. A write that needs nothing new always passes.
  *
  * @returns The record to write, and the guard that its transaction must include in place of `allocationGuard`.
- * @throws AppError `NOT_FOUND` for the project, `PROJECT_RESTRICTED` or `QUOTA_EXCEEDED`.
+ * @throws AppError `NOT_FOUND` for the project, `PROJECT_RESTRICTED`, `QUOTA_EXCEEDED` or `POOL_UNSAFE_FOR_HA`.
  */
 export const admitVm = async (
-  { config, resources, store }: VmsDeps,
+  { config, pools, resources, store }: VmsDeps,
   { before, after, plannedSpec: spec = after.spec, checksOnlyQuota, allocationGuard }: VmWrite,
   signal: AbortSignal,
 ): Promise<{ readonly record: VmRecord; readonly guard: Txn }> => {
+  const newHaPools = listHaPools(spec).filter((name) => !listHaPools(before?.spec).includes(name));
+  if (!checksOnlyQuota) await requireHaSupport({ pools }, newHaPools, signal);
   const statuses = before?.runningSize === undefined ? store.cache : await store.read(signal);
   const counted = before && getCountedUsage(before, statuses);
   const needed = getVmUsage(spec);
@@ -57,6 +61,23 @@ export const admitVm = async (
   const isDownsized = cpus > spec.cpus || memoryBytes > spec.memoryBytes;
   const runningSize = isDownsized && before && mayBeRunning(before, statuses) ? { cpus, memoryBytes } : undefined;
   return { record: { ...after, runningSize }, guard: guard ?? { compares: [], then: [] } };
+};
+
+/** Returns the pool name of each disk of an HA VM, and no names for any other VM. */
+export const listHaPools = (spec: VmSpec | undefined): string[] =>
+  spec?.ha ? getAllDisks(spec).map(({ volume }) => volume.pool.name) : [];
+
+/** Throws `POOL_UNSAFE_FOR_HA` if a node has mounted one of these pools in a way that is unsafe for a failover. */
+export const requireHaSupport = async (
+  { pools }: Pick<VmsDeps, 'pools'>,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<void> => {
+  if (names.length === 0) return;
+  for (const pool of (await pools.known(signal)).filter(({ place }) => names.includes(place.name))) {
+    const problem = await pools.findHaProblem(pool);
+    if (problem !== null) throw unsafeForHaError(pool.place.name, problem);
+  }
 };
 
 /** Returns the limits of the project of the VM with this full name. Throws `NOT_FOUND`. */

@@ -46,7 +46,7 @@ export type VmsServiceDeps = {
   readonly fencing: Pick<Fencing, 'raiseAbove'>;
   readonly pools: Pick<
     PoolsService,
-    'transferVolume' | 'importDisk' | 'image' | 'pools' | 'provideImage' | 'known' | 'getFreeBytes'
+    'transferVolume' | 'importDisk' | 'image' | 'pools' | 'provideImage' | 'known' | 'getFreeBytes' | 'findHaProblem'
   >;
   readonly catalogs: Pick<CatalogsService, 'find' | 'provideBuild' | 'suggest'>;
   readonly networks: Pick<

@@ -96,6 +96,15 @@ const untilRestartedOn = (node: string, spec: VmSpec) =>
     .poll(async () => [await readRecord(spec), await readClaimHolder(spec)], POLL_OPTIONS)
     .toMatchObject([{ node, task: { kind: 'vm.start', isDone: true } }, node]);
 
+it('does not fail over to a node whose mount of the pool is unsafe', async () => {
+  n2.haProblem = 'NFS 3';
+  nodes.push(fakeNode('n3'));
+  const { spec } = await runVm();
+  n1.isAlive = false;
+  await expireLease(spec);
+  await untilRestartedOn('n3', spec);
+});
+
 describe('the lease of a VM', () => {
   it('is renewed for its holder through any replica, and denied to other nodes and processes', async () => {
     const { spec } = await runVm();

@@ -18,6 +18,7 @@ import { randomHex } from '@quorate/kit/ids';
 import { z } from 'zod';
 import { commit } from '../../../platform/store/txn';
 import { requireAllowedPool } from '../projects/admission';
+import { requireHaSupport } from './admission';
 import type { VmsDeps } from './deps';
 import { withMigrationSlots } from './migration-slots';
 import { type MigrationAttempt, resumeIfPausedByJob, type TransferResult, transferVm } from './migration-transfer';
@@ -78,6 +79,7 @@ const planTask = async (
       message: `VM ${spec.name} has high availability enabled, which requires a shared storage pool, but pool ${name} is not shared`,
       hint: 'Choose a shared pool, or disable high availability for the VM.',
     });
+  if (isNewPool && spec.ha) await requireHaSupport(deps, [name], signal);
   const pools = getAllDisks(spec).map(({ volume }) => ({
     name: name ?? volume.pool.name,
     bytes: isNewPool || !pool(volume.pool.name).isShared ? 0 : null,

@@ -28,6 +28,7 @@ import {
   type PlacementRules,
   type PlacementRulesInput,
 } from '@quorate/core/compute/placement-rules';
+import { unsafeForHaError } from '@quorate/core/compute/pool-file-system';
 import { isAllowed } from '@quorate/core/compute/project-limits';
 import type { VmNic, VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -47,6 +48,8 @@ type VmRequirements = Omit<PlacementRequest, 'vm'> &
     /** The required pools. `bytes` is the amount written immediately, or null to skip the free space check. */
     readonly pools: readonly { readonly name: string; readonly bytes: number | null }[];
     readonly nics: readonly VmNic[];
+    /** True if the node's mounts of the pools must be safe for a failover. */
+    readonly ha?: boolean;
     /** The VM's labels. The default is the labels of the existing VM. */
     readonly labels?: Labels | undefined;
     /** Treats required rules as preferred, for an operation that does not start the VM, such as a deletion. */
@@ -166,6 +169,7 @@ export const getRequirements = ({
   pools: [...disks, ...unusedDisks].map(({ volume }) => ({ name: volume.pool.name, bytes: null })),
   nics,
   placement,
+  ha: settings.ha,
   capabilities: getRequiredCapabilities(settings),
 });
 
@@ -232,6 +236,8 @@ const findEmptiestSharedPool = async (deps: VmsDeps, pools: readonly KnownPool[]
   if (shared.length <= 1) return shared[0];
   const connected = new Set(deps.links.connectedNodes());
   const measure = async (pool: KnownPool) => {
+    // A pool that is unsafe for HA is chosen last, so that the request fails with that reason if there is no other.
+    if ((await deps.pools.findHaProblem(pool)) !== null) return { pool, freeBytes: -1 };
     for (const node of pool.nodes.filter((name) => connected.has(name))) {
       const freeBytes = await deps.pools.getFreeBytes(pool.place, node, signal);
       if (freeBytes !== null) return { pool, freeBytes };
@@ -268,6 +274,10 @@ const probeNode = async (
   const { node } = evaluation;
   const rejections: Rejection[] = [];
   for (const { name, bytes } of requirements.pools) {
+    const runsWithHa = requirements.ha && requirements.memoryBytes > 0;
+    const problem = runsWithHa ? await deps.pools.findHaProblem({ ...pool(name), nodes: [node] }) : null;
+    if (problem !== null)
+      rejections.push({ code: 'NODE_UNSCHEDULABLE', message: unsafeForHaError(name, problem).message });
     if (bytes === null) continue;
     if (nodes.find((info) => info.name === node)?.lostPools?.includes(name)) {
       rejections.push({ code: 'POOL_UNUSABLE', message: `storage pool ${name} is not responding on node ${node}` });

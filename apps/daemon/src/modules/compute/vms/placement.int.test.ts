@@ -74,6 +74,15 @@ describe('creating VMs', () => {
     expect((await readRecord('db'))?.spec).toMatchObject({ memoryBytes: 7_680 * MIB, startOrder: 1 });
   });
 
+  it('rejects high availability if any node has an unsafe mount of the pool', async () => {
+    const replica = startReplica(server.client, { nodes: [fakeNode('n1'), { ...fakeNode('n2'), haProblem: 'NFS 3' }] });
+    const rejection = { code: 'POOL_UNSAFE_FOR_HA', message: expect.stringContaining('NFS 3') };
+    await expect(create(replica, { name: 'a', ha: true })).rejects.toMatchObject(rejection);
+    await create(replica, { name: 'a', start: false });
+    await untilIdle('a');
+    await expect(replica.vms.edit({ name: 'a', ha: true }, requestWithKey('edit'))).rejects.toMatchObject(rejection);
+  });
+
   it('asks only the best node for its free space, and other nodes if its pool is full', async () => {
     const getFreeBytes = vi.fn(() => 2 ** 40);
     const nodes = ['n1', 'n2', 'n3'].map((name) => ({ ...fakeNode(name), getFreeBytes }));

@@ -46,6 +46,8 @@ export type FakeNode = {
   labels?: Record<string, string>;
   /** Reports the free space of the shared pool. Without it, the free space is unknown. */
   getFreeBytes?: () => number;
+  /** Why the node's mount of the shared pool is unsafe for HA VMs. */
+  haProblem?: string;
   readonly vms: Map<string, FakeVm>;
   /** True if the node announces status changes. Otherwise it behaves like a 0.3.2 node. */
   readonly reportsChanges?: boolean;
@@ -188,6 +190,8 @@ const createFakeServices = (nodes: readonly FakeNode[]) => ({
     })),
   pools: {
     known: async () => [{ place: SHARED_POOL, isShared: true, nodes: nodes.map(({ name }) => name) }],
+    findHaProblem: async (pool: { readonly nodes: readonly string[] }) =>
+      nodes.find(({ name, haProblem }) => haProblem && pool.nodes.includes(name))?.haProblem ?? null,
     getFreeBytes: async (_pool: unknown, node: string) =>
       nodes.find(({ name }) => name === node)?.getFreeBytes?.() ?? null,
     pools: { list: async () => ({ pools: [] }) },

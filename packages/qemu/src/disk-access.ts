@@ -1,0 +1,149 @@
+/**
+ * Prepares the files of a directory pool for a QEMU process, which uses them as the VM's unprivileged user.
+ *
+ * Most file systems check permissions only when a file is opened. Linux's NFS 4.2 client sends `fallocate` as the
+ * current user, and qcow2 calls `fallocate` for ordinary writes. `root_squash` rules out `chown`. On NFS 4.2, a disk is
+ * therefore writable, but not readable, for other users, in a directory that only its owner can enter.
+ */
+import { constants } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { findHaProblem, type PoolFileSystem, unsafeForHaError } from '@quorate/core/compute/pool-file-system';
+import type { VmSpec, Volume } from '@quorate/core/compute/vm';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { readFileIfExists } from '@quorate/kit/atomic-file';
+import { chmod, lstat, nullUnlessHung, open, readdir, readFile, stat } from '@quorate/kit/isolated-fs';
+
+/** `source` is what was mounted, such as "nas:/srv/vms". */
+export type Mount = { readonly source: string; readonly mountPoint: string; readonly fileSystem: PoolFileSystem };
+/** `device` is the directory's device number, as in "0:52". */
+type MountQuery = { readonly dir: string; readonly device: string; readonly recoversLostLocks: boolean };
+
+const UNSAFE_NFS_OPTIONS = ['soft', 'softerr', 'nolock', 'local_lock=all', 'local_lock=posix'];
+const GUEST_WRITABLE_MODE = 0o602;
+const OPEN_FLAGS = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
+
+/** Finds a directory's mount in the text of /proc/self/mountinfo. See proc_pid_mountinfo(5). */
+export const findMount = (mountInfo: string, { dir, device, recoversLostLocks }: MountQuery): Mount => {
+  const mounts = mountInfo.trim().split('\n').map(parseMountLine);
+  const parents = mounts
+    .filter(({ mountPoint }) => join(dir, '/').startsWith(join(mountPoint, '/')))
+    .sort((a, b) => a.mountPoint.length - b.mountPoint.length);
+  // The device also identifies a mount behind a symbolic link. Btrfs subvolumes have devices that are not listed.
+  const found = [...mounts, ...parents].findLast((mount) => mount.device === device) ?? parents.at(-1);
+  const { source = '', mountPoint = dir, type = 'unknown', options = [] } = found ?? {};
+  const isNfs = type === 'nfs' || type === 'nfs4';
+  const version = options.find((option) => option.startsWith('vers='))?.slice('vers='.length) ?? 'unknown';
+  const fileSystem = {
+    type,
+    nfsVersion: isNfs ? version : null,
+    unsafeOptions: isNfs ? UNSAFE_NFS_OPTIONS.filter((option) => options.includes(option)) : [],
+    recoversLostLocks: isNfs && recoversLostLocks,
+  };
+  return { source, mountPoint, fileSystem };
+};
+
+/** Returns the mount that contains a directory. Throws the system error of `stat`. */
+export const readMount = async (dir: string): Promise<Mount> => {
+  const { dev } = await stat(dir);
+  // This is the encoding of makedev(3).
+  const device = `${(dev >>> 8) & 0xfff}:${(dev & 0xff) | ((dev >>> 12) & 0xfff00)}`;
+  const recoversLostLocks = (await readFileIfExists('/sys/module/nfs/parameters/recover_lost_locks'))?.trim() === 'Y';
+  return findMount(await readFile('/proc/self/mountinfo', 'utf8'), { dir, device, recoversLostLocks });
+};
+
+/**
+ * On NFS 4.2, gives mode 0700 to the directory of `ownFile`, which is any file that the agent has created.
+ *
+ * @throws AppError `POOL_UNUSABLE` if that would lock other users out of their own files, or a system error.
+ */
+export const keepDirectoryPrivate = async (ownFile: string, fileSystem: PoolFileSystem): Promise<void> => {
+  const dir = dirname(ownFile);
+  const isPrivate = async (): Promise<boolean> => ((await stat(dir)).mode & 0o077) === 0;
+  if (!checksCurrentUser(fileSystem) || (await isPrivate())) return;
+  const { uid: ownUid } = await lstat(ownFile);
+  const notPrivateError = (reason: string) =>
+    new AppError('POOL_UNUSABLE', {
+      message: `${dir} must have mode 0700 on NFS 4.2, but ${reason}`,
+      hint: `Give the pool a directory of its own, or run "chmod 700 ${dir}".`,
+    });
+  for (const name of await readdir(dir)) {
+    const uid = (await lstat(join(dir, name)).catch(nullUnlessHung))?.uid ?? ownUid;
+    if (uid !== ownUid && uid !== 0) throw notPrivateError(`it contains ${name}, which belongs to user ${uid}`);
+  }
+  await chmod(dir, 0o700);
+  if (!(await isPrivate())) throw notPrivateError('the server ignores changes of the mode');
+};
+
+/**
+ * Lets a VM's user make every kind of write to a file that QEMU already has open.
+ *
+ * @throws The errors of `keepDirectoryPrivate`.
+ */
+export const allowGuestWrites = async (path: string, fileSystem: PoolFileSystem): Promise<void> => {
+  if (!checksCurrentUser(fileSystem)) return;
+  const file = await open(path, OPEN_FLAGS);
+  try {
+    const { mode } = await file.stat();
+    await keepDirectoryPrivate(path, fileSystem);
+    if ((mode & 0o777) !== GUEST_WRITABLE_MODE) await file.chmod(GUEST_WRITABLE_MODE);
+  } finally {
+    await file.close();
+  }
+};
+
+/**
+ * Prepares a volume that a VM is about to open for writing.
+ *
+ * @returns `isDirect` is true if QEMU must bypass the host's page cache, from which the kernel would still send writes
+ *   after QEMU was killed. That applies to every directory pool except `local`, if its file system supports `O_DIRECT`.
+ * @throws AppError `POOL_UNUSABLE`, or `POOL_UNSAFE_FOR_HA` if `ha` is set and the mount is unsafe for a failover.
+ */
+export const prepareWritableVolume = async (
+  { pool, name }: Volume,
+  { path, ha }: { readonly path: string; readonly ha: boolean },
+): Promise<{ readonly isDirect: boolean }> => {
+  if (pool.type !== 'dir') return { isDirect: false };
+  try {
+    const { fileSystem } = await readMount(dirname(path));
+    const problem = ha ? findHaProblem(fileSystem) : null;
+    if (problem !== null) throw unsafeForHaError(pool.name, problem);
+    await allowGuestWrites(path, fileSystem);
+    return { isDirect: pool.path !== null && (await supportsDirectIo(path)) };
+  } catch (cause) {
+    if (isAppError(cause)) throw cause;
+    throw new AppError('POOL_UNUSABLE', {
+      message: `cannot prepare volume ${name} in storage pool ${pool.name}: ${(cause as Error).message}`,
+      data: { systemError: (cause as NodeJS.ErrnoException).code },
+      cause,
+    });
+  }
+};
+
+/** Calls `prepareWritableVolume` for each attached disk, and returns the paths of the disks that use direct I/O. */
+export const prepareDisks = async (
+  { disks, ha }: VmSpec,
+  getPath: (volume: Volume) => string,
+): Promise<Set<string>> => {
+  const directPaths = new Set<string>();
+  for (const { volume } of disks) {
+    const path = getPath(volume);
+    if ((await prepareWritableVolume(volume, { path, ha })).isDirect) directPaths.add(path);
+  }
+  return directPaths;
+};
+
+const checksCurrentUser = ({ nfsVersion }: PoolFileSystem): boolean => nfsVersion === '4.2';
+
+const parseMountLine = (line: string) => {
+  const fields = line
+    .split(' ')
+    .map((field) => field.replaceAll(/\\([0-7]{3})/g, (_, octal) => String.fromCharCode(Number.parseInt(octal, 8))));
+  const [type, source, options = ''] = fields.slice(fields.indexOf('-') + 1);
+  return { device: fields[2], mountPoint: fields[4] ?? '', type, source, options: options.split(',') };
+};
+
+const supportsDirectIo = (path: string): Promise<boolean> =>
+  open(path, OPEN_FLAGS | constants.O_DIRECT).then(
+    (file) => file.close().then(() => true),
+    (error: NodeJS.ErrnoException) => (error.code === 'EINVAL' ? false : Promise.reject(error)),
+  );
