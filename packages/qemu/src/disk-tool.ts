@@ -111,6 +111,15 @@ export const createDiskTool = (searchPath: string) => {
       const isSafeToOpen = disk.format === 'raw' || !(await hasExternalDataFile(disk.path));
       return isSafeToOpen && LOCK_ERROR.test((await info(disk, signal)).stderr);
     },
+    /**
+     * Returns true if a lock keeps QEMU from opening the file for writing, or if opening it takes more than a minute.
+     * Only a child process accesses the file, and it neither parses nor changes the contents.
+     */
+    isWriteBlocked: (path: string, signal: AbortSignal): Promise<boolean> =>
+      runTool('qemu-io', ['-f', 'raw', '-c', 'quit', path], { signal }).then(
+        ({ stderr }) => LOCK_ERROR.test(stderr),
+        (error: unknown) => (isAppError(error, 'TIMEOUT') && !signal.aborted) || Promise.reject(error),
+      ),
     /** Checks that a qcow2 file is self-contained and not corrupt. Returns the problem, or null if there is none. */
     findProblem: async (path: string, signal: AbortSignal): Promise<string | null> => {
       const infoResult = await info({ path, format: 'qcow2' }, signal);

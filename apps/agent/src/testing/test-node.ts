@@ -71,6 +71,7 @@ export const openTestNode = async (
   const getPath = ({ pool, name }: Volume): string => join(dir, pool.name, name);
   const reported: VmStatus[] = [];
   const announced = new Map<string, VmStatus>();
+  const progress: string[] = [];
   const connected = new Set<string>();
   const networks: VmDeps['networks'] = {
     connect: async ({ name }) => {
@@ -122,6 +123,7 @@ export const openTestNode = async (
     link.links.call({ node: link.node, call: definition }, input, {
       /** A signal that never aborts. */
       signal: callSignal,
+      onProgress: ({ words }) => progress.push(words),
     });
   const status = async ({ id }: { readonly id: string }) =>
     (await call(vmCalls.list, {})).vms.find((vm) => vm.id === id);
@@ -139,7 +141,7 @@ export const openTestNode = async (
     attachConsole(await link.links.open({ node: link.node, stream: vmStreams.serial }, { id }, signal));
 
   return {
-    ...{ dir, reported, announced, connected, call, status, createVm, serial },
+    ...{ dir, reported, announced, progress, connected, call, status, createVm, serial },
     vnc: ({ id }: { readonly id: string }) =>
       link.links.open({ node: link.node, stream: vmStreams.vnc }, { id }, signal),
     /** Creates and starts a VM, and waits for the guest's greeting on the serial console. */

@@ -244,6 +244,19 @@ describe.skipIf(installedQemu === null)('VM lifecycle', () => {
     });
   });
 
+  it('starts an HA VM as soon as its disk is unlocked, and reports what it waits for', async () => {
+    const ignore = async () => undefined;
+    const node = await openTestNode({ claims: { hold: ignore, verify: ignore, resume: ignore, release: ignore } });
+    const holder = node.createVm();
+    await node.call(vmCalls.start, holder);
+    const vm = node.createVm({ disks: holder.spec.disks, name: 'second', ha: true });
+    const started = node.call(vmCalls.start, vm).catch((error: unknown) => error);
+    await expect.poll(() => node.progress.join()).toContain('waiting for storage pool local to release the disk lock');
+    expect(await node.status(vm)).toMatchObject({ state: 'starting', pid: null });
+    await node.call(vmCalls.stop, { ...holder, ...FORCED });
+    expect(await started).toMatchObject({ state: 'running' });
+  });
+
   it('pauses the guest when its pool is full, and loses no writes', async ({ skip }) => {
     const node = await openTestNode();
     const pool = join(node.dir, 'small');

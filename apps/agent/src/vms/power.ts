@@ -1,7 +1,7 @@
 /** Starts, stops, pauses and resets a VM's QEMU process. The caller must hold the VM's lock. */
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { bootMemoryBytes } from '@quorate/core/compute/guest-memory';
 import { hasOverlayNic } from '@quorate/core/compute/network-backend';
 import { listRbdVolumes } from '@quorate/core/compute/rbd';
@@ -14,6 +14,7 @@ import { FILES } from '@quorate/qemu/arguments';
 import { prepareDisks } from '@quorate/qemu/disk-access';
 import { resolveBackingVolumes } from '@quorate/qemu/disk-chain';
 import { isFilePath } from '@quorate/qemu/disk-location';
+import { createDiskTool } from '@quorate/qemu/disk-tool';
 import { findFailedDisk } from '@quorate/qemu/disks';
 import { addQemuOutput, describeExit } from '@quorate/qemu/exit-report';
 import { buildQemuArguments } from '@quorate/qemu/hardware/command-line';
@@ -23,8 +24,10 @@ import { resumeGuest } from '@quorate/qemu/migration';
 import type { Qemu } from '@quorate/qemu/probe';
 import { launchQemu, waitForProcessExit } from '@quorate/qemu/process';
 import type { Qmp } from '@quorate/qemu/qmp';
+import type { CallContext } from '../context';
 import { describeDiskError, releaseRunResources } from './active-run';
 import type { VmContext } from './deps';
+import { waitForDiskLocks } from './disk-locks';
 import { isPoolFull, poolFullError } from './full-pool';
 import { applyInitialDiskLimits, watchStorage, withBootIso } from './live-storage';
 import type { ManagedVm } from './managed-vm';
@@ -60,6 +63,8 @@ type LaunchOptions = {
   readonly defersIncoming?: boolean;
   /** The ISO image to boot from. An incoming process uses the image that the migration mark names. */
   readonly bootIso?: VmIso | undefined;
+  /** Reports what the start is waiting for. */
+  readonly progress?: CallContext['progress'] | undefined;
   /** Runs after QEMU has started with the guest paused. By default, the guest is resumed. */
   readonly onStarted?: (qmp: Qmp) => Promise<void>;
 };
@@ -102,6 +107,10 @@ export const launch = async (
     await vm.save({ spec, run, ...vm.stateFields({ state: isIncoming ? 'migrating' : 'running' }) });
     // The source of a migration still uses the volumes, and its clients stay recorded until it exits.
     await (isIncoming ? context.fencing.connect(spec) : fencePreviousRuns(vm, spec, signal));
+    if (spec.ha && !isIncoming) {
+      const tool = createDiskTool(dirname(requireQemu(context).img));
+      await waitForDiskLocks(context, spec, { tool, signal, progress: options.progress });
+    }
     const bases = await resolveBackingVolumes(withBootIso(spec, bootIso), context.getPath);
     const directPaths = await prepareDisks(spec, context.getPath);
     // A guest that is migrated here keeps the seed that it booted with.
@@ -225,7 +234,7 @@ export const acquireClaim = async ({ activeRun, context, dir }: ManagedVm, signa
  */
 export const start = async (
   vm: ManagedVm,
-  { spec, bootIso }: { readonly spec: VmSpec; readonly bootIso?: VmIso | undefined },
+  { spec, bootIso, progress }: { readonly spec: VmSpec } & Pick<LaunchOptions, 'bootIso' | 'progress'>,
   signal: AbortSignal,
 ): Promise<void> => {
   const { state } = vm.status();
@@ -234,7 +243,7 @@ export const start = async (
   if (state === 'panicked') await vm.terminate({ state: 'stopped' });
   if (vm.activeRun?.exitHandled === null) vm.throwInvalidState('resume the VM, or stop it first');
   await vm.activeRun?.exitHandled;
-  await launch(vm, spec, { signal, bootIso });
+  await launch(vm, spec, { signal, bootIso, progress });
 };
 
 /** `state` overrides the VM's status, which shows only `migrating` during a migration. */

@@ -169,7 +169,9 @@ const registerChangeCalls = ({ handle }: ServiceContext, { find, get, change }: 
       await tryApplyNics(vm, signal);
     }),
   );
-  handle(vmCalls.start, (input, call) => changeAndGetStatus(input, call, (vm, signal) => start(vm, input, signal)));
+  handle(vmCalls.start, (input, call) =>
+    changeAndGetStatus(input, call, (vm, signal) => start(vm, { ...input, progress: call.progress }, signal)),
+  );
   handle(vmCalls.stop, async (input, call) => {
     if (input.isForced) await interruptForForcedStop(get(input.id), input);
     return changeAndGetStatus(input, call, (vm, signal) => stop(vm, input, signal));

@@ -1,0 +1,57 @@
+/**
+ * Delays the start of an HA VM until the file server has released its disks. An NFS 4 server keeps a failed node's
+ * locks and delegations until that node's NFS lease expires (RFC 8881, section 8.4.1), which usually takes longer than
+ * the VM's own lease. A start that failed instead of waiting would count toward the restart limit.
+ */
+import type { VmSpec } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
+import { isFilePath } from '@quorate/qemu/disk-location';
+import type { DiskTool } from '@quorate/qemu/disk-tool';
+import type { CallContext } from '../context';
+import type { VmContext } from './deps';
+
+/** Starts that each wait this long never reach `RESTART_LIMIT`, so failover also outlasts a longer NFS lease. */
+const MAX_WAIT_MINUTES = 3;
+const RETRY_MS = 1_000;
+/** A delegation makes the check block instead of fail, so the wait is reported by a timer. */
+const REPORT_AFTER_MS = 2_000;
+
+type WaitOptions = {
+  readonly tool: Pick<DiskTool, 'isWriteBlocked'>;
+  readonly signal: AbortSignal;
+  readonly progress?: CallContext['progress'] | undefined;
+};
+
+/**
+ * Waits until no other process or host has locked the VM's disk files.
+ *
+ * @throws AppError `IN_USE` after three minutes.
+ */
+export const waitForDiskLocks = async (
+  { clock, getPath, logger }: Pick<VmContext, 'clock' | 'getPath' | 'logger'>,
+  spec: VmSpec,
+  { tool, signal, progress }: WaitOptions,
+): Promise<void> => {
+  const deadlineMs = clock.monotonic() + MAX_WAIT_MINUTES * 60_000;
+  for (const { volume } of spec.disks.filter((disk) => isFilePath(getPath(disk.volume)))) {
+    const pool = volume.pool.name;
+    const timer = setTimeout(() => {
+      logger.info({ vm: spec.name, pool, volume: volume.name }, 'waiting for the lock on a disk');
+      const words = `waiting for storage pool ${pool} to release the disk lock; an NFS server keeps a failed node's locks for its lease time (90 s by default)`;
+      progress?.({ percent: null, words });
+    }, REPORT_AFTER_MS);
+    try {
+      while (await tool.isWriteBlocked(getPath(volume), signal)) {
+        if (clock.monotonic() > deadlineMs)
+          throw new AppError('IN_USE', {
+            message: `VM ${spec.name} cannot start, because storage pool ${pool} has not released the lock on volume ${volume.name} within ${MAX_WAIT_MINUTES} minutes`,
+            hint: 'Check that the file server responds, and that no other host or program has the volume open. On a Linux NFS server, /proc/fs/nfsd/clients lists the locks of each host.',
+          });
+        await clock.sleep(RETRY_MS, signal);
+      }
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+  progress?.({ percent: null, words: 'starting the VM' });
+};
