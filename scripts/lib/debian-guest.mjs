@@ -1,24 +1,18 @@
-// Builds and caches the Debian guest with real cloud-init that the drill `real-guests` boots.
+// Builds and caches Debian systems for drills, such as the guest with real cloud-init that `real-guests` boots.
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { extname, join } from 'node:path';
 import { findMirrors } from './apt.mjs';
 import { capture, which } from './exec.mjs';
 import { root, toolsDir } from './paths.mjs';
 import { SetupProblem } from './problem.mjs';
 import { installPrograms } from './system-packages.mjs';
 
-const suite = 'bookworm';
-const scriptsDir = join(root, 'scripts', 'debian-guest');
-const buildScript = join(scriptsDir, 'build.sh');
-const image = join(toolsDir, 'debian-guest.qcow2');
-const stampFile = join(toolsDir, 'debian-guest.sha256');
-
 /**
  * The Debian package of each required program. The drill uses dnsmasq as the DHCP server of its bridge, and ssh and
  * Ansible to log in.
  */
-const packageByProgram = {
+const guestPackageByProgram = {
   mmdebstrap: 'mmdebstrap',
   mke2fs: 'e2fsprogs',
   dnsmasq: 'dnsmasq-base',
@@ -34,25 +28,48 @@ const packageByProgram = {
  * @param {{ log: (line: string) => void }} options
  * @throws {SetupProblem} without root, on a host that is not x86-64 or has no Debian mirror, or if the build fails
  */
-export async function ensureDebianGuest({ log }) {
+export function ensureDebianGuest({ log }) {
+  return ensureDebianSystem({
+    name: 'debian-guest',
+    suite: 'bookworm',
+    output: 'disk.qcow2',
+    packageByProgram: guestPackageByProgram,
+    log,
+  });
+}
+
+/**
+ * Runs `scripts/NAME/build.sh SUITE MIRROR`, unless the files in that directory are unchanged since the last build.
+ *
+ * @param {{ name: string, suite: string, output: string, packageByProgram: Record<string, string>,
+ *   log: (line: string) => void }} options `output` is the file or directory that the script creates. It is moved to
+ *   `.quorate/tools/NAME` and keeps its extension.
+ * @throws {SetupProblem} without root, on a host that is not x86-64 or has no Debian mirror, or if the build fails
+ */
+export async function ensureDebianSystem({ name, suite, output, packageByProgram, log }) {
   if (process.arch !== 'x64' || process.getuid?.() !== 0 || which('apt-get') === undefined)
-    throw new SetupProblem('the Debian guest requires root on an x86-64 host with apt');
+    throw new SetupProblem(`the image ${name} requires root on an x86-64 host with apt`);
   await installPrograms(packageByProgram, { log });
+  const scriptsDir = join(root, 'scripts', name);
+  const buildScript = join(scriptsDir, 'build.sh');
+  const image = join(toolsDir, `${name}${extname(output)}`);
+  const stampFile = join(toolsDir, `${name}.sha256`);
   const hash = createHash('sha256').update(suite);
-  for (const name of readdirSync(scriptsDir).sort()) hash.update(readFileSync(join(scriptsDir, name)));
+  for (const file of readdirSync(scriptsDir).sort()) hash.update(readFileSync(join(scriptsDir, file)));
   const digest = hash.digest('hex');
   if (existsSync(image) && existsSync(stampFile) && readFileSync(stampFile, 'utf8') === digest) return;
 
-  log('building the Debian guest image for the drill real-guests; this takes a few minutes');
+  log(`building the image ${name} from Debian packages; this takes a few minutes`);
   const [mirror] = await findMirrors();
-  const dir = join(toolsDir, 'debian-guest-build');
+  const dir = join(toolsDir, `${name}-build`);
   rmSync(dir, { recursive: true, force: true });
   mkdirSync(dir, { recursive: true });
   try {
     // In its own mount namespace, an interrupted build cannot leave /dev or /proc mounted below `dir`.
     const { status, stderr } = await capture('unshare', ['--mount', 'sh', buildScript, suite, mirror], { cwd: dir });
-    if (status !== 0) throw new SetupProblem('the Debian guest could not be built', { detail: lastLines(stderr) });
-    renameSync(join(dir, 'disk.qcow2'), image);
+    if (status !== 0) throw new SetupProblem(`the image ${name} could not be built`, { detail: lastLines(stderr) });
+    rmSync(image, { recursive: true, force: true });
+    renameSync(join(dir, output), image);
     writeFileSync(stampFile, digest);
   } finally {
     rmSync(dir, { recursive: true, force: true });

@@ -15,6 +15,7 @@ import { ensureGo, ensureOpenTofu } from './opentofu.mjs';
 import { canInstallPackages, provideTool } from './optional-tools.mjs';
 import { SetupProblem } from './problem.mjs';
 import { ensureQemu10 } from './qemu-10.mjs';
+import { ensureRealHostImage } from './real-host.mjs';
 import { ensureRestic, ensureResticVersions } from './restic.mjs';
 import { installPrograms } from './system-packages.mjs';
 import {
@@ -49,6 +50,7 @@ const tools = [
   { need: 'extended', ensure: programs(extendedPrograms), skips: 'Some extended tests and drills' },
   { need: 'ceph', ensure: ensureCeph, skips: 'Ceph tests' },
   { need: 'debianGuest', ensure: ensureDebianGuest, skips: 'Tests with a Debian guest' },
+  { need: 'realHosts', ensure: ensureRealHostImage, skips: 'Real-host drills' },
   { need: 'debianKernel', ensure: ensureDebianKernel, skips: "Tests with Debian's kernel" },
   { need: 'openTofu', ensure: ensureOpenTofu, skips: 'Provider tests' },
   { need: 'etcdVersions', ensure: ensureEtcdVersions, skips: 'Tests of other etcd versions' },

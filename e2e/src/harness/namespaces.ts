@@ -46,6 +46,8 @@ export const hasNamespaces = async (): Promise<boolean> => {
 
 /** The last octet of the operator namespace's address. */
 const OPERATOR_HOST = 200;
+/** Without a fixed MAC address, a bridge can change its address whenever a port is added or removed. */
+const BRIDGE_MAC = '02:00:00:00:00:02';
 /** A MAC address that no interface has. A neighbor entry that points to it makes packets disappear. */
 const BLACKHOLE_MAC = '02:00:00:00:00:01';
 
@@ -81,7 +83,7 @@ export const createNamespaces = async (
   try {
     await runIp('netns', 'add', hub);
     await runIp('-n', hub, 'link', 'set', 'lo', 'up');
-    await runIp('-n', hub, 'link', 'add', 'br0', 'type', 'bridge');
+    await runIp('-n', hub, 'link', 'add', 'br0', 'address', BRIDGE_MAC, 'type', 'bridge');
     await runIp('-n', hub, 'addr', 'add', `10.99.${options.block}.${OPERATOR_HOST}/24`, 'dev', 'br0');
     await runIp('-n', hub, 'link', 'set', 'br0', 'up');
     for (const [index, name] of names.entries()) {
