@@ -141,10 +141,18 @@ test.describe('events, audit log, certificates and settings', { tag: '@extended'
     await expect(list).not.toContainText('etcd.name');
   });
 
-  test(`virtualizes and filters a list of ${PAST_EVENTS} events`, async ({ page, eventsPage, replica, problems }) => {
+  test(`virtualizes and filters a list of ${PAST_EVENTS} events`, async ({
+    page,
+    dashboard,
+    eventsPage,
+    replica,
+    problems,
+  }) => {
     for (let number = 0; number < PAST_EVENTS; number += 1)
       replica.recordEvent({ type: 'member.promoted', subject: `past-${number % 5}`, detail: `event ${number}` });
-    await page.goto(`${replica.url}/events`);
+    await page.goto(replica.url);
+    await expect(dashboard.streamStatus).toContainText('Live');
+    await goTo(page, '/events');
     await expect(eventsPage.events.getByRole('listitem').first()).toBeVisible();
     await eventsPage.scrollToEnd();
     const metrics = await eventsPage.measureScrolling();

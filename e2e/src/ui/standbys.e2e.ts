@@ -17,7 +17,7 @@ test.use({
         founders: 3,
         block: 134,
         first: 41,
-        binaries: withEtcd(LOCAL_BINARIES, findEtcdVersion('3.7').dir),
+        binaries: withEtcd(LOCAL_BINARIES, findEtcdVersion('3.6').dir),
         config: { rotateEvery: '10s', promoteInterval: '1s' },
       }),
     { scope: 'worker' },
