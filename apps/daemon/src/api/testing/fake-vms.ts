@@ -6,8 +6,10 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { compileSelector } from '@quorate/core/resources/label-selector';
 import { createFeed } from '@quorate/kit/feed';
 import type { ApiServices } from '../../platform/rpc/services';
+import { fakeNetworks } from './fake-networks';
 import { fakePlacement } from './fake-placement';
 import { fakeDiskOperations } from './fake-vm-disks';
+import { editVm } from './fake-vm-edit';
 
 const MIB = 2 ** 20;
 const JOB_ID = '1k2j3h4g5f0a5m9x8c7v6b0001a';
@@ -33,7 +35,7 @@ const buildVm = (name: string, index: number, overrides: Partial<Vm> = {}): Vm =
   disks: [{ pool: 'local', volume: `${name}-00000000-disk0.qcow2`, sizeBytes: 1_024 * MIB, image: 'tiny' }],
   iso: null,
   nics: [
-    { network: 'default', mac: `52:54:00:00:00:${String(10 + index)}`, address: `10.0.2.${16 + index}`, forwards: [] },
+    { network: 'default', mac: `52:54:00:00:00:${String(10 + index)}`, address: `10.92.0.${16 + index}`, forwards: [] },
   ],
   ha: false,
   startOrder: 100,
@@ -124,7 +126,7 @@ async function* watchVms(vms: ReadonlyMap<string, Vm>, changes: AsyncIterable<un
 }
 
 /** Creates an in-memory VM service whose jobs finish immediately. `hasSampleData` adds four VMs in different states. */
-export const fakeVms = (hasSampleData = false): ApiServices['vms'] => {
+export const fakeVms = (hasSampleData = false, networks = fakeNetworks(hasSampleData)): ApiServices['vms'] => {
   const vms = new Map((hasSampleData ? sampleVms() : []).map((vm) => [vm.name, vm]));
   const version = createFeed(0);
   const get = (name: string): Vm => {
@@ -183,13 +185,7 @@ export const fakeVms = (hasSampleData = false): ApiServices['vms'] => {
     planRestoreInPlace: async () => planRestoreInPlace(get('web1')),
     restoreInPlace: async ({ start }) => put({ ...get('web1'), snapshots: [], ...(start ? running : stopped) }),
     clone: async ({ name, as, start }) => add(as, { cpus: get(name).cpus, ...(start ? running : stopped) }),
-    edit: change((vm, { cpus = vm.cpus, memoryBytes = vm.memoryBytes, ha = vm.ha, placement, spread }) => ({
-      placement: mergePlacementRules(vm.placement, { ...placement, spread }),
-      cpus,
-      memoryBytes,
-      ha,
-      isRestartNeeded: vm.pid !== null,
-    })),
+    edit: async (input, { signal }) => put(await editVm(get(input.name), input, (name) => networks.get(name, signal))),
     migrate: change((vm, { node = vm.node === 'quorate-1' ? 'quorate-2' : 'quorate-1', pool }) => ({
       node,
       disks: vm.disks.map((disk) => ({ ...disk, pool: pool ?? disk.pool })),

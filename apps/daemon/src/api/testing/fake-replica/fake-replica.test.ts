@@ -46,6 +46,17 @@ describe('fake replica', () => {
     expect(fake.faults()).toEqual([expect.stringContaining('dataDir')]);
   });
 
+  it('applies the settings, ISO images and NICs of a VM edit', async () => {
+    const fake = await start();
+    const edit = (body: object) => fetchStatus(fake, '/v1/vms/web1', { method: 'PATCH', body: JSON.stringify(body) });
+    const fields = { cpus: 2, startOrder: 5, deletionProtection: true, iso: 'installer', secondIso: 'drivers' };
+    const addNic = { network: 'office', vlan: 30 };
+    expect(await edit({ ...fields, addNic, setNic: { slot: 0, model: 'e1000e' } })).toBe(202);
+    const response = await fetch(`${fake.url}/v1/vms/web1`, { headers: { authorization: `Bearer ${fake.apiToken}` } });
+    expect(await response.json()).toMatchObject({ ...fields, nics: [{ model: 'e1000e' }, addNic] });
+    expect(await edit({ removeNic: 3 })).toBe(404);
+  });
+
   it('rejects writes without quorum', async () => {
     const fake = await start();
     const createJoinToken = () =>

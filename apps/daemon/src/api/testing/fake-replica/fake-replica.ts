@@ -110,6 +110,7 @@ export const startFakeReplica = async (options: FakeReplicaOptions): Promise<Fak
     recordEvent: records.recordEvent,
   });
   const base = fakeServices();
+  const networks = fakeNetworks(hasSampleData);
   const defaults: ApiServices = {
     ...base,
     cluster: { ...base.cluster, ...cluster.port },
@@ -118,12 +119,12 @@ export const startFakeReplica = async (options: FakeReplicaOptions): Promise<Fak
     kv: fakeKv(hasSampleData, cluster.requireQuorum),
     files: fakeFiles(hasSampleData),
     loadBalancers: fakeLoadBalancers(hasSampleData),
-    networks: fakeNetworks(hasSampleData),
+    networks,
     images: fakeImages(hasSampleData),
     pools: fakePools(hasSampleData),
     vmBackupRepositories: fakeBackupRepositories(hasSampleData),
     vmBackups: fakeVmBackups(hasSampleData),
-    vms: fakeVms(hasSampleData),
+    vms: fakeVms(hasSampleData, networks),
     nodes: fakeNodes(hasSampleData),
     vmBackupPolicies: fakeVmBackupPolicies(hasSampleData),
     duties: fakeDuties(status, (duties) => cluster.setFacts({ duties })),

@@ -42,7 +42,7 @@ export const planEditedNics = async (
 };
 
 /** Returns the complete list of NICs that an edit requests, or null if the edit does not concern the NICs. */
-const toNicRequests = (
+export const toNicRequests = (
   { name, nics: current }: Pick<VmSpec, 'name' | 'nics'>,
   { nics, addNic, setNic, removeNic }: NicEdit,
 ): NicRequest[] | null => {
