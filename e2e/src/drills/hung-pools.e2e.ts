@@ -10,7 +10,7 @@ import { createNodeHosts, createVmHelpers } from '../harness/node-host';
 import { isAlive } from '../harness/processes';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
-import { cutPower, hasQemu } from '../harness/vm-processes';
+import { hasQemu } from '../harness/vm-processes';
 
 const POLL = { timeout: 90_000, interval: 500 };
 const HUNG_POOLS = ['nas0', 'nas1', 'nas2', 'nas3', 'nas4'];
@@ -54,8 +54,6 @@ describe.runIf(canHangMounts && hasQemu())('hung storage', { timeout: 180_000 },
   afterAll(async () => {
     for (const mount of mounts.values()) await mount.remove();
     await nodeHosts.close();
-    await replica().killAll();
-    await cutPower(replica().dataDir);
   });
 
   it('runs VMs, hot-plugs and backups on mounts that respond', async () => {

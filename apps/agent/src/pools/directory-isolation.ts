@@ -1,8 +1,10 @@
 /** Connects directory pools to `@quorate/kit/isolated-fs`, so that a hung file system cannot block the agent. */
 import { join } from 'node:path';
+import { rejectsFencedWrites } from '@quorate/core/compute/pool-file-system';
 import type { PoolLocation } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { findFileHelper, isolateDirectory } from '@quorate/kit/isolated-directories';
+import { readMount } from '@quorate/qemu/disk-access';
 import type { PingResult } from './driver';
 
 /** The errors of a mount whose server is gone or no longer accepts this node. */
@@ -25,7 +27,7 @@ export const isolatePool = ({ name, path }: PoolLocation, agentDir: string): str
 export const pingDirectory = async (root: string, pool: string): Promise<PingResult> => {
   try {
     await findFileHelper(root)?.probe();
-    return { kind: 'responding', rejectsFencedWrites: false };
+    return { kind: 'responding', rejectsFencedWrites: rejectsFencedWrites((await readMount(root)).fileSystem) };
   } catch (error) {
     if (isAppError(error)) return { kind: 'lost', error };
     const { code = '' } = error as NodeJS.ErrnoException;
