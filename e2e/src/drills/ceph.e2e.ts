@@ -116,6 +116,19 @@ describe.runIf(hasCeph && hasQemu())('Ceph RBD pools', { timeout: 240_000 }, () 
     await cli(documented.replace(/10\.0\.0\.5 .*/, `${ceph.connection.monitors} ${toKeyOptions(ceph.connection)}`));
   });
 
+  it("sends Ceph's endpoints to the nodes' filters, including those of a new host", async () => {
+    const readEndpoints = () =>
+      JSON.parse(readFileSync(path.join(getHost('b').dir, 'node/networks/reports.json'), 'utf8')).replicas[0].endpoints;
+    const ports = expect.arrayContaining([Number(ceph.connection.monitors[0]?.split(':')[1]), 6_800]);
+    await expect.poll(readEndpoints, POLL).toContainEqual({ service: 'ceph', hosts: ['127.0.0.1'], ports });
+    ceph.moveManager('127.0.0.2');
+    const caps = ['mon', 'profile rbd, allow command "mgr dump"', 'osd', `profile rbd pool=${ceph.pool}`];
+    await ceph.run('ceph', 'auth', 'caps', 'client.quorate', ...caps);
+    await expect
+      .poll(readEndpoints, { ...POLL, timeout: 150_000 })
+      .toContainEqual({ service: 'ceph', hosts: ['127.0.0.1', '127.0.0.2'], ports });
+  });
+
   it('fencing: no write of a thawed guest reaches Ceph, whether it had written or only read', async () => {
     const writer = await create('writer', { ha: true });
     await type(writer, 'CCW', 'disk 2');

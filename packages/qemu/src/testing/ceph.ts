@@ -81,8 +81,8 @@ export const startTestCeph = async ({ copies = 1, host = '127.0.0.1', enter = []
     return stdout.trim();
   };
   // Debian 13's OSDs load their classes from a path that is relative to the root directory.
-  const startDaemon = (program: string, id: string) =>
-    daemons.push(spawn('env', [...enter, program, '--conf', config, '-f', '-i', id], { stdio: 'ignore', cwd: '/' }));
+  const startDaemon = (program: string, id: string, ...args: string[]) =>
+    daemons.push(spawn('env', [...enter, program, '--conf', config, '-f', '-i', id, ...args], { stdio: 'ignore', cwd: '/' }));
   /** Sends a signal to all of Ceph's daemons. */
   const signal = (name: NodeJS.Signals): void => {
     for (const daemon of daemons) daemon.kill(name);
@@ -121,8 +121,13 @@ export const startTestCeph = async ({ copies = 1, host = '127.0.0.1', enter = []
     // The manager reports a new pool with a delay.
     for (let attempt = 0; attempt < 200; attempt += 1)
       if (/"max_avail":[1-9]/.test(await run('ceph', 'df', '--format=json'))) break;
-    const stopLastOsd = () => daemons.at(-1)?.kill('SIGTERM');
-    return { pool: POOL, connection: await createUser('quorate'), createUser, run, signal, stop, stopLastOsd };
+    const stopLastOsd = () => daemons.findLast(({ spawnfile }) => spawnfile === 'ceph-osd')?.kill();
+    /** Restarts the manager on another loopback address. */
+    const moveManager = (address: string): void => {
+      daemons.findLast(({ spawnfile }) => spawnfile === 'ceph-mgr')?.kill('SIGKILL');
+      startDaemon('ceph-mgr', 'a', '--public-addr', address);
+    };
+    return { pool: POOL, connection: await createUser('quorate'), createUser, run, signal, stop, stopLastOsd, moveManager };
   } catch (error) {
     await stop();
     throw error;

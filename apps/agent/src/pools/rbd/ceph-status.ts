@@ -1,6 +1,6 @@
-/** Reads a Ceph cluster's capacity and addresses from its monitors. The capability `profile rbd` is sufficient. */
+/** Reads a Ceph cluster's capacity and addresses from its monitors. */
 import type { CephDaemons } from '@quorate/core/compute/rbd';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { type CephTools, unusableError } from './ceph-tools';
 
@@ -62,7 +62,11 @@ export const readDaemons = async ({ query }: CephTools): Promise<CephDaemons> =>
   const [{ mons }, { osds }, manager] = await Promise.all([
     query(['mon', 'dump'], MonitorsSchema),
     query(['osd', 'dump'], z.object({ osds: z.array(OsdSchema) })),
-    query(['mgr', 'dump'], ManagerSchema),
+    query(['mgr', 'dump'], ManagerSchema).catch((error: unknown) => {
+      // `profile rbd` alone does not permit this command. Managers usually share their hosts with monitors.
+      if (!isAppError(error) || error.data['isFinal'] !== true) throw error;
+      return { active_addrs: { addrvec: [] } };
+    }),
   ]);
   const hosts = new Set<string>();
   const ports = new Set<number>();

@@ -69,8 +69,9 @@ describe.runIf(hasCeph)('an RBD pool', { timeout: 120_000 }, () => {
   });
 
   it('reports the ports of the monitor, the manager and the OSD', async () => {
-    const { hosts, ports } = await (await open()).call(cephDaemonsCall, { pool });
-    expect(hosts).toEqual(['127.0.0.1']);
+    expect(await (await open()).call(cephDaemonsCall, { pool })).toMatchObject({ hosts: ['127.0.0.1'] });
+    const user = await ceph.createUser('finds-manager', 'profile rbd, allow command "mgr dump"');
+    const { ports } = await (await openPoolNode(pool, () => user)).call(cephDaemonsCall, { pool });
     const { active_addr: manager } = JSON.parse(await ceph.run('ceph', 'mgr', 'dump'));
     for (const address of [`${ceph.connection.monitors}`, manager, await ceph.run('ceph', 'osd', 'find', '0')])
       expect(ports).toContain(Number(/127\.0\.0\.1:(\d+)/.exec(address)?.[1]));
