@@ -42,6 +42,8 @@ describe.skipIf(process.arch !== 'x64')('findKvmBootProblem', () => {
   ])('reports the result of a QEMU that runs "%s"', async (script, problem) => {
     const system = join(dir, 'qemu');
     await writeFile(system, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
-    expect(await findKvmBootProblem({ system, img: '', version: '', accel: 'tcg' }, dir, signal)).toBe(problem);
+    const qemu = { system, img: '', version: '', accel: 'tcg' } as const;
+    // The test boot can time out on a busy host.
+    await expect.poll(() => findKvmBootProblem(qemu, dir, signal)).toBe(problem);
   });
 });

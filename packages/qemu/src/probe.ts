@@ -2,6 +2,7 @@
 import { access, constants, mkdir, open, rm, writeFile } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import { isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { exec } from '@quorate/kit/exec';
 import { TINY_GREETING, tinyGuestImage } from './tiny-guest';
 
@@ -20,10 +21,10 @@ export type Qemu = {
 };
 
 /**
- * With working KVM, the test guest prints its greeting in a fraction of this time. A longer limit would accept nested
- * hypervisors that are too slow to boot a real guest, so a busy host is tested again instead.
+ * With working KVM, the test guest prints its greeting in a fraction of a second. A KVM without hardware support, such
+ * as PVM, boots the test guest in a few seconds but cannot boot an ordinary Linux, so its limit is much shorter.
  */
-const KVM_TEST_TIMEOUT_MS = 5_000;
+const KVM_TEST_TIMEOUT_MS = { withHardware: 10_000, withoutHardware: 1_000 };
 
 /** Locates QEMU, and selects emulation. Returns null if QEMU or qemu-img is missing, or if QEMU does not run. */
 export const probeQemu = async (searchPath: string, signal: AbortSignal): Promise<Qemu | null> => {
@@ -78,6 +79,8 @@ export const findKvmBootProblem = async (
 ): Promise<string | null> => {
   // The test guest is x86 code, so an ARM host relies on the device alone.
   if (process.arch !== 'x64') return process.arch === 'arm64' ? null : `KVM is not supported on ${process.arch} hosts`;
+  const hasHardware = /\b(vmx|svm)\b/.test((await readFileIfExists('/proc/cpuinfo')) ?? '');
+  const timeoutMs = hasHardware ? KVM_TEST_TIMEOUT_MS.withHardware : KVM_TEST_TIMEOUT_MS.withoutHardware;
   const greeted = new AbortController();
   let output = '';
   const onOutput = (_: string, chunk: Buffer): void => {
@@ -93,7 +96,7 @@ export const findKvmBootProblem = async (
     await writeFile(join(dir, 'trial.img'), tinyGuestImage());
     const { code, stderr } = await exec(system, args, {
       cwd: dir,
-      timeoutMs: KVM_TEST_TIMEOUT_MS,
+      timeoutMs,
       signal: AbortSignal.any([signal, greeted.signal]),
       onOutput,
     });
@@ -102,9 +105,9 @@ export const findKvmBootProblem = async (
   } catch (error) {
     signal.throwIfAborted();
     if (greeted.signal.aborted) return null;
-    return isAppError(error, 'TIMEOUT')
-      ? `a test guest did not boot with KVM within ${KVM_TEST_TIMEOUT_MS / 1_000} s`
-      : `failed to test KVM: ${toAppError(error).message}`;
+    if (!isAppError(error, 'TIMEOUT')) return `failed to test KVM: ${toAppError(error).message}`;
+    const problem = `a test guest did not boot with KVM within ${timeoutMs / 1_000} s`;
+    return hasHardware ? problem : `${problem}, and the CPU has no hardware virtualization (VT-x or AMD-V)`;
   } finally {
     await rm(join(dir, 'trial.img'), { force: true });
   }

@@ -437,7 +437,8 @@ type Vm struct {
 	SecureBoot       *bool                     `json:"secureBoot,omitempty"`
 	Since            nullable.Nullable[string] `json:"since"`
 	Snapshots        []struct {
-		CreatedAt string `json:"createdAt"`
+		Accel     *string `json:"accel,omitempty"`
+		CreatedAt string  `json:"createdAt"`
 		Disks     *[]struct {
 			Bus  string `json:"bus"`
 			Slot int64  `json:"slot"`
