@@ -97,6 +97,19 @@ describe.each([
   });
 });
 
+it.each([
+  ['one write', createRecordingReplica],
+  ['several writes', createMultiWriteReplica],
+])('a mutation with %s gets a new ID if its key is reused after the response expired', async (_title, create) => {
+  const caller = create(server.client).as('ada', 'nightly-build');
+  const first = await caller.joinTokens.create({ kind: 'cluster' });
+  const { kvs } = await server.client.range({ prefix: `${keys.root}once/` });
+  await server.client.txn({ compares: [], then: kvs.map(({ key }) => ({ kind: 'delete', key })) });
+  const second = await caller.joinTokens.create({ kind: 'cluster' });
+  expect(second.token.id).not.toBe(first.token.id);
+  expect(await tokenCount()).toBe(2);
+});
+
 describe('a mutation whose replica crashes before recording the result', () => {
   it('is completed by a retry on another replica, with one token, one response and one audit entry', async () => {
     const crashing = createMultiWriteReplica(server.client, { name: 'n1', failpoint: crash });

@@ -96,15 +96,17 @@ export const RECORD_SHORT_TIMEOUT_MS = 300;
 export const toEncryptionContext = (id: string): string => `once/${id}`;
 
 /**
- * Returns the mutation's `seed` function. It gives the same bytes for the same idempotency key and label on every
- * replica. Without a key, the bytes are random.
+ * Returns the mutation's `seed` function. It gives the same bytes for the same nonce and label on every replica.
+ * A key that is reused after its record is gone gets a new nonce, and therefore new IDs and secrets.
+ * Without a key, the bytes are random.
  */
 export const createSeed = (
   deps: IdempotencyDeps,
   { id, mutation }: Pick<IdentifiedMutation, 'id' | 'mutation'>,
+  nonce: string,
 ): ((label: string) => Buffer) => {
   const secret = (mutation.key === null ? null : deps.clusterKey()?.deriveKey('once')) ?? randomHex(32);
-  return (label) => createHmac('sha256', secret).update(`${id}\0${label}`).digest();
+  return (label) => createHmac('sha256', secret).update(`${id}\0${nonce}\0${label}`).digest();
 };
 
 type FinishedMutation = Pick<IdentifiedMutation, 'id' | 'digest'> & {

@@ -66,6 +66,7 @@ export type IdempotencyService = ReturnType<typeof createIdempotencyService>;
 /** How long a retry waits for an attempt on another replica before it takes over and runs the mutation again. */
 const TAKEOVER_AFTER_MS = 500;
 const POLL_INTERVAL_MS = 25;
+const NONCE_BYTES = 16;
 
 /** A mutation record that the current attempt owns. */
 type OwnedMutation = {
@@ -85,7 +86,8 @@ export const createMutationRunner = (deps: IdempotencyDeps) => {
     if (fastOutcome !== null) return fastOutcome;
     const owned = await acquire(deps, request);
     if ('response' in owned) return owned.response;
-    const result = await run({ idempotency: { seed: createSeed(deps, request), isRetry: owned.isRetry } });
+    const seed = createSeed(deps, request, owned.record.value.nonce);
+    const result = await run({ idempotency: { seed, isRetry: owned.isRetry } });
     deps.failpoint('once:ran');
     const outcome = await settle(deps, { mutation: request.mutation, owned, ran: result }).catch((error: unknown) => {
       throw withUnknownOutcome(toAppError(error));
@@ -187,6 +189,7 @@ const acquire = async (
     phase: 'running',
     digest,
     tryId: randomHex(8),
+    nonce: randomHex(NONCE_BYTES),
     replica: deps.replica,
     startedAtMs: clock.now(),
     entry: mutation.entry,
@@ -199,7 +202,8 @@ const acquire = async (
     if (found.kind === 'answered') return { response: decryptOutcome(deps, id, { record: found.record, digest }) };
     if (found.record.value.digest !== digest) throw mismatchError();
     if (found.record.value.phase === 'retry' || waitedMs >= TAKEOVER_AFTER_MS) {
-      const record = await store.takeOver(id, { record: found.record, next: newRecord }, { signal, fence });
+      const next = { ...newRecord, nonce: found.record.value.nonce };
+      const record = await store.takeOver(id, { record: found.record, next }, { signal, fence });
       if (record !== null) return { id, digest, record, isRetry: true };
       waitedMs = 0;
     }
@@ -326,8 +330,10 @@ const runOneWrite = async (
   const { id, digest, mutation } = request;
   const startedAtMs = deps.clock.now();
   const txns: Txn[] = [];
+  // The nonce is not stored, because a retry finds either the response or no change at all.
+  const seed = createSeed(deps, request, randomHex(NONCE_BYTES));
   const result = await run({
-    idempotency: { seed: createSeed(deps, request), isRetry: false, deferTxn: (txn) => void txns.push(txn) },
+    idempotency: { seed, isRetry: false, deferTxn: (txn) => void txns.push(txn) },
   });
   deps.failpoint('once:ran');
   const { outcome } = result;

@@ -35,6 +35,8 @@ const MutationRecordSchema = z.object({
   digest: z.string().nullable(),
   /** Random for each attempt, so that two attempts never write the same bytes. */
   tryId: z.string(),
+  /** Random for each mutation, and shared by its attempts. The mutation's IDs and secrets are derived from it. */
+  nonce: z.string().default(''),
   replica: z.string(),
   startedAtMs: z.number().int(),
   entry: PlannedEntrySchema,

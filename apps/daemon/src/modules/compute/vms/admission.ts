@@ -8,6 +8,7 @@ import { unsafeForHaError } from '@quorate/core/compute/pool-file-system';
 import { getVmDemand, getVmUsage, needsMore } from '@quorate/core/compute/project-limits';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
+import { AppError } from '@quorate/core/errors/app-error';
 import { getProjectOf } from '@quorate/core/resources/names';
 import type { Txn } from '../../../platform/store/txn';
 import { admitToProject } from '../projects/admission';
@@ -32,7 +33,8 @@ type VmWrite = {
  * Admits a write. A write that needs nothing new always passes.
  *
  * @returns The record to write, and the guard that its transaction must include in place of `allocationGuard`.
- * @throws AppError `NOT_FOUND` for the project, `PROJECT_RESTRICTED`, `QUOTA_EXCEEDED` or `POOL_UNSAFE_FOR_HA`.
+ * @throws AppError `NOT_FOUND` for the project, `PROJECT_RESTRICTED`, `QUOTA_EXCEEDED`, `POOL_UNSAFE_FOR_HA`, or
+ *   `CONFLICT` if a new VM has the ID of another VM.
  */
 export const admitVm = async (
   { config, pools, resources, store }: VmsDeps,
@@ -55,6 +57,7 @@ export const admitVm = async (
     guard = await admitToProject(resources, request, signal);
   }
   // The cache is at least as recent as the guard.
+  if (before === undefined) requireUnusedId(store, spec);
   if (growsInCluster) requireQuota(config, { vms: store.cache.all() }, spec);
 
   const { cpus, memoryBytes } = counted ?? needed;
@@ -78,6 +81,16 @@ export const requireHaSupport = async (
     const problem = await pools.findHaProblem(pool);
     if (problem !== null) throw unsafeForHaError(pool.place.name, problem);
   }
+};
+
+/** Nodes identify a VM by its ID, so an operation on one of two VMs with the same ID would also affect the other. */
+const requireUnusedId = (store: VmsDeps['store'], { id, name }: VmSpec): void => {
+  // A record with the same name is the work of a concurrent attempt, which the transaction detects.
+  if (store.cache.find('id', id).every((other) => other.name === name)) return;
+  throw new AppError('CONFLICT', {
+    message: `cannot create VM ${name}, because another VM has the ID ${id}`,
+    hint: 'Send the request again with a new idempotency key.',
+  });
 };
 
 /** Returns the limits of the project of the VM with this full name. Throws `NOT_FOUND`. */

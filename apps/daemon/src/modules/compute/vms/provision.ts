@@ -68,10 +68,10 @@ const uuidFromBytes = (bytes: Buffer): string => {
 
 /**
  * Returns the identity fields of a new VM and a function that names its volumes. Every retry of a request gets the same
- * ID.
+ * ID, except after a cluster restore, when a node may still have the VM of an attempt that the cluster has forgotten.
  */
-export const newVmIdentity = ({ clock }: VmsDeps, name: string, { actor, idempotency }: RequestContext) => {
-  const id = uuidFromBytes(idempotency?.seed('machine') ?? randomBytes(16));
+export const newVmIdentity = ({ clock, generation }: VmsDeps, name: string, { actor, idempotency }: RequestContext) => {
+  const id = uuidFromBytes(idempotency?.seed(`VM ${name} in generation ${generation}`) ?? randomBytes(16));
   const volume = (pool: PoolLocation, suffix: string, format: Volume['format']): Volume => ({
     pool,
     name: `${name}-${id.slice(0, 8)}-${suffix}.${format}`,
