@@ -1,24 +1,12 @@
 /** Deduplicates blobs against the repository's index, and writes new blobs to packs and index files. */
-import { ResticIdSchema } from '@quorate/core/compute/repository-calls';
 import { createMutex } from '@quorate/kit/mutex';
-import { z } from 'zod';
 import { listIds, requireSupportedSize } from './backend';
 import { createCompressor, decompress } from './compression';
 import { computeId, decrypt, encrypt } from './crypto';
 import { createIdSet } from './id-set';
-import { encodeJson, loadJson, type Repository } from './repository';
+import { corruptPacksError, createSizeCheck, type IndexEntry, type IndexedPack, loadIndexFile } from './pack-index';
+import { encodeJson, type Repository } from './repository';
 
-const IndexEntrySchema = z.object({
-  id: ResticIdSchema,
-  type: z.enum(['data', 'tree']),
-  offset: z.number(),
-  length: z.number(),
-  /** Present only if the blob is compressed. */
-  uncompressed_length: z.number().optional(),
-});
-const IndexedPackSchema = z.object({ id: ResticIdSchema, blobs: z.array(IndexEntrySchema) });
-const IndexFileSchema = z.object({ packs: z.array(IndexedPackSchema).nullish() });
-type IndexEntry = z.infer<typeof IndexEntrySchema>;
 type Pack = { buffer: Buffer; readonly blobs: IndexEntry[]; sizeBytes: number };
 
 /** A pack is closed when it reaches this size. */
@@ -28,18 +16,32 @@ const INDEX_LIMITS = { blobs: 20_000, packs: 128 };
 
 export type BlobStore = Awaited<ReturnType<typeof openBlobStore>>;
 
-/** Reads the index. The caller must hold a lock from before this call until the snapshot is written. */
-export const openBlobStore = async (repository: Repository) => {
-  const { backend, key, signal } = repository;
+/** Decrypts and decompresses a blob. Returns null if the blob is corrupt. */
+export const decodeBlob = async ({ key }: Repository, entry: IndexEntry, stored: Buffer): Promise<Buffer | null> => {
+  const plaintext = await decrypt(key, stored);
+  if (plaintext === null) return null;
+  const content = entry.uncompressed_length ? await decompress(plaintext).catch(() => null) : plaintext;
+  return content !== null && computeId(content) === entry.id ? content : null;
+};
+
+/**
+ * Reads the index. The caller must hold a lock from before this call until the snapshot is written.
+ *
+ * @throws AppError `REPOSITORY_CORRUPT`. A backup also fails if the index lists a missing or truncated pack.
+ */
+export const openBlobStore = async (repository: Repository, purpose: 'backup' | 'restore') => {
+  const { backend, signal } = repository;
   const dataIds = createIdSet();
   const trees = new Map<string, IndexEntry & { readonly pack: string }>();
   const indexNames = await listIds(backend, 'index', signal);
+  const isIncomplete = purpose === 'backup' ? await createSizeCheck(repository) : () => false;
   for (const name of indexNames) {
-    const index = await loadJson(repository, { type: 'index', name }, IndexFileSchema);
-    for (const pack of index?.packs ?? [])
+    for (const pack of await loadIndexFile(repository, name)) {
+      if (isIncomplete(pack)) throw corruptPacksError(repository, [pack.id]);
       for (const blob of pack.blobs)
         if (blob.type === 'data') dataIds.add(blob.id);
         else trees.set(blob.id, { ...blob, pack: pack.id });
+    }
   }
   const packer = createPacker(repository);
   /** Returns a tree blob, or null if it is missing or corrupt. */
@@ -47,10 +49,7 @@ export const openBlobStore = async (repository: Repository) => {
     const entry = trees.get(id);
     if (entry === undefined) return null;
     const stored = await backend.load({ type: 'data', name: entry.pack }, signal, entry);
-    const plaintext = stored === null ? null : await decrypt(key, stored);
-    if (plaintext === null) return null;
-    const content = entry.uncompressed_length ? await decompress(plaintext).catch(() => null) : plaintext;
-    return content !== null && computeId(content) === id ? content : null;
+    return stored === null ? null : decodeBlob(repository, entry, stored);
   };
   return {
     close: packer.close,
@@ -83,9 +82,9 @@ export const openBlobStore = async (repository: Repository) => {
 };
 
 /** Fills one buffer while the other buffer is uploaded. After one failure, `finish` fails too. */
-const createPacker = ({ backend, key, signal }: Repository) => {
+export const createPacker = ({ backend, key, signal }: Repository) => {
   const serialize = createMutex();
-  const unindexed: z.infer<typeof IndexedPackSchema>[] = [];
+  const unindexed: IndexedPack[] = [];
   const compressor = createCompressor();
   let pack: Pack = { buffer: Buffer.alloc(0), blobs: [], sizeBytes: 0 };
   let uploadBuffer: Buffer = Buffer.alloc(0);

@@ -10,7 +10,8 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { execStream } from '@quorate/kit/exec-stream';
 import { type Backend, listIds } from './backend';
 import { type Gateway, startGateway, withReadAhead } from './gateway';
-import { acquireLock, type LockMode } from './lock';
+import { acquireLock, type LockMode, withLock } from './lock';
+import { requireIntactPacks } from './pack-index';
 import type { Repository } from './repository';
 import type { Permission } from './rest-server';
 import { findSnapshots, getSnapshot } from './snapshots';
@@ -131,12 +132,26 @@ export const checkRepository = async (
   }
 };
 
-/** Copies a snapshot unless the target already has a copy, and returns the copy. Throws `NOT_FOUND`. */
+type CopyRequest = {
+  readonly from: Repository;
+  readonly to: Repository;
+  readonly snapshotId: string;
+  /** Verifies the content of the target's packs first, and not only their sizes. */
+  readonly readData?: boolean | undefined;
+};
+
+/**
+ * Copies a snapshot unless the target already has a copy, and returns the copy.
+ *
+ * @throws AppError `NOT_FOUND`, or the error of `requireIntactPacks` for the target.
+ */
 export const copySnapshot = async (
   program: string,
-  { from, to, snapshotId }: { readonly from: Repository; readonly to: Repository; readonly snapshotId: string },
+  { from, to, snapshotId, readData = false }: CopyRequest,
 ): Promise<ResticSnapshot> => {
   const original = await getSnapshot(from, snapshotId);
+  // restic skips every blob that the target's index lists, even if its pack is gone.
+  await withLock(to, 'shared', ({ signal }) => requireIntactPacks({ ...to, signal }, () => readData));
   const source = await openSession(from, 'optional', 'read');
   try {
     const session = await openSession(to, 'shared', 'append');

@@ -1,5 +1,5 @@
 import { randomBytes, randomInt } from 'node:crypto';
-import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import zlib from 'node:zlib';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -7,6 +7,7 @@ import { type Backend, listIds, readAll, toRelativePath } from './backend';
 import { checkRepository, copySnapshot, dumpFile, pruneRepository } from './commands';
 import { computeId } from './crypto';
 import { createDirectoryBackend } from './directory-backend';
+import { dropCorruptPacks } from './drop-corrupt-packs';
 import { withLock } from './lock';
 import { initRepository, openRepository, type Repository } from './repository';
 import { forgetSnapshots } from './snapshots';
@@ -17,6 +18,16 @@ import { backUp, createTestLocation, createTestRepository, MIB } from './testing
 const CHUNK = MIB / 4;
 const extended = { tags: ['extended'] };
 const programs = resticVersions.length > 0 ? resticVersions : [{ version: 'on PATH', program: installedRestic ?? '' }];
+
+const PACK_FAULTS = {
+  missing: { apply: (pack: string) => rmSync(pack), lostChunks: 4, tags: [] },
+  truncated: { apply: (pack: string) => truncateSync(pack, statSync(pack).size - 1), lostChunks: 0, ...extended },
+  corrupt: {
+    apply: (pack: string) => writeFileSync(pack, readFileSync(pack).fill(0, 5_000, 5_016)),
+    lostChunks: 1,
+    ...extended,
+  },
+};
 
 /** Returns a disk with random data, zeros, compressible data and an incomplete last chunk. */
 const createDisk = (): Buffer =>
@@ -159,6 +170,33 @@ describe.skipIf(installedRestic === null).each(programs)(
       expect(second.isIncremental).toBe(true);
       expect(await hashDump(repository, second)).toBe(computeId(disk));
     });
+
+    for (const [fault, { apply, lostChunks, tags }] of Object.entries(PACK_FAULTS))
+      it(`restores a new backup after a ${fault} pack was dropped from the index`, { tags }, async () => {
+        const repository = await createTestRepository();
+        const disk = randomBytes(4 * CHUNK);
+        const parent = { ...(await backUp(repository, disk)), changed: [] };
+        const name =
+          (await repository.backend.list('data', repository.signal)).find(({ size }) => size > MIB)?.name ?? '';
+        apply(join(repository.path, toRelativePath({ type: 'data', name })));
+        const readData = fault === 'corrupt';
+        const error = { code: 'REPOSITORY_CORRUPT', data: { packIds: [name] } };
+        await expect(backUp(repository, disk, { parent, readData })).rejects.toMatchObject(error);
+        const from = await createTestRepository();
+        const { snapshotId } = await backUp(from, disk);
+        await expect(copySnapshot(program, { from, to: repository, snapshotId, readData })).rejects.toMatchObject(
+          error,
+        );
+
+        expect(await dropCorruptPacks(repository, await listIds(repository.backend, 'data', repository.signal))).toBe(
+          1,
+        );
+        expect(await backUp(repository, disk, { parent, readData })).toMatchObject({ readBytes: lostChunks * CHUNK });
+        await stock(repository, 'restore', '--no-lock', 'latest', '--target', repository.dir);
+        expect(computeId(readFileSync(join(repository.dir, 'disk0.raw')))).toBe(computeId(disk));
+        await pruneRepository(program, repository);
+        await stock(repository, 'check', '--no-lock', '--read-data');
+      });
 
     it('finds no errors after a backup or a prune was interrupted at any write', extended, async () => {
       for (let allowedWrites = 0, isComplete = false; !isComplete; allowedWrites += 1) {

@@ -31,6 +31,8 @@ export type SnapshotMetadata = {
   readonly tags: readonly string[];
   /** The time of the backup, in Unix milliseconds. */
   readonly timeMs: number;
+  /** Reads every pack that the snapshot uses, and throws `REPOSITORY_CORRUPT` if one is corrupt. */
+  readonly readData?: boolean | undefined;
 };
 
 export type WrittenSnapshot = {

@@ -53,7 +53,7 @@ export async function* dumpDisk(program: string, stored: Repository, disk: Snaps
 const writeSnapshotWithoutHoles = async (repository: Repository, disk: SnapshotDisk) => {
   const { backend, key, signal } = repository;
   const storedTreeId = await getVerifiedTreeId(repository, disk);
-  const blobs = await openBlobStore(repository);
+  const blobs = await openBlobStore(repository, 'restore');
   const content = await findFileContent(blobs, storedTreeId, disk);
   const chunks = content && listDataChunks(content, disk.sizeBytes);
   if (chunks === null || !content?.every((id) => blobs.hasData(id))) throw corruptError(disk);

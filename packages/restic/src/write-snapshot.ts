@@ -4,7 +4,9 @@ import { z } from 'zod';
 import { type BlobStore, openBlobStore } from './blob-store';
 import { computeId } from './crypto';
 import { saveDisk } from './disk-chunks';
+import { createIdSet } from './id-set';
 import { lockLostError, withLock } from './lock';
+import { requireIntactPacks } from './pack-index';
 import { encodeJson, parseJson, type Repository } from './repository';
 import type { DiskSource, SnapshotWriter } from './snapshot-writer';
 import { findSnapshots } from './snapshots';
@@ -25,7 +27,7 @@ export const writeSnapshot = <T>(unlocked: Repository, use: (writer: SnapshotWri
   withLock(unlocked, 'shared', async (lock) => {
     const repository = { ...unlocked, signal: lock.signal };
     const { backend, key, signal } = repository;
-    const blobs = await openBlobStore(repository);
+    const blobs = await openBlobStore(repository, 'backup');
     const files = new Map<string, FileNode>();
     const addDisk: SnapshotWriter['addDisk'] = async (disk) => {
       const parentContent = await findParentContent(repository, blobs, disk);
@@ -40,9 +42,10 @@ export const writeSnapshot = <T>(unlocked: Repository, use: (writer: SnapshotWri
           target.set(content.subarray(offset, offset + target.length));
         await addDisk({ name, sizeBytes: content.length, read });
       },
-      commit: async ({ hostname, tags, timeMs }) => {
+      commit: async ({ hostname, tags, timeMs, readData }) => {
         const time = new Date(timeMs).toISOString();
         const { treeId, addedBytes } = await blobs.finish(encodeTree([...files.values()], time));
+        if (readData) await requireIntactContent(repository, files.values());
         const content = await encodeJson(key, {
           time,
           tree: treeId,
@@ -66,6 +69,12 @@ export const writeSnapshot = <T>(unlocked: Repository, use: (writer: SnapshotWri
       },
     }).finally(blobs.close);
   });
+
+const requireIntactContent = (repository: Repository, files: Iterable<FileNode>): Promise<void> => {
+  const usedIds = createIdSet();
+  for (const { content } of files) for (const id of content) usedIds.add(id);
+  return requireIntactPacks(repository, ({ blobs }) => blobs.some(({ id }) => usedIds.has(id)));
+};
 
 const findParentContent = async (repository: Repository, blobs: BlobStore, disk: DiskSource) => {
   if (disk.parent === undefined) return null;

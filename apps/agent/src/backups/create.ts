@@ -75,8 +75,8 @@ const writeSnapshot = async (
     const disks = [];
     for (const disk of getAttachedDisks(spec))
       disks.push(await capture.withDisk(disk, addVolume(backupDiskFile(disk.slot))));
-    const { tags, timeMs } = input;
-    const { snapshotId, treeId, addedBytes } = await writer.commit({ hostname: spec.name, tags, timeMs });
+    const { tags, timeMs, readData } = input;
+    const { snapshotId, treeId, addedBytes } = await writer.commit({ hostname: spec.name, tags, timeMs, readData });
     await capture.commit(snapshotId);
     return {
       snapshotId,

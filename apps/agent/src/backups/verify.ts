@@ -79,7 +79,8 @@ export const verifyBackup = async (
       } catch (error) {
         // Other errors, such as an unreachable destination, say nothing about the backup.
         if (!isAppError(error) || !['REPOSITORY_CORRUPT', 'NOT_FOUND'].includes(error.code)) throw error;
-        return failed(`${file.name} cannot be restored: ${error.message}`);
+        const isRepositoryCorrupt = error.code === 'REPOSITORY_CORRUPT';
+        return { ...failed(`${file.name} cannot be restored: ${error.message}`), isRepositoryCorrupt };
       }
     }
     const firmwareVars = findVolume(BACKUP_FILES.firmwareVars)?.volume;

@@ -14,6 +14,7 @@ import { randomHex } from '@quorate/kit/ids';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { listIds } from '@quorate/restic/backend';
 import { checkRepository, copySnapshot, pruneRepository, requireRestic } from '@quorate/restic/commands';
+import { dropCorruptPacks } from '@quorate/restic/drop-corrupt-packs';
 import { initRepository, openRepository, type Repository, requireRepository } from '@quorate/restic/repository';
 import { openRestConnection } from '@quorate/restic/rest-server';
 import type { SnapshotWriter } from '@quorate/restic/snapshot-writer';
@@ -87,9 +88,14 @@ export const createRepositoryService = (
       checkRepository(requireRestic(searchPath), repository, { readData }),
     ),
   );
-  handle(repositoryCalls.copy, ({ snapshotId, ...access }, { signal }) =>
+  handle(repositoryCalls.dropCorruptPacks, async ({ repository: access, packIds }, { signal }) => ({
+    droppedPacks: await withRepository(access, signal, (repository) => dropCorruptPacks(repository, packIds)),
+  }));
+  handle(repositoryCalls.copy, ({ snapshotId, readData, ...access }, { signal }) =>
     withRepository(access.from, signal, (from) =>
-      withRepository(access.to, signal, (to) => copySnapshot(requireRestic(searchPath), { from, to, snapshotId })),
+      withRepository(access.to, signal, (to) =>
+        copySnapshot(requireRestic(searchPath), { from, to, snapshotId, readData }),
+      ),
     ),
   );
   return {

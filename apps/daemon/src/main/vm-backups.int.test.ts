@@ -525,6 +525,37 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     expect(readdirSync(getPoolDir()).filter((name) => name.startsWith('cloned-'))).toEqual([]);
   });
 
+  it.each(['missing', 'corrupt'])('do not reuse %s packs, and report them', { tags: ['extended'] }, async (fault) => {
+    const vm = fault;
+    await expectJobSucceeds('vms.create', { name: vm, image: 'tiny', memoryBytes: 16 * 2 ** 20, nics: [] });
+    const first = await createBackup({ vm, verify: false });
+    const readConditions = async () => (await query(VmSchema, 'vms.get', { name: vm })).conditions;
+    const failedVerification = expect.objectContaining({ reason: 'VerificationFailed' });
+    for (const key of (await listBucketKeys()).filter((name) => name.includes('/data/')))
+      if (fault === 'missing') await objects.remove(key, createTestPass(signal));
+      else await putObject(key, (await readObject(key)).reverse());
+    if (fault === 'corrupt') {
+      expect((await runJob('vmBackups.verify', { id: first })).error?.hint).toContain('repository is corrupt');
+      expect(await replica.call('query', 'vmBackupPolicies.coverage', { vm })).toMatchObject({
+        vms: [{ lastBackupAt: null }],
+      });
+    }
+
+    const id = await createBackup({ vm, verify: false });
+    const { repository } = await getBackup(id);
+    expect((await listRepositories()).find((other) => other.id === repository)?.lastCheck?.isIntact).toBe(false);
+    if (fault === 'corrupt') expect(await readConditions()).toContainEqual(failedVerification);
+    await expectJobSucceeds('vmBackups.verify', { id });
+    expect(await readConditions()).not.toContainEqual(failedVerification);
+    await runWithRestic('object-store', `restic restore --no-lock latest --host ${vm} --target ${vm}`);
+
+    for (const backup of await listBackups())
+      if (backup.id !== id) await expectJobSucceeds('vmBackups.delete', { id: backup.id, confirm: backup.vm });
+    await expectJobSucceeds('vmBackupRepositories.prune', { id: repository });
+    await expectJobSucceeds('vmBackupRepositories.check', { id: repository });
+    await expectJobSucceeds('vmBackups.delete', { id, confirm: vm });
+  });
+
   it('of an earlier lineage are found and restored, but their data is never deleted', {
     tags: ['extended'],
   }, async () => {

@@ -106,7 +106,10 @@ export const VmBackupDestinationSchema = z.object({
 export type VmBackupDestination = z.output<typeof VmBackupDestinationSchema>;
 
 const RetentionCountSchema = z.number().int().min(0).max(1_000);
-/** Which backups of each VM to keep. Periods use UTC, and periods without a backup are not counted. */
+/**
+ * Which backups of each VM to keep. Periods use the time zone of the policy or schedule, or UTC if there is none. Periods
+ * without a backup are not counted.
+ */
 export const VmBackupRetentionSchema = z.object({
   newest: RetentionCountSchema.min(1).default(1).describe('Number of newest backups to keep.'),
   hourly: RetentionCountSchema.default(0).describe('Number of hours for which to keep the newest backup.'),

@@ -60,3 +60,15 @@ describe('planPrune with tiers', () => {
     expect(planPrune(names, { ...keepNewest(1), monthly: 3 }, { nowMs: now })).toEqual([sunday]);
   });
 });
+
+it.each([
+  ['daily', 'Europe/Berlin', '2027-03-28T01:30+01:00', '2027-03-29T01:30+02:00'],
+  ['weekly', 'America/Los_Angeles', '2027-01-03T23:00-08:00', '2027-01-04T01:00-08:00'],
+  ['monthly', 'Pacific/Auckland', '2026-12-31T23:00+13:00', '2027-01-01T01:00+13:00'],
+  ['hourly', 'Asia/Kolkata', '2027-01-01T09:50+05:30', '2027-01-01T10:10+05:30'],
+  ['hourly', 'Europe/Berlin', '2027-10-31T02:30+02:00', '2027-10-31T02:30+01:00'],
+])('planPrune counts %s periods in %s', (tier, zone, earlier, later) => {
+  const nowMs = Date.parse(later);
+  const names = [Date.parse(earlier), nowMs - 60_000, nowMs].map((ms) => formatSnapshotName(ms));
+  expect(planPrune(names, { ...keepNewest(1), [tier]: 7 }, { nowMs, zone })).toEqual([names[1]]);
+});

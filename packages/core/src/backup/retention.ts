@@ -17,19 +17,37 @@ export type Retention = {
   readonly monthly: number;
 };
 
+const TIERS = ['hourly', 'daily', 'weekly', 'monthly'] as const;
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 /** Returns the week number since the Unix epoch. January 1, 1970 was a Thursday, and ISO 8601 weeks start on Monday. */
 const toWeekNumber = (ms: number): number => Math.floor((ms / DAY_MS + 3) / 7);
-const PERIODS: readonly {
-  readonly tier: keyof Omit<Retention, 'newest'>;
-  readonly toPeriod: (ms: number) => string | number;
-}[] = [
-  { tier: 'hourly', toPeriod: (ms) => Math.floor(ms / HOUR_MS) },
-  { tier: 'daily', toPeriod: (ms) => Math.floor(ms / DAY_MS) },
-  { tier: 'weekly', toPeriod: toWeekNumber },
-  { tier: 'monthly', toPeriod: (ms) => new Date(ms).toISOString().slice(0, 7) },
-];
+
+/** Returns a function that numbers the hour, day, week and month of a time (Unix milliseconds) in an IANA time zone. */
+const createCalendar = (zone: string) => {
+  const format =
+    zone === 'UTC' ? null : new Intl.DateTimeFormat('en-US', { timeZone: zone, timeZoneName: 'longOffset' });
+  return (ms: number): Record<(typeof TIERS)[number], number> => {
+    const [, sign, hours = 0, minutes = 0] = /GMT([+-])(\d\d):(\d\d)/.exec(format?.format(ms) ?? '') ?? [];
+    const offsetMs = (sign === '-' ? -1 : 1) * (Number(hours) * HOUR_MS + Number(minutes) * 60_000);
+    const localMs = ms + offsetMs;
+    const local = new Date(localMs);
+    return {
+      // The hour that repeats at the end of daylight saving time counts as two hours.
+      hourly: ms - (localMs % HOUR_MS),
+      daily: Math.floor(localMs / DAY_MS),
+      weekly: toWeekNumber(localMs),
+      monthly: 12 * local.getUTCFullYear() + local.getUTCMonth(),
+    };
+  };
+};
+
+type PruneOptions = {
+  readonly nowMs: number;
+  readonly held?: ReadonlySet<string>;
+  /** The IANA time zone in which periods are counted. Default: UTC. */
+  readonly zone?: string | undefined;
+};
 
 /**
  * Returns the names that can be deleted, oldest first. Never returns a name that is not a snapshot name or that is in
@@ -40,7 +58,7 @@ const PERIODS: readonly {
 export const planPrune = (
   names: readonly string[],
   retention: Retention,
-  { nowMs, held = new Set() }: { readonly nowMs: number; readonly held?: ReadonlySet<string> },
+  { nowMs, held = new Set(), zone = 'UTC' }: PruneOptions,
 ): readonly string[] => {
   const newestFirst = names
     .filter((name) => {
@@ -49,10 +67,11 @@ export const planPrune = (
     })
     .toSorted((a, b) => (a < b ? 1 : -1));
   const kept = new Set(newestFirst.slice(0, Math.max(1, retention.newest)));
-  for (const { tier, toPeriod } of PERIODS) {
-    const seen = new Set<string | number>();
+  const toPeriods = createCalendar(zone);
+  for (const tier of TIERS) {
+    const seen = new Set<number>();
     for (const name of newestFirst) {
-      const period = toPeriod(parseSnapshotTime(name) ?? 0);
+      const period = toPeriods(parseSnapshotTime(name) ?? 0)[tier];
       if (seen.has(period)) continue;
       if (seen.size >= retention[tier]) break;
       seen.add(period);

@@ -71,6 +71,8 @@ export const backupCalls = {
       tags: z.array(z.string().max(256)).max(16),
       /** Reads all data, even if the changed blocks are known. */
       isFull: z.boolean().default(false),
+      /** Verifies the content of every pack that the backup uses, and not only its size. */
+      readData: z.boolean().optional(),
     }),
     z.object({
       snapshotId: ResticIdSchema,
@@ -111,6 +113,8 @@ export const backupCalls = {
     z.object({
       outcome: VerificationOutcomeSchema,
       message: z.string().max(1_000),
+      /** True if the verification failed because the repository could not provide the data. */
+      isRepositoryCorrupt: z.boolean().optional(),
       consoleText: z.string().max(MAX_BOOT_TEST_OUTPUT_CHARS),
     }),
   ),

@@ -67,6 +67,7 @@ export type ResticSnapshot = z.infer<typeof ResticSnapshotSchema>;
 
 const AccessInputSchema = z.object({ repository: RepositoryAccessSchema });
 const DestinationInputSchema = z.object({ destination: RepositoryDestinationSchema });
+export const PackIdsSchema = z.array(ResticIdSchema).max(REPOSITORY_PAGE_SIZE);
 const SnapshotIdsSchema = z.array(ResticIdSchema).max(REPOSITORY_PAGE_SIZE);
 
 export const repositoryStreams = {
@@ -113,10 +114,27 @@ export const repositoryCalls = {
     AccessInputSchema.extend({ readData: z.boolean() }),
     z.object({ isIntact: z.boolean(), output: z.string().max(4_000) }),
   ),
-  /** Copies a snapshot to another existing repository, and returns the copy. Side files are not copied. */
+  /**
+   * Removes missing and corrupt packs from the index, with an exclusive lock. `packIds` comes from the data of the
+   * `REPOSITORY_CORRUPT` error of a backup or a copy. The node verifies each pack again.
+   */
+  dropCorruptPacks: nodeCall(
+    'repository.dropCorruptPacks',
+    AccessInputSchema.extend({ packIds: PackIdsSchema }),
+    z.object({ droppedPacks: z.number() }),
+  ),
+  /**
+   * Copies a snapshot to another existing repository, and returns the copy. Side files are not copied. With `readData`,
+   * the target's packs are verified first.
+   */
   copy: nodeCall(
     'repository.copy',
-    z.object({ from: RepositoryAccessSchema, to: RepositoryAccessSchema, snapshotId: ResticIdSchema }),
+    z.object({
+      from: RepositoryAccessSchema,
+      to: RepositoryAccessSchema,
+      snapshotId: ResticIdSchema,
+      readData: z.boolean().optional(),
+    }),
     ResticSnapshotSchema,
   ),
   /**

@@ -35,11 +35,15 @@ export const createTestRepository = async () => {
 };
 
 /** Writes a snapshot with a manifest and `content` as `disk0.raw`. */
-export const backUp = (repository: Repository, content: Buffer, overrides: Partial<DiskSource> = {}) =>
+export const backUp = (
+  repository: Repository,
+  content: Buffer,
+  { readData, ...overrides }: Partial<DiskSource> & { readonly readData?: boolean } = {},
+) =>
   writeSnapshot(repository, async (writer) => {
     await writer.addFile('manifest.json', Buffer.from('{}'));
     await writer.addFile('empty', Buffer.alloc(0));
     const read: DiskSource['read'] = async (target, offset) => void content.copy(target, 0, offset);
     const disk = await writer.addDisk({ name: 'disk0.raw', sizeBytes: content.length, read, ...overrides });
-    return { ...disk, ...(await writer.commit({ hostname: 'web', tags: ['test'], timeMs: Date.now() })) };
+    return { ...disk, ...(await writer.commit({ hostname: 'web', tags: ['test'], timeMs: Date.now(), readData })) };
   });

@@ -26,14 +26,14 @@ export const readBackupSchedules = async (store: SchedulesStore, signal: AbortSi
     .flatMap((found) => (typeof found === 'string' ? [] : (found.stored?.value ?? [])))
     .filter(({ job, isPaused }) => job.kind === VM_BACKUP_KIND && !isPaused);
 
-/** Returns the latest complete and authenticated backups, by VM ID. */
+/** Returns the latest complete and authenticated backups that have not failed verification, by VM ID. */
 export const readLatestBackups = async (
   index: VmBackupIndex,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, LatestBackups>> => {
   const byVm = new Map<string, Map<string | null, number>>();
-  for (const { vmId, policy, takenAtMs, phase, isAuthenticated } of await index.list(signal)) {
-    if (phase !== 'kept' || !isAuthenticated) continue;
+  for (const { vmId, policy, takenAtMs, phase, isAuthenticated, hasFailedVerification } of await index.list(signal)) {
+    if (phase !== 'kept' || !isAuthenticated || hasFailedVerification) continue;
     const latest = byVm.get(vmId) ?? new Map<string | null, number>();
     byVm.set(vmId, latest.set(policy, Math.max(takenAtMs, latest.get(policy) ?? 0)));
   }

@@ -17,6 +17,7 @@ import type { JobRun } from '../../jobs/job-kind';
 import { getScheduleName } from '../backup-policies/store';
 import { requireProject } from '../projects/store';
 import type { VmRecord } from '../vms/store';
+import { writeWithoutCorruptPacks } from './corruption';
 import type { BackupsDeps } from './deps';
 import { toBackupDevices } from './devices';
 import { chooseLocation, describeLocation, locationExists, noAccessError, requireUpgradedNode } from './locations';
@@ -33,7 +34,7 @@ import {
   updateBackupRecord,
   withBackupInUse,
 } from './maintenance';
-import { reportBackupOutcome, reportFinalFailure } from './report-outcome';
+import { reportBackupOutcome, reportFinalFailure, reportVerificationOutcome } from './report-outcome';
 import {
   getRepository,
   locateRepository,
@@ -136,15 +137,18 @@ type NewBackup = {
   readonly repository: OpenRepository;
   /** Null for a copy, which never expires. */
   readonly retention: Retention | null;
-  readonly writeSnapshot: () => Promise<Pick<Manifest, 'content' | 'wasRunning'>>;
+  readonly writeSnapshot: (options: {
+    readonly readData: boolean;
+  }) => Promise<Pick<Manifest, 'content' | 'wasRunning'>>;
 };
 
 /** Runs the steps that DESIGN.md lists, and rolls the backup back if a step fails. */
 const storeBackup = async (
   deps: BackupsDeps,
   { description, repository, retention, writeSnapshot }: NewBackup,
-  { id, fence, signal }: JobRun,
+  run: JobRun,
 ) => {
+  const { id, fence, signal } = run;
   const record: ResticBackupRecord = {
     ...description,
     v: 2,
@@ -162,7 +166,7 @@ const storeBackup = async (
   await insertRecord(deps, record, signal);
   deps.failpoint('vm-backup.recorded');
   try {
-    const stored = { ...record, ...(await writeSnapshot()) };
+    const stored = { ...record, ...(await writeWithoutCorruptPacks(deps, { repository, run }, writeSnapshot)) };
     deps.failpoint('vm-backup.snapshot-stored');
     const change = (current: VmBackupRecord) => (current.phase === 'taking' ? stored : undefined);
     if ((await updateBackupRecord(deps, { record, change }, signal)) === undefined) throw supersededError();
@@ -190,15 +194,17 @@ const hasLatestBackupFailed = async ({ index }: BackupsDeps, vmId: string, signa
   return latest?.v === 2 && latest.verification?.outcome === 'failed';
 };
 
-/** Returns the ticks of the policy or schedule that requested a backup, or null for a manual backup. */
-const findTicks = async (
+/** Returns the ticks and the time zone of the policy or schedule that requested a backup. A manual backup has none. */
+const findTiming = async (
   { stores }: BackupsDeps,
   { policy, takenBy }: Pick<Manifest, 'policy' | 'takenBy'>,
   signal: AbortSignal,
-): Promise<Ticks | null> => {
+): Promise<{ readonly ticks: Ticks | null; readonly zone?: string | undefined }> => {
   const name = policy === undefined ? /^schedule:([^/]+)$/.exec(takenBy)?.[1] : getScheduleName(policy);
   const schedule = name === undefined ? undefined : (await stores.schedules.find(name, signal))?.stored?.value;
-  return schedule === undefined ? null : createTicks(schedule.timing, schedule.createdAtMs);
+  if (schedule === undefined) return { ticks: null };
+  const { timing, createdAtMs } = schedule;
+  return { ticks: createTicks(timing, createdAtMs), zone: 'zone' in timing ? timing.zone : undefined };
 };
 
 const createBackup = async (
@@ -214,7 +220,7 @@ const createBackup = async (
   const { policy, retention, takenBy } = request;
   const takenAtMs = Math.round(deps.clock.now());
   const minDays = (await requireProject(deps.resources, project, signal)).spec.backupRetentionDays;
-  const lock = planRetentionLock({ takenAtMs, minDays, retention, ticks: await findTicks(deps, request, signal) });
+  const lock = planRetentionLock({ takenAtMs, minDays, retention, ...(await findTiming(deps, request, signal)) });
   const description = { vm: describeVm(vm), takenAtMs, takenBy, policy, lock };
   const input = {
     id: spec.id,
@@ -224,12 +230,16 @@ const createBackup = async (
     tags: [`quorate-backup=${run.id}`, getOwnerTag(repository.id)],
     isFull: request.full || (await hasLatestBackupFailed(deps, spec.id, signal)),
   };
-  const writeSnapshot = async () => {
+  const writeSnapshot: NewBackup['writeSnapshot'] = async ({ readData }) => {
     const { wasRunning, ...content } = await withNodeAccess(
       deps,
       { repository, node, permission: 'append', run },
       (access) =>
-        deps.links.call({ node, call: backupCalls.create }, { ...input, repository: access }, { signal, onProgress }),
+        deps.links.call(
+          { node, call: backupCalls.create },
+          { ...input, repository: access, readData: readData || input.isFull },
+          { signal, onProgress },
+        ),
     );
     return { wasRunning, content: { ...content, files: sortBackupFiles(description.vm, content.files) } };
   };
@@ -280,11 +290,14 @@ export const runBackupJob = async (deps: BackupsDeps, request: VmBackupPayload, 
 };
 
 /** Runs the job `vm.backup-prove`. Throws the errors of `verifyBackup`. */
-export const runVerifyJob = async (deps: BackupsDeps, id: string, run: JobRun) =>
-  reportFinalFailure(deps, { vm: (await findCompleteBackup(deps, id, run.signal)).vm.name, run }, async () => ({
-    id,
-    verification: await verifyBackup(deps, id, run),
-  }));
+export const runVerifyJob = async (deps: BackupsDeps, id: string, run: JobRun) => {
+  const { vm, takenAtMs } = await findCompleteBackup(deps, id, run.signal);
+  const backups = await deps.index.readByVmId(vm.id, run.signal);
+  const isSameVm = (await deps.vms.get(vm.name, run.signal))?.value.spec.id === vm.id;
+  const isLatest = isSameVm && backups.every((other) => other.takenAtMs <= takenAtMs);
+  const report = isLatest ? reportVerificationOutcome : reportFinalFailure;
+  return report(deps, { vm: vm.name, run }, async () => ({ id, verification: await verifyBackup(deps, id, run) }));
+};
 
 /**
  * Finds the backup and the target repository of a copy.
@@ -327,12 +340,12 @@ export const runCopyJob = async (deps: BackupsDeps, request: CopyVmBackupInput, 
   const source = await openRepository(deps, { id: record.repository }, signal);
   const repository = await prepareRepository(deps, { ...target, preferredNode: source.node }, signal);
   const { node, access: to } = repository;
-  const writeSnapshot = async () => {
+  const writeSnapshot: NewBackup['writeSnapshot'] = async ({ readData }) => {
     onProgress({ percent: null, words: `copying the backup to ${describeLocation(target.place)}` });
     const copy = await withNodeAccess(deps, { repository: source, node, permission: 'read', run }, (from) =>
       deps.links.call(
         { node, call: repositoryCalls.copy },
-        { from, to, snapshotId: content.snapshotId },
+        { from, to, snapshotId: content.snapshotId, readData },
         { signal, onProgress },
       ),
     );

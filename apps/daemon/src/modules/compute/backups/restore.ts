@@ -2,8 +2,9 @@
 import type { RestoreSource } from '@quorate/core/api/vm-backups';
 import { BACKUP_FILES, type BackupFile, backupCalls, backupDiskFile } from '@quorate/core/compute/backup-calls';
 import { getSlot, type Volume } from '@quorate/core/compute/vm';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { JobRun } from '../../jobs/job-kind';
+import { recordCorruption } from './corruption';
 import type { BackupsDeps } from './deps';
 import { restoreLegacyDisks } from './legacy';
 import { findCompleteBackup, withBackupInUse } from './maintenance';
@@ -84,7 +85,11 @@ export const createRestoreOperations = (deps: BackupsDeps) => ({
           { repository: access, snapshotId, treeId, files },
           { signal, onProgress },
         ),
-      );
+      ).catch(async (error: unknown) => {
+        if (isAppError(error, 'REPOSITORY_CORRUPT'))
+          await recordCorruption(deps, { id: repository.id, message: error.message }, signal);
+        throw error;
+      });
       deps.failpoint('vm-backup.restored');
     });
   },

@@ -92,3 +92,18 @@ describe('the retention lock', () => {
     expect(positions).toEqual([2, 3, 4, 5, 6, 7, 8]);
   });
 });
+
+it('keeps the only backup of a local day when daylight saving time starts, also after a change of the zone', () => {
+  const retention = { newest: 1, hourly: 0, daily: 7, weekly: 0, monthly: 0 };
+  const backUp = (time: string, zone: string) => {
+    const takenAtMs = Date.parse(time);
+    const ticks = createTicks({ cron: '30 1 * * *', zone }, 0);
+    const lock = planRetentionLock({ takenAtMs, minDays: 0, retention, ticks, zone });
+    return createBackupRecord(1, { ...nightly, takenAtMs, lock });
+  };
+  const backups = ['2027-03-28T01:30+01:00', '2027-03-29T01:30+02:00'].map((time) => backUp(time, 'Europe/Berlin'));
+  for (const zone of ['Europe/Berlin', 'UTC']) {
+    const latest = backUp('2027-03-30T01:30+02:00', zone);
+    expect(findExpiredBackups([...backups, latest], { latest, retention, nowMs: latest.takenAtMs })).toEqual([]);
+  }
+});

@@ -23,11 +23,13 @@ type NewLock = {
   readonly retention: Retention;
   /** The ticks of the backup's policy or schedule, or null for a manual backup. */
   readonly ticks: Ticks | null;
+  /** The time zone of the policy or schedule. Default: UTC. */
+  readonly zone?: string | undefined;
 };
 type Expiry = { readonly latest: VmBackupRecord; readonly retention: Retention; readonly nowMs: number };
 
 /** Returns the lock of a new backup. A scheduled backup is locked for as long as its rules could keep it. */
-export const planRetentionLock = ({ takenAtMs, minDays, retention, ticks }: NewLock): RetentionLock => {
+export const planRetentionLock = ({ takenAtMs, minDays, retention, ticks, zone }: NewLock): RetentionLock => {
   const minUntilMs = takenAtMs + minDays * DAY_MS;
   if (ticks === null) return { untilMs: minUntilMs };
   const { newest, hourly, daily, weekly, monthly } = retention;
@@ -35,12 +37,14 @@ export const planRetentionLock = ({ takenAtMs, minDays, retention, ticks }: NewL
   const runs = nextTicks(ticks, takenAtMs, Math.max(newest, hourly, daily, weekly, monthly));
   const longestMs = Math.max(hourly * HOUR_MS, daily * DAY_MS, weekly * 7 * DAY_MS, monthly * 31 * DAY_MS);
   const untilMs = Math.max(minUntilMs, takenAtMs + longestMs, runs.at(-1) ?? 0);
-  return { untilMs, rotation: { retention, fromMs: runs[newest - 1] ?? untilMs } };
+  return { untilMs, rotation: { retention, zone, fromMs: runs[newest - 1] ?? untilMs } };
 };
 
 /** A backup of 0.3.2 has no stored lock, and gets the default period. */
 const getLock = (record: VmBackupRecord): RetentionLock =>
   (record.v === 2 ? record.lock : undefined) ?? { untilMs: record.takenAtMs + DEFAULT_BACKUP_RETENTION_DAYS * DAY_MS };
+
+const getZone = (record: VmBackupRecord): string => getLock(record).rotation?.zone ?? 'UTC';
 
 /**
  * Returns the time until which only an administrator can delete a backup, in ISO 8601 format, or null if that time has
@@ -67,13 +71,17 @@ const toSnapshotName = ({ takenAtMs }: VmBackupRecord): string =>
 
 /**
  * Returns the expired backups in the group of `latest`, newest first. A locked backup expires only under the rules that
- * it was created with, and no earlier than its original schedule would have replaced it.
+ * it was created with, and no earlier than its original schedule would have replaced it. The time zone is one of
+ * those rules. Periods are counted in the time zone of `latest`.
  *
  * @param backups - The backups of one VM, including `latest`, which was just created.
  */
 export const findExpiredBackups = (backups: readonly VmBackupRecord[], expiry: Expiry): VmBackupRecord[] => {
-  const { retention, nowMs } = expiry;
-  const withSameRules = backups.filter((record) => isDeepStrictEqual(getLock(record).rotation?.retention, retention));
+  const { latest, retention, nowMs } = expiry;
+  const withSameRules = backups.filter(
+    (record) =>
+      isDeepStrictEqual(getLock(record).rotation?.retention, retention) && getZone(record) === getZone(latest),
+  );
   const rotated = new Set(findSurplusBackups(withSameRules, expiry));
   return findSurplusBackups(backups, expiry).filter((record) => {
     const { untilMs, rotation } = getLock(record);
@@ -93,7 +101,7 @@ const findSurplusBackups = (backups: readonly VmBackupRecord[], { latest, retent
   const newestVerified = group.find((record) => getVerification(record)?.outcome === 'passed');
   const held = new Set([latest, newestVerified ?? latest].map(toSnapshotName));
   const plan = (records: readonly VmBackupRecord[]) =>
-    new Set(planPrune(records.map(toSnapshotName), retention, { nowMs, held }));
+    new Set(planPrune(records.map(toSnapshotName), retention, { nowMs, held, zone: getZone(latest) }));
   const expiredAmongAll = plan(group);
   const expiredAmongUsable = plan(group.filter((record) => !hasFailed(record)));
   return group.filter((record) =>

@@ -83,7 +83,14 @@ const RetentionLockSchema = z.object({
   /** When the lock ends, in Unix milliseconds. */
   untilMs: z.number(),
   /** For a scheduled backup, the rules that may delete the backup earlier, and the time from which they may. */
-  rotation: z.object({ retention: z.record(z.string(), z.number()), fromMs: z.number() }).optional(),
+  rotation: z
+    .object({
+      retention: z.record(z.string(), z.number()),
+      /** The time zone in which the rules count periods. Absent for UTC. */
+      zone: z.string().optional(),
+      fromMs: z.number(),
+    })
+    .optional(),
 });
 export type RetentionLock = z.infer<typeof RetentionLockSchema>;
 

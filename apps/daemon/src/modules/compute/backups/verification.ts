@@ -7,6 +7,7 @@ import { isInService } from '@quorate/core/compute/node';
 import { getSlot } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { JobRun } from '../../jobs/job-kind';
+import { recordCorruption } from './corruption';
 import type { BackupsDeps } from './deps';
 import { runLegacyBootTest } from './legacy-verification';
 import { getPool } from './locations';
@@ -14,6 +15,7 @@ import { findCompleteBackup, updateBackupRecord, withBackupInUse } from './maint
 import { type OpenRepository, openRepository, withNodeAccess } from './repositories';
 import type { StoredResticBackup, VmBackupRecord } from './store';
 
+type BootTestResult = Awaited<ReturnType<typeof runBootTest>>;
 type Subject = { readonly record: StoredResticBackup; readonly repository: OpenRepository };
 
 /** The number of nodes to try if a node lacks the memory or the space for the test. */
@@ -71,8 +73,10 @@ const runBootTest = async (deps: BackupsDeps, record: StoredResticBackup, run: J
 export const verifyBackup = async (deps: BackupsDeps, id: string, run: JobRun) => {
   const { signal } = run;
   const record = await findCompleteBackup(deps, id, signal);
-  const { outcome, message, consoleText } = await withBackupInUse(deps, { record, run }, () =>
-    record.v === 1 ? runLegacyBootTest(deps, record, run) : runBootTest(deps, record, run),
+  const { outcome, message, consoleText, isRepositoryCorrupt } = await withBackupInUse<BootTestResult>(
+    deps,
+    { record, run },
+    () => (record.v === 1 ? runLegacyBootTest(deps, record, run) : runBootTest(deps, record, run)),
   );
   const result = { at: new Date(deps.clock.now()).toISOString(), outcome, consoleText };
   const change = (current: VmBackupRecord): VmBackupRecord =>
@@ -81,7 +85,11 @@ export const verifyBackup = async (deps: BackupsDeps, id: string, run: JobRun) =
       : { ...current, verification: { ...result, message } };
   await updateBackupRecord(deps, { record, change }, signal);
   if (outcome !== 'failed') return { outcome, message };
+  if (isRepositoryCorrupt && record.v === 2) await recordCorruption(deps, { id: record.repository, message }, signal);
   throw new AppError('BACKUP_VERIFICATION_FAILED', {
     message: `backup ${id} of VM ${record.vm.name} failed verification: ${message}`,
+    ...(isRepositoryCorrupt && {
+      hint: `The backup repository is corrupt. Run "quorate vm backup create ${record.vm.name}" to store the VM's data again.`,
+    }),
   });
 };
