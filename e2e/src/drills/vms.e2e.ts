@@ -87,7 +87,7 @@ describe.skipIf(!hasQemu())('VMs', () => {
       )
       .toEqual([
         ['a', 'running', 1],
-        ['b', 'unknown', 0],
+        ['b', 'missing', 0],
         ['b-…', 'stopped', 0],
         ['c', 'running', 0],
         ['cut0', 'running', 0],

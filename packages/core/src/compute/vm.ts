@@ -285,8 +285,11 @@ export const PROCESS_STATES = [
   'unresponsive',
 ] as const;
 export type ProcessState = (typeof PROCESS_STATES)[number];
-/** A VM's state in the API. `unknown` means that the VM's node has not reported the VM. */
-export const VmStateSchema = z.enum([...PROCESS_STATES, 'unknown']);
+/**
+ * A VM's state in the API. `unknown` means that the VM's node has not reported the VM, which may be running. `missing`
+ * means that every node has responded and that no node has the VM.
+ */
+export const VmStateSchema = z.enum([...PROCESS_STATES, 'unknown', 'missing']);
 export type VmState = z.infer<typeof VmStateSchema>;
 
 /** Returns true if a VM in this state has a QEMU process, which holds its disks open. */

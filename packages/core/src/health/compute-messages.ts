@@ -13,6 +13,7 @@ export const FAILED_VM_STATES = {
   panicked: 'had a kernel panic',
   'out-of-space': 'is paused because its storage pool is full',
   'io-error': 'is paused after a disk error',
+  missing: 'is missing',
 } as const;
 
 /** One directory of a storage pool. `node` is null for a directory that several nodes share. */
@@ -94,9 +95,9 @@ export const computeMessages = {
   VM_FAILED: (vms) => ({
     severity: 'warning',
     title: `${countVms(vms, 'has', 'have')} failed.`,
-    why: 'A VM that crashed, had a kernel panic or was paused by a failed disk write stays down until an operator acts.',
+    why: 'A VM that crashed, had a kernel panic, was paused by a failed disk write or exists on no node stays down until an operator acts.',
     evidence: describeFirst(vms, ({ vm, node, state }) => `${vm} on ${node} ${FAILED_VM_STATES[state]}`),
-    remedy: `Find the cause with "quorate vm show ${toVmArgument(vms)}" and "quorate vm logs ${toVmArgument(vms)}". Then start a crashed VM, reset a panicked VM, or fix the storage and resume a paused VM. To leave the VM off, run "quorate vm poweroff ${toVmArgument(vms)}".`,
+    remedy: `Find the cause with "quorate vm show ${toVmArgument(vms)}" and "quorate vm logs ${toVmArgument(vms)}". Then start a crashed VM, reset a panicked VM, or fix the storage and resume a paused VM. Delete a missing VM, and restore it from a backup if you need it. To leave the VM off, run "quorate vm poweroff ${toVmArgument(vms)}".`,
     subject: null,
   }),
   VM_HA_RESTART_FAILED: (vms) => ({
@@ -179,10 +180,10 @@ export const computeMessages = {
   VM_BACKUP_REPOSITORY_CORRUPT: (repositories) => ({
     severity: 'warning',
     title: 'A repository of VM backups failed its check.',
-    why: 'Existing backups in the repository may not be restorable, and new backups can refer to the corrupt data.',
+    why: 'Existing backups in the repository may not be restorable. New backups are slower, because they verify the data that they reuse.',
     evidence: describeFirst(repositories, ({ id, location }) => `repository ${id} in ${location}`),
     remedy:
-      'Back up the VMs to another destination. Repair the repository with restic, and then run "quorate vm backup repository check ID".',
+      'Check the storage, and back up the VMs again. Delete the backups that fail verification, prune the repository, and then run "quorate vm backup repository check ID".',
     subject: null,
   }),
   PROJECT_OVER_QUOTA: (quotas) => ({
@@ -216,7 +217,7 @@ export const computeMessages = {
     title: `${countVms(vms, 'could')} not be backed up.`,
     why: 'The latest backup of the VM failed or did not pass verification, so recent changes to its disks may not be recoverable.',
     evidence: describeFirst(vms, ({ vm, reason }) => `${vm}: ${shorten(reason)}`),
-    remedy: `Fix the cause, and run "quorate vm backup create ${toVmArgument(vms)}". The check passes after the next successful backup of the VM.`,
+    remedy: `Fix the cause, and run "quorate vm backup create ${toVmArgument(vms)}". The check passes after the next successful backup of the VM. After a failed verification, that backup must be verified.`,
     subject: null,
   }),
   VM_BACKUP_OVERDUE: (vms) => ({

@@ -57,6 +57,12 @@ export const VM_STATE_DISPLAY: Readonly<Record<VmState, StateDisplay>> = {
     meaning:
       'The VM may still be running. VMs keep running when the Quorate daemon on their node is stopped or unreachable.',
   },
+  missing: {
+    label: 'missing',
+    tone: 'critical',
+    meaning:
+      'No node has this VM. It may have been deleted before a cluster restore. If the VM is on a host that is not listed as a node, add that node. Otherwise, delete the VM.',
+  },
 };
 
 /** For each kind of job: what to show while it runs, and the phrase that completes "Failed to …". */
@@ -105,7 +111,7 @@ export const isOff = ({ state }: Pick<Vm, 'state'>): boolean =>
 
 /** Returns whether the VM's node is not reporting the VM, so that the VM's current state is not known. */
 export const isUnreported = ({ state, isStale }: Pick<Vm, 'isStale' | 'state'>): boolean =>
-  isStale || state === 'unknown';
+  isStale || state === 'unknown' || state === 'missing';
 
 /** An operation that a user can request on a VM. `shutdown` is graceful, whereas `stop` powers the VM off. */
 export type VmOperation =
@@ -158,6 +164,7 @@ export const getBlockedReason = (
   // A VM can be powered off even while another job is running.
   if (vm.task !== null && operation !== 'stop')
     return `The VM is busy (${describeRunningJob(vm.task.kind).toLowerCase()}). Wait for the job to finish, or cancel it.`;
+  if (vm.state === 'missing') return operation === 'delete' ? null : 'No node has this VM.';
   const changesSpec = SPEC_OPERATIONS.includes(operation);
   const unmet = findUnmetSpec(vm);
   // A power-off also withdraws a start that is pending, or that has failed and is retried.

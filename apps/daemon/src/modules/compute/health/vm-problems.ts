@@ -8,6 +8,7 @@ import type { ResourceStatus } from '../../../platform/resources/resource-status
 import type { ScheduleRecord } from '../../jobs/schedules/store';
 import { CLOCK_TOLERANCE_MS } from '../backup-policies/overdue';
 import { BACKED_UP_CONDITION } from '../backups/store';
+import { isMissing } from '../vms/status';
 import type { VmRecord, VmReport } from '../vms/store';
 
 type VmProblems = Pick<ComputeFacts, 'VM_FAILED' | 'VM_HA_RESTART_FAILED' | 'VM_BACKUP_FAILED'>;
@@ -24,8 +25,9 @@ export const findVmProblems = (vms: readonly VmRecord[], getStatus: (name: strin
   const notBackedUp: VmProblems['VM_BACKUP_FAILED'][number][] = [];
   for (const { spec, node, wanted } of vms) {
     const status = getStatus(spec.name);
+    const unreportedState = isMissing(status) ? 'missing' : 'unknown';
     // After a migration or a failover, the last report can still be from the previous node.
-    const state = status.report?.node === node ? status.report.state : 'unknown';
+    const state = status.report?.node === node ? status.report.state : unreportedState;
     const isRestarting = spec.ha && wanted === 'running' && state === 'crashed';
     // The record's `isStranded` is not used, because it stays set if the VM's node acquires the lease again.
     const unscheduled = spec.ha ? findFalseCondition(status, 'Scheduled') : undefined;

@@ -44,6 +44,18 @@ export const mayBeNewerThanRecord = (
   lastFence: bigint,
 ): boolean => node === record.node || hasProcess(status.state) || BigInt(fence) > lastFence;
 
+/** Returns the nodes that have a copy of the VM, and the nodes that do not respond. */
+export const locateOnAllNodes = async (deps: VmsDeps, { node, spec }: VmRecord, signal: AbortSignal) => {
+  const knownNodes = (await deps.nodes(signal)).map(({ name }) => name);
+  return deps.locateVm(spec.id, [...new Set([node, ...deps.links.connectedNodes(), ...knownNodes])]);
+};
+
+/** Builds the error for a restored record whose VM may be on one of the `unreachable` nodes. */
+export const notLocatedError = (name: string, unreachable: readonly string[]): AppError =>
+  new AppError('NODE_UNREACHABLE', {
+    message: `cannot locate VM ${name} after the cluster was restored or recovered, because these nodes have not reported their VMs yet: ${unreachable.join(', ')}`,
+  });
+
 /**
  * Updates the record with the node and the spec of the copy that has the highest fencing token. Tokens keep increasing
  * across restores. The caller must read the record again, because another replica may have written it first.
@@ -64,8 +76,7 @@ export const confirmRecord = async (
       .catch(() => null);
     return { node, isUnreachable: response === null, copy: response?.vms.find(({ spec }) => spec.id === id) };
   };
-  const knownNodes = (await deps.nodes(signal)).map((node) => node.name);
-  const located = await deps.locateVm(id, [...new Set([record.node, ...links.connectedNodes(), ...knownNodes])]);
+  const located = await locateOnAllNodes(deps, record, signal);
   const responses = await Promise.all(located.holders.map(queryNode));
   signal.throwIfAborted();
   const lastFence = await getLastFenceBefore(deps, { value: record, modRevision }, signal);
@@ -83,10 +94,7 @@ export const confirmRecord = async (
     ...responses.flatMap(({ node, isUnreachable }) => (isUnreachable ? [node] : [])),
   ];
   // An HA VM must not wait for a lost node, and its claim prevents it from running twice.
-  if (newest === undefined && unreachable.length > 0 && !record.spec.ha)
-    throw new AppError('NODE_UNREACHABLE', {
-      message: `cannot locate VM ${name} after the cluster was restored or recovered, because these nodes have not reported their VMs yet: ${unreachable.join(', ')}`,
-    });
+  if (newest === undefined && unreachable.length > 0 && !record.spec.ha) throw notLocatedError(name, unreachable);
 
   const isStoppedHaVm = newest?.spec.ha && !hasProcess(newest.status.state);
   const update = newest && {

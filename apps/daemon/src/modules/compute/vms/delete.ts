@@ -13,24 +13,29 @@ import { createOperationFactory } from './operation';
 import { removeRestoreVolumes } from './restore-cleanup';
 import { requireNotRunningElsewhere } from './running-elsewhere';
 import type { VmRecord } from './store';
-import { defineTaskHandler, type TaskContext, type TaskHandler } from './tasks';
+import { defineTaskHandler, type RequestContext, type TaskContext, type TaskHandler } from './tasks';
+import { requireAbsentIfUnreported } from './unreported-vms';
 
 /** Creates the API method that deletes a VM. */
 export const createDeleteOperation = (deps: VmsDeps) => {
   const defineOperation = createOperationFactory(deps);
+  const startDeletion = defineOperation('vm.delete', async (found, { name, confirm }: DeleteVmInput, signal) => {
+    requireUnprotected(found.spec, 'delete');
+    if (confirm !== name)
+      throw new AppError('CONFIRMATION_REQUIRED', {
+        message: `deleting VM ${name} destroys its disks and snapshots, and requires confirmation`,
+        hint: `Send the request again with confirm=${name}.`,
+      });
+    const record: VmRecord = { ...found, wanted: 'stopped' };
+    return (await hasLostItsNode(deps, record, signal))
+      ? planOnAnotherNode(deps, { record, memoryBytes: 0 }, signal)
+      : { record };
+  });
   return {
-    remove: defineOperation('vm.delete', async (found, { name, confirm }: DeleteVmInput, signal) => {
-      requireUnprotected(found.spec, 'delete');
-      if (confirm !== name)
-        throw new AppError('CONFIRMATION_REQUIRED', {
-          message: `deleting VM ${name} destroys its disks and snapshots, and requires confirmation`,
-          hint: `Send the request again with confirm=${name}.`,
-        });
-      const record: VmRecord = { ...found, wanted: 'stopped' };
-      return (await hasLostItsNode(deps, record, signal))
-        ? planOnAnotherNode(deps, { record, memoryBytes: 0 }, signal)
-        : { record };
-    }),
+    remove: async (input: DeleteVmInput, context: RequestContext) => {
+      await requireAbsentIfUnreported(deps, input.name, context.signal);
+      return startDeletion(input, context);
+    },
   };
 };
 
@@ -57,8 +62,8 @@ const deleteVm = async (deps: VmsDeps, task: TaskContext): Promise<'removed'> =>
   if (isDefined) await call(vmCalls.undefine, fenced);
   for (;;) {
     const { allocationGuard } = await store.inventory(run.signal);
-    const [found] = store.cache.find('id', spec.id);
-    if (found === undefined) return 'removed';
+    const found = store.cache.get(spec.name);
+    if (found?.value.spec.id !== spec.id) return 'removed';
     const isShared = spec.disks.some(({ volume }) => volume.pool.path !== null);
     const then = [
       ...allocationGuard.then,

@@ -230,7 +230,7 @@ const requireNoPendingRestart = (deps: VmsDeps, name: string): void => {
   const vm = deps.store.cache.get(name);
   if (!vm?.value.spec.ha || vm.value.wanted !== 'running') return;
   const state = getVmState(deps, vm);
-  if (state === 'unknown' || hasProcess(state)) return;
+  if (state === 'unknown' || state === 'missing' || hasProcess(state)) return;
   throw new AppError('VM_STATE', {
     message: `VM ${name} stopped unexpectedly while its migration was waiting`,
     hint: 'High availability restarts the VM. Migrate the VM again afterward if necessary.',

@@ -21,7 +21,7 @@ import { getOpenChange, toConvergedCondition } from './change-state';
 import type { VmsDeps } from './deps';
 import { getQuota, getUsedAmounts, trackUsedAmounts } from './quota';
 import { describeSshAccess } from './ssh-forward';
-import { toReadyCondition } from './status';
+import { isMissing, MISSING_CONDITION, toReadyCondition } from './status';
 import { toStorageFields } from './storage-fields';
 import type { VmRecord, VmReport, VmResource } from './store';
 import { findVm, getPendingJob, isJobActive, throwVmNotFound } from './tasks';
@@ -107,7 +107,8 @@ const getGuestAddresses = (deps: StatusSources, vm: VmResource, mac: string): st
   getReport(deps, vm)?.guestAgent?.nics.find((nic) => nic.mac === mac)?.addresses ?? [];
 
 /** Returns the last reported state of a cached VM. */
-export const getVmState = (deps: VmsDeps, vm: VmResource): VmState => getReport(deps, vm)?.state ?? 'unknown';
+export const getVmState = (deps: StatusSources, vm: VmResource): VmState =>
+  getReport(deps, vm)?.state ?? (isMissing(deps.store.cache.status(vm.name)) ? 'missing' : 'unknown');
 
 /** Returns the latest usage of a cached VM, or null if the VM has no process or no recent sample. */
 export const getUsage = (deps: VmsDeps, vm: VmResource): Vm['usage'] => {
@@ -127,7 +128,8 @@ export const getConditions = (deps: StatusSources, vm: VmResource): Vm['conditio
   const { reportedAtMs, conditions } = deps.store.cache.status(vm.name);
   const silence = getSilence(deps, node);
   const silent = { status: 'unknown', reason: 'NodeNotReady', message: `Node ${node} is not responding.` } as const;
-  const ready = { ...toReadyCondition(getReport(deps, vm)), ...(silence === null ? {} : silent) };
+  const reported = isMissing({ conditions }) ? MISSING_CONDITION : toReadyCondition(getReport(deps, vm));
+  const ready = { ...reported, ...(silence === null ? {} : silent) };
   const sinceMs = silence?.sinceMs ?? reportedAtMs ?? (Date.parse(spec.createdAt) || 0);
   const withReady = withCondition(conditions, ready, sinceMs);
   const converged = toConvergedCondition(vm.value, silence === null);
@@ -144,10 +146,12 @@ const toStatusFields = (deps: VmsDeps, vm: VmResource) => {
     silence === null
       ? `node ${node} has not reported this VM${task?.isDone === false ? ' yet' : ''}`
       : `node ${node} is not responding`;
+  const state = getVmState(deps, vm);
+  const unreportedDetail = state === 'missing' ? 'no node has this VM' : unknownDetail;
   return {
-    state: getVmState(deps, vm),
+    state,
     since: report?.since ?? null,
-    detail: report === null ? unknownDetail : report.detail,
+    detail: report === null ? unreportedDetail : report.detail,
     pid: report?.pid ?? null,
     isRestartNeeded: report?.isRestartNeeded ?? false,
     hasGuestAgent: report?.guestAgent !== undefined,

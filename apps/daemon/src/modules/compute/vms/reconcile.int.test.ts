@@ -52,7 +52,7 @@ const storeVm = (spec: VmSpec, node: string, generation: number) => {
 const withLocator = (stubs: object): VmsDeps => {
   const deps = stubs as VmsDeps;
   const links = { ...deps.links, onConnected: () => undefined };
-  return { ...deps, locateVm: createVmLocator({ clock: systemClock, links }) };
+  return { ...deps, clock: systemClock, locateVm: createVmLocator({ clock: systemClock, links }) };
 };
 
 /**

@@ -24,8 +24,11 @@ import type { VmsDeps } from './deps';
 import { fetchVmStatuses } from './queries';
 import type { StoredVm, VmRecord, VmsStore } from './store';
 import { getPendingJob, isJobActive, startTask } from './tasks';
+import { markIfMissing } from './unreported-vms';
 
 const RETRY_DELAY_MS = 2_000;
+/** The interval of the search for a VM that may be on a node that does not respond. */
+const SEARCH_INTERVAL_MS = 5_000;
 const MAX_TRIES = 30;
 /** All nodes connect to a restarted replica within seconds, so their reconciliations are queued. */
 const MAX_CONCURRENT_NODES = 16;
@@ -54,8 +57,9 @@ export const createReconciler = (deps: VmsDeps) => {
   /** Reconciles a node once. Returns the delay before the next try, or undefined if no further try is needed. */
   const tryReconcile = async (node: string): Promise<number | undefined> => {
     await deps.untilServing(signal);
+    let isComplete = true;
     try {
-      if (links.connectedNodes().includes(node)) await reconcile(deps, node);
+      if (links.connectedNodes().includes(node)) isComplete = await reconcile(deps, node);
     } catch (error) {
       signal.throwIfAborted();
       // A conflict means that another writer made progress, so it does not count as a failed try.
@@ -65,7 +69,7 @@ export const createReconciler = (deps: VmsDeps) => {
       logger.warn({ node, chain: errorChain(error) }, 'failed to reconcile the VMs on a node with their records');
     }
     failures.delete(node);
-    return undefined;
+    return isComplete ? undefined : SEARCH_INTERVAL_MS;
   };
   const scheduleReconcile = startReconciler(deps, {
     name: 'node-vms',
@@ -88,9 +92,10 @@ export const createReconciler = (deps: VmsDeps) => {
 /**
  * Compares one node's VMs with the records, and takes at most one action for each VM.
  *
+ * @returns False if it is not known yet whether a VM that the node does not have is missing.
  * @throws AppError `CONFLICT` if a record changed concurrently. The caller must then retry.
  */
-export const reconcile = async (deps: VmsDeps, node: string): Promise<void> => {
+export const reconcile = async (deps: VmsDeps, node: string): Promise<boolean> => {
   const { links, signal, store } = deps;
   const callOptions = () => ({ signal: withTimeout(signal, CALL_TIMEOUT_MS) });
   // Read before the records, so that the token below is lower than that of any job that is claimed later.
@@ -126,8 +131,13 @@ export const reconcile = async (deps: VmsDeps, node: string): Promise<void> => {
   // Start over, to compare the newly confirmed records in their current state.
   if (isAnyConfirmed) return reconcile(deps, node);
   const reportedIds = new Set(vms.map(({ spec }) => spec.id));
-  for (const [id, stored] of records)
-    if (stored.value.node === node && !reportedIds.has(id)) await deleteIfCreationFailed(deps, stored);
+  let isComplete = true;
+  for (const [id, stored] of records) {
+    if (stored.value.node !== node || reportedIds.has(id)) continue;
+    await deleteIfCreationFailed(deps, stored);
+    if (!(await markIfMissing(deps, stored))) isComplete = false;
+  }
+  return isComplete;
 };
 
 const conflictError = (name: string): AppError =>

@@ -1,7 +1,7 @@
 /** Tests how VM statuses are stored and read, against real etcd, with fake nodes that use the agent's reporter. */
-import { createHash } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 import { CreateVmInputSchema, ListVmsInputSchema, type Vm } from '@quorate/core/api/vms';
-import type { ProcessState } from '@quorate/core/compute/vm';
+import { type ProcessState, VmSpecSchema } from '@quorate/core/compute/vm';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { createLatch } from '@quorate/kit/abort';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
@@ -9,9 +9,10 @@ import { createResources } from '../../../platform/resources/resource-store';
 import { keysForResource } from '../../../platform/store/keys';
 import { createNodesStore } from '../nodes/store';
 import { createVmsStore } from './store';
-import { type FakeNode, fakeNode, startReplica } from './testing/fake-nodes';
+import { type FakeNode, fakeNode, SHARED_POOL, startReplica } from './testing/fake-nodes';
 
 const { signal } = new AbortController();
+const BY_ADA = { actor: { name: 'ada' }, signal };
 const POLL = { timeout: 30_000, interval: 20 };
 const SILENT_SINCE = '2026-01-01T00:00:00.000Z';
 type Replica = ReturnType<typeof startReplica>;
@@ -231,5 +232,68 @@ describe('reading VMs', { timeout: 60_000 }, () => {
     isDown = false;
     expect(text).toContain('quorate_vm_metrics_current 0');
     expect(text).toContain('quorate_vm_state{vm="web",node="n1",state="running"} 1');
+  });
+});
+
+it('rejects a new VM that has the ID of another VM', async () => {
+  const { replica } = await setUp();
+  const idempotency = { seed: () => Buffer.alloc(32), isRetry: false };
+  const create = (name: string) =>
+    replica.vms.create(CreateVmInputSchema.parse({ name, ha: true, nics: [] }), { ...BY_ADA, idempotency });
+  await create('first');
+  await expect(create('second')).rejects.toThrow('another VM has the ID');
+});
+
+describe('a restored VM that its recorded node does not have', { timeout: 60_000 }, () => {
+  const spec = VmSpecSchema.parse({
+    ...{ id: randomUUID(), name: 'web', cpus: 1, memoryBytes: 2 ** 24, iso: null, seed: null, nics: [], ha: false },
+    ...{ startOrder: 100, snapshots: [], createdAt: SILENT_SINCE, createdBy: 'ada' },
+    disks: [{ volume: { pool: SHARED_POOL, name: 'web.qcow2', format: 'qcow2' }, sizeBytes: 2 ** 20, image: null }],
+  });
+  /** Restores a record that names n1 and a canceled job. The node n2 is connected, but does not respond yet. */
+  const restore = async () => {
+    const task = { jobId: '000000000001', kind: 'vm.snapshot', isDone: false, asked: '', generation: 1 };
+    const put = openStore().put({ v: 1, spec, node: 'n1', wanted: 'running', task, generation: 1 });
+    await server.client.txn({ compares: [], then: [put] }, { signal });
+    await Promise.all([storeNode('n1', true), storeNode('n2', true)]);
+    const other: FakeNode = { ...fakeNode('n2'), reportsChanges: true, isAlive: false };
+    const nodes = [{ ...fakeNode('n1'), reportsChanges: true }, other];
+    const replica = startReplica(server.client, { nodes, generation: 2 });
+    const remove = () => replica.vms.remove({ name: 'web', confirm: 'web' }, BY_ADA);
+    await expect(remove()).rejects.toMatchObject({ code: 'NODE_UNREACHABLE' });
+    const getState = async () => (await replica.vms.get('web', signal)).state;
+    expect(await getState()).toBe('unknown');
+    other.isAlive = true;
+    const runOnOther = () => other.vms.set(spec.id, { spec, fence: '1000000', state: 'running' });
+    return { nodes, other, replica, remove, getState, runOnOther };
+  };
+
+  it('gets the status from the node that it was migrated to', async () => {
+    const { other, replica, runOnOther } = await restore();
+    runOnOther();
+    replica.reconnect(other);
+    await expect.poll(() => readStatus('web'), POLL).toMatchObject({ report: { node: 'n2', state: 'running' } });
+  });
+
+  it('is not deleted if the deletion finds it on another node', async () => {
+    const { remove, getState, runOnOther } = await restore();
+    runOnOther();
+    await expect(remove()).rejects.toMatchObject({ code: 'VM_STATE' });
+    expect(await getState()).toBe('running');
+  });
+
+  it('is missing once every node has responded, and can then be deleted', async () => {
+    const { nodes, replica, remove, getState } = await restore();
+    for (const node of nodes) replica.reconnect(node);
+    await expect.poll(getState, POLL).toBe('missing');
+    await expect(remove()).resolves.toMatchObject({ name: 'web' });
+  });
+
+  it('is no longer missing when a node reports it later', { tags: ['extended'] }, async () => {
+    const { other, replica, getState, runOnOther } = await restore();
+    await expect.poll(getState, POLL).toBe('missing');
+    runOnOther();
+    replica.reconnect(other);
+    await expect.poll(getState, POLL).toBe('running');
   });
 });

@@ -61,6 +61,18 @@ export const toReadyCondition = (report: Pick<VmReport, 'state'> | null): Omit<C
   return { type: 'Ready', status: report.state === 'running' ? 'true' : 'false', reason, message };
 };
 
+/** The `Ready` condition of a VM that no node has. The next report of the VM replaces it. */
+export const MISSING_CONDITION = {
+  type: 'Ready',
+  status: 'false',
+  reason: 'Missing',
+  message: 'No node has this VM.',
+} as const;
+
+/** Returns true if reconciliation found the VM on no node, and no node has reported the VM since. */
+export const isMissing = ({ conditions }: Pick<StoredStatus, 'conditions'>): boolean =>
+  conditions.some(({ type, reason }) => type === MISSING_CONDITION.type && reason === MISSING_CONDITION.reason);
+
 /** Starts storing the statuses that connected nodes report. */
 export const startVmStatuses = (deps: StatusDeps) => {
   const { clock, links, logger, signal, store } = deps;
@@ -102,8 +114,11 @@ export const startVmStatuses = (deps: StatusDeps) => {
 
   // A record can change without a change on the node, for example when a VM is adopted.
   store.subscribe(({ name, before, after }) => {
-    if (after === undefined || before === after || after.value.task?.isDone === false) return;
-    if (getOpenChange(after.value) !== null) return;
+    if (after === undefined || before === after) return;
+    // A task or a change stores the status when it finishes, but the task of a restored record never finishes.
+    const isNewlyConfirmed = before !== undefined && before.value.generation !== after.value.generation;
+    const isBusy = after.value.task?.isDone === false || getOpenChange(after.value) !== null;
+    if (isBusy && !isNewlyConfirmed) return;
     const { report, observedGeneration } = store.cache.status(name);
     if (report?.node !== after.value.node || observedGeneration !== after.metadata.generation)
       scheduleRefresh(after.value.node);
