@@ -1,16 +1,6 @@
 // `npm run package [-- --out DIR]`: builds the release files, which are the Debian packages, archives, CLI, client
 // library, SBOM and checksums. The build is reproducible: the same commit produces identical files.
-import { createHash } from 'node:crypto';
-import {
-  chmodSync,
-  copyFileSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { chmodSync, copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
@@ -21,6 +11,7 @@ import { withSetupLock } from './lib/lock.mjs';
 import { switchToPinnedNode } from './lib/node.mjs';
 import { root, stateDir } from './lib/paths.mjs';
 import { SetupProblem } from './lib/problem.mjs';
+import { publishRelease, removePreviousRelease } from './lib/publish-release.mjs';
 import { chooseEtcdToPack, nodeVersionWarning, requireSelfContainedNode } from './lib/runtime.mjs';
 import { printProblem, setup } from './lib/setup.mjs';
 import { stageBundledNode, stageInstallation, stageProgram, stageRuntime } from './lib/stage.mjs';
@@ -29,12 +20,18 @@ import { stageBundledNode, stageInstallation, stageProgram, stageRuntime } from 
 const exitUsage = 64;
 const maintainer = 'Quorate <maintainers@quorate.invalid>';
 const nodeVersion = process.versions.node;
+const defaultOutDir = join(stateDir, 'packages');
+const workDir = join(stateDir, 'packaging');
+/** The files are built here, because the output directory may contain files of the user. */
+const releaseDir = join(workDir, 'release');
 
 const log = (line) => process.stdout.write(`setup   ${line}\n`);
 
 const outDir = readArguments();
 await switchToPinnedNode();
 try {
+  if (`${outDir}/`.startsWith(`${workDir}/`))
+    throw new SetupProblem(`--out must not be in ${workDir}`, { detail: 'Every build deletes that directory.' });
   requireTools();
   await requireSelfContainedNode();
   const etcd = await withSetupLock({ log, work: () => chooseEtcdToPack({ log }) });
@@ -51,7 +48,7 @@ try {
 
 function readArguments() {
   try {
-    return resolve(parseArgs({ options: { out: { type: 'string', default: join(stateDir, 'packages') } } }).values.out);
+    return resolve(parseArgs({ options: { out: { type: 'string', default: defaultOutDir } } }).values.out);
   } catch (error) {
     process.stderr.write(`${error.message}\nUsage: npm run package [-- --out DIR]\n`);
     process.exit(exitUsage);
@@ -73,10 +70,8 @@ async function makePackages(etcd) {
   // dpkg-deb reads this variable, and `tar` below uses it as the modification time.
   process.env.SOURCE_DATE_EPOCH = builtAt;
   const isDirty = (await run('git', ['status', '--porcelain', '--untracked-files=no'])) !== '';
-  const workDir = join(stateDir, 'packaging');
   rmSync(workDir, { recursive: true, force: true });
-  rmSync(outDir, { recursive: true, force: true });
-  mkdirSync(outDir, { recursive: true });
+  mkdirSync(releaseDir, { recursive: true });
 
   const program = join(workDir, 'quorate');
   stageProgram(program, {
@@ -96,24 +91,14 @@ async function makePackages(etcd) {
   await makeDeb(runtime, { name: 'quorate-runtime', version, architecture, etcdVersion: etcd.version });
   stageBundledNode(program, process.execPath);
   await makeArchive(program, `quorate_${version}_linux_${architecture}.tar.gz`);
-  copyFileSync(join(program, 'quorate.mjs'), join(outDir, 'quorate'));
+  copyFileSync(join(program, 'quorate.mjs'), join(releaseDir, 'quorate'));
   await makeClient(join(workDir, 'client/package'), version);
-  writeFileSync(join(outDir, `quorate-${version}.cdx.json`), await billOfMaterials());
-  rmSync(workDir, { recursive: true, force: true });
+  writeFileSync(join(releaseDir, `quorate-${version}.cdx.json`), await billOfMaterials());
 
-  const files = readdirSync(outDir).sort();
-  writeFileSync(
-    join(outDir, 'SHA256SUMS'),
-    files
-      .map(
-        (file) =>
-          `${createHash('sha256')
-            .update(readFileSync(join(outDir, file)))
-            .digest('hex')}  ${file}\n`,
-      )
-      .join(''),
-  );
-  process.stdout.write(`${files.map((file) => join(outDir, file)).join('\n')}\n`);
+  if (outDir === defaultOutDir) removePreviousRelease(outDir);
+  const files = publishRelease(releaseDir, outDir);
+  rmSync(workDir, { recursive: true, force: true });
+  process.stdout.write(`${files.join('\n')}\n`);
 }
 
 /** Runs tar with options that make the archive reproducible. */
@@ -122,7 +107,7 @@ function tar(args) {
 }
 
 async function makeArchive(dir, name) {
-  const tarFile = join(outDir, `${name}.part`);
+  const tarFile = join(releaseDir, `${name}.part`);
   await tar([
     '--owner=0',
     '--group=0',
@@ -134,7 +119,7 @@ async function makeArchive(dir, name) {
     basename(dir),
   ]);
   // Compress with zlib, because the gzip program would add a timestamp.
-  writeFileSync(join(outDir, name), gzipSync(readFileSync(tarFile)));
+  writeFileSync(join(releaseDir, name), gzipSync(readFileSync(tarFile)));
   rmSync(tarFile);
 }
 
@@ -158,7 +143,7 @@ async function makeDeb(dir, { name, version, architecture, etcdVersion }) {
     '-z2',
     '--build',
     dir,
-    join(outDir, `${name}_${version}_${architecture}.deb`),
+    join(releaseDir, `${name}_${version}_${architecture}.deb`),
   ]);
 }
 

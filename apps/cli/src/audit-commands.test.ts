@@ -1,7 +1,7 @@
 // Tests `quorate audit` against the daemon's admin socket with a fake audit service.
 
 import { createHash } from 'node:crypto';
-import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { AuditEntry } from '@quorate/core/api/audit';
@@ -121,8 +121,17 @@ describe('quorate audit export', () => {
     });
     const { status } = await quorate('audit', 'export', '--to', inDirectory('copy'));
     expect(status).not.toBe(0);
-    await expect(stat(inDirectory('copy'))).rejects.toThrow();
-    await expect(stat(inDirectory('copy.part'))).rejects.toThrow();
+    expect((await readdir(inDirectory('.'))).filter((name) => name.startsWith('copy'))).toEqual([]);
+  });
+
+  it('overwrites the output file only with --force, and no other file', async () => {
+    await serve(createChain(1));
+    const file = inDirectory('notes');
+    for (const name of [file, `${file}.part`]) await writeFile(name, 'mine');
+    expect((await quorate('audit', 'export', '--to', file)).status).not.toBe(0);
+    expect(await readFile(file, 'utf8')).toBe('mine');
+    expect((await quorate('audit', 'export', '--to', file, '--force')).status).toBe(0);
+    expect(await readFile(`${file}.part`, 'utf8')).toBe('mine');
   });
 });
 

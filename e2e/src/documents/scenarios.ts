@@ -192,7 +192,7 @@ const HAS_NIGHTLY = 'quorate schedule list | grep nightly';
 const HAS_NO_SCHEDULES = 'quorate schedule list --json | jq -e ".schedules == []"';
 const SAVE_RESTORE_ID = `voters 3; keep ID "$(quorate restore status | grep -oE '\\b[0-9a-f]{16}\\b' | sed -n 1p)"`;
 const START_OBJECT_STORE = `systemd-run ${RUNTIME}/node /checkout/node_modules/s3rver/bin/s3rver.js -a 127.0.0.1 -p 9000 -d /shared/s3 --configure-bucket acme-quorate; soon 'nc -z 127.0.0.1 9000'`;
-const CREATE_AND_DOWNLOAD_BACKUP = 'snapshot; quorate backup download $SNAPSHOT --to $SNAPSHOT';
+const CREATE_AND_DOWNLOAD_BACKUP = 'snapshot; quorate backup download $SNAPSHOT --to $SNAPSHOT --force';
 const checkRestoreAndStop = [0, 1, 2].map((host) => run(host, ['quorated restore status', STOP]));
 
 const backups: readonly Step[] = [

@@ -3,6 +3,7 @@ import { dirname, resolve } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { syncDirectory } from '@quorate/kit/atomic-file';
+import { randomHex } from '@quorate/kit/ids';
 import { readSnapshotFormat } from './snapshot-codec';
 import type { SnapshotDigest } from './snapshot-hasher';
 import { estimatePlainBytes, type SnapshotDecodeDeps, writePlainSnapshot } from './stored-snapshot';
@@ -37,9 +38,8 @@ export const decodeSnapshotFile = async (
       message: `${to} requires ${formatBytes(neededBytes)}, but only ${formatBytes(free)} is free on that disk`,
       hint: 'Free up disk space, or write the file to another disk.',
     });
-  const partialFile = `${to}.part`;
+  const partialFile = `${to}.${randomHex(6)}.part`;
   try {
-    await rm(partialFile, { force: true });
     const plain = await writePlainSnapshot({ file, to: partialFile, form: format, keys }, signal);
     await rename(partialFile, to);
     await syncDirectory(directory);

@@ -11,6 +11,8 @@ import { syncDirectory, writeFileAtomic } from './atomic-file';
 
 /** The number of set-aside folders to keep. */
 const MAX_FOLDERS = 3;
+/** The names that Quorate gives to folders. A folder that an operator has added or renamed is never deleted. */
+const FOLDER_NAME = /^\d{8}T\d{6}Z(-g\d+)?$/;
 
 const setAsideRoot = (dataDir: string): string => join(dataDir, 'set-aside');
 
@@ -88,7 +90,9 @@ const isOtherFileSystem = (error: unknown): boolean =>
  * kept and does not count toward the limit.
  */
 const pruneSetAside = async (dataDir: string, latest: string): Promise<void> => {
-  const folders = (await readdir(setAsideRoot(dataDir))).filter((folder) => folder <= latest).sort();
+  const folders = (await readdir(setAsideRoot(dataDir)))
+    .filter((folder) => FOLDER_NAME.test(folder) && folder <= latest)
+    .sort();
   for (const folder of folders.slice(0, Math.max(0, folders.length - MAX_FOLDERS)))
     await rm(join(setAsideRoot(dataDir), folder), { recursive: true, force: true });
 };

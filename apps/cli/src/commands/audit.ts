@@ -17,6 +17,7 @@ import { assertChainValid, createAuditExportVerifier } from '../audit-export-ver
 import type { Session } from '../session';
 import { formatAuditEntries, formatAuditVerification } from '../view/audit';
 import { type CommandFactory, defineCommand, defineCommandGroup, printResult } from './command';
+import { OVERWRITE_OPTION, requireWritableOutput, toTemporaryPath } from './output-file';
 import { type ListOptions, printPages, withPaging } from './paging';
 
 const auditExportCommand: CommandFactory = (run) =>
@@ -25,8 +26,10 @@ const auditExportCommand: CommandFactory = (run) =>
     'quorate audit export --to - | gzip > audit.ndjson.gz',
   ])
     .requiredOption('--to <file>', 'output file (mode 0600), or "-" for standard output')
+    .option(...OVERWRITE_OPTION)
     .action(
-      run(async (session, { to }: { readonly to: string }) => {
+      run(async (session, { to, force }: { readonly to: string; readonly force?: boolean }) => {
+        if (to !== '-') await requireWritableOutput(to, force);
         const chunks = (await session.connect()).exportAudit();
         if (to === '-') {
           const verifier = createAuditExportVerifier();
@@ -52,7 +55,7 @@ const saveExport = async (
   to: string,
   signal: AbortSignal,
 ): Promise<VerifyAuditOutput> => {
-  const tempFile = `${to}.part`;
+  const tempFile = toTemporaryPath(to);
   const verifier = createAuditExportVerifier();
   const verifyChunks = async function* () {
     for await (const chunk of chunks) {

@@ -19,6 +19,7 @@ import type { Session } from '../session';
 import { formatBytes } from '../view/format';
 import { type CommandFactory, defineCommand, printResult } from './command';
 import { waitForJobs } from './job-wait';
+import { OVERWRITE_OPTION, requireWritableOutput, toTemporaryPath } from './output-file';
 import { createProgressReporter } from './transfer-progress';
 
 /** `quorate backup download` saves a cluster backup to a local file. */
@@ -29,10 +30,12 @@ export const backupDownloadCommand: CommandFactory = (run) =>
   ])
     .argument('<backup>', 'backup name, as shown by "quorate backup list"')
     .option('--to <file>', 'output file, created with mode 0600 (default: the backup name in the current directory)')
+    .option(...OVERWRITE_OPTION)
     .action(
-      run(async (session, { to }: { readonly to?: string }, [name = '']) => {
+      run(async (session, { to, force }: { readonly to?: string; readonly force?: boolean }, [name = '']) => {
         const client = await session.connect();
         const file = to ?? name;
+        await requireWritableOutput(file, force);
         const { snapshot } = await client.request(SnapshotOutputSchema, (api, callOptions) =>
           api.backups.get.query({ name }, callOptions),
         );
@@ -58,7 +61,7 @@ const saveDownload = async (
   chunks: AsyncIterable<Buffer>,
   { file, snapshot, session }: SaveOptions,
 ): Promise<number> => {
-  const tempFile = `${file}.part`;
+  const tempFile = toTemporaryPath(file);
   const hash = createHash('sha256');
   const reportProgress = createProgressReporter(session, snapshot.sizeBytes);
   let sizeBytes = 0;

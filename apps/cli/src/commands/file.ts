@@ -32,6 +32,7 @@ import {
   printResult,
   validateInput,
 } from './command';
+import { OVERWRITE_OPTION, requireWritableOutput } from './output-file';
 import { createProgressReporter } from './transfer-progress';
 
 const NAME_ARGUMENT = ['<name>', 'file name, as shown by "quorate file list"'] as const;
@@ -206,17 +207,12 @@ const getCommand: CommandFactory = (run) =>
   )
     .argument(...NAME_ARGUMENT)
     .option('--to <file>', 'output file, created with mode 0600 (default: the file name in the current directory)')
-    .option('--force', 'overwrite the output file if it exists')
+    .option(...OVERWRITE_OPTION)
     .action(
       run(async (session, options: { readonly to?: string; readonly force?: boolean }, [name = '']) => {
         validateInput(NamedFileSchema, { name }, 'file get');
         const { to = name, force = false } = options;
-        const existing = await stat(to).catch(() => null);
-        if (existing !== null && !(force && existing.isFile()))
-          throw new AppError('INVALID_INPUT', {
-            message: `${to} already exists`,
-            hint: 'Specify a different path with --to, or use --force to overwrite a regular file.',
-          });
+        await requireWritableOutput(to, force);
         const client = await session.connect();
         const { file } = await getFileInfo(client, name);
         await downloadFile(session, { client, file, to }).catch((cause: unknown) => {

@@ -100,6 +100,13 @@ describe('admin socket', () => {
     await new Promise((resolve) => dead.close(resolve));
   });
 
+  it('does not replace a file that has content', async () => {
+    const file = path.join(directory, 'notes');
+    await writeFile(file, 'mine');
+    await expect((await createSocket()).listen(file)).rejects.toMatchObject({ code: 'LISTEN_FAILED' });
+    expect((await stat(file)).isFile()).toBe(true);
+  });
+
   it('does not replace a socket that another daemon is listening on', async () => {
     const socketPath = path.join(directory, 'admin.sock');
     await (await createSocket()).listen(socketPath);

@@ -6,7 +6,7 @@
  * the file mode is the only access check. To enforce the mode from the start, the socket is bound in a new directory
  * with mode 0700, given its mode there, and then moved to its final path.
  */
-import { chmod, mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, rename, rm, stat } from 'node:fs/promises';
 import net from 'node:net';
 import path from 'node:path';
 import { FindReplicasInputSchema } from '@quorate/core/cluster/replica-addresses';
@@ -110,6 +110,9 @@ const listenAt = async (fastify: FastifyInstance, socketPath: string): Promise<v
     throw listenError(`another daemon is already listening on ${socketPath}`, {
       hint: 'Stop the other daemon, or change listeners.admin_socket.path.',
     });
+  // A stale socket is replaced below, and has no content.
+  if (((await stat(socketPath).catch(() => null))?.size ?? 0) > 0)
+    throw listenError(`${socketPath} exists and is not a socket`, { hint: 'Change listeners.admin_socket.path.' });
   const directory = path.dirname(socketPath);
   let tempDir: string | null = null;
   try {

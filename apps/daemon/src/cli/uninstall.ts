@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { rm, rmdir } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { NETWORK_SERVICE_DIRS } from '@quorate/core/config/node-network-schema';
@@ -17,6 +17,7 @@ const UNITS = ['quorated', 'quorate-agent', 'quorate-install', 'quorate-network'
 const FILES = [...UNITS.map((unit) => `/etc/systemd/system/${unit}.service`), '/usr/bin/quorated', '/usr/bin/quorate'];
 const PROGRAM_DIR = '/usr/lib/quorate';
 const CONFIG_DIR = '/etc/quorate';
+const DEFAULT_DATA_DIR = '/var/lib/quorate';
 /**
  * The daemon has one minute to stop. VMs have two minutes for each start order group, and the groups stop in sequence.
  */
@@ -33,7 +34,7 @@ export const uninstallCommand = (): Command =>
   )
     .option(
       '--purge',
-      'also delete the configuration and the data directory, including any backups in it (requires --yes)',
+      'also delete the configuration and /var/lib/quorate, including any backups in it (requires --yes)',
     )
     .option('--yes', 'confirm that --purge deletes the data')
     .addHelpText('after', '\nExample:\n  sudo quorated uninstall --purge --yes')
@@ -62,19 +63,25 @@ const uninstall = async (options: UninstallOptions): Promise<void> => {
   if (existsSync(NETWORK_SERVICE_DIRS.run)) await run('quorated', ['network-service', '--teardown']);
   // Leave the runtime to dpkg if a package installed it.
   const runtime = (await isPackageInstalled('quorate-runtime')) ? [] : [`${PROGRAM_DIR}-runtime`];
-  const pathsToRemove = [
-    ...FILES,
-    PROGRAM_DIR,
-    UPGRADES_DIR,
-    NETWORK_SERVICE_DIRS.run,
-    ...runtime,
-    ...(options.purge === true ? [dataDir, CONFIG_DIR, NETWORK_SERVICE_DIRS.state] : []),
-  ];
+  const pathsToRemove = [...FILES, PROGRAM_DIR, UPGRADES_DIR, NETWORK_SERVICE_DIRS.run, ...runtime];
   for (const file of pathsToRemove) await rm(file, { recursive: true, force: true });
+  if (options.purge === true) await purge();
   await systemctl('daemon-reload');
+  const kept = [...new Set([dataDir, DEFAULT_DATA_DIR, CONFIG_DIR])].filter(existsSync);
   process.stdout.write(
-    `Quorate was uninstalled from this host.${options.purge === true ? '' : ` The data remains in ${dataDir} and the configuration in ${CONFIG_DIR}.`}\nIf the cluster has other replicas, run "quorate cluster member remove" on one of them to remove this replica.\n`,
+    `Quorate was uninstalled from this host.${kept.length === 0 ? '' : ` Files remain in ${kept.join(' and ')}.`}\nIf the cluster has other replicas, run "quorate cluster member remove" on one of them to remove this replica.\n`,
   );
+};
+
+/**
+ * Deletes the same files as deploy/debian/quorate.postrm. A custom data directory, a file system that is mounted below
+ * the data directory, and the configuration directory can all contain files that Quorate did not create.
+ */
+const purge = async (): Promise<void> => {
+  const { stderr } = await run('rm', ['-rf', '--one-file-system', DEFAULT_DATA_DIR, NETWORK_SERVICE_DIRS.state]);
+  process.stderr.write(stderr);
+  await rm(path.join(CONFIG_DIR, 'quorate.yaml'), { force: true });
+  await rmdir(CONFIG_DIR).catch(() => undefined);
 };
 
 const run = (file: string, args: readonly string[]) =>

@@ -1,0 +1,20 @@
+// Keeps the commands that download to a local file from replacing the user's files.
+
+import { stat } from 'node:fs/promises';
+import { AppError } from '@quorate/core/errors/app-error';
+import { randomHex } from '@quorate/kit/ids';
+
+export const OVERWRITE_OPTION = ['--force', 'overwrite the output file if it exists'] as const;
+
+/** Throws `INVALID_INPUT` if the path exists, unless `force` is set and the path is a regular file. */
+export const requireWritableOutput = async (path: string, force = false): Promise<void> => {
+  const existing = await stat(path).catch(() => null);
+  if (existing === null || (force && existing.isFile())) return;
+  throw new AppError('INVALID_INPUT', {
+    message: `${path} already exists`,
+    hint: 'Specify a different path with --to, or use --force to overwrite a regular file.',
+  });
+};
+
+/** Returns an unused path next to the output file. A fixed suffix could match the download of another program. */
+export const toTemporaryPath = (path: string): string => `${path}.${randomHex(6)}.part`;

@@ -1,0 +1,56 @@
+// Copies release files to the output directory of `npm run package`, which may also contain files of the user.
+import { createHash } from 'node:crypto';
+import {
+  copyFileSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { SetupProblem } from './problem.mjs';
+
+const checksumsName = 'SHA256SUMS';
+
+/**
+ * Copies all files of `releaseDir` to `outDir`, adds their checksums, and returns their new paths. It deletes nothing,
+ * and replaces only the files of an earlier build, which the checksums of that build identify.
+ *
+ * @throws SetupProblem before anything is written, if another file has one of the names.
+ */
+export function publishRelease(releaseDir, outDir) {
+  const names = readdirSync(releaseDir).sort();
+  const conflicts = [...names, checksumsName].filter((name) => !isReplaceable(outDir, name));
+  if (conflicts.length > 0)
+    throw new SetupProblem(`${outDir} contains files that are not from the previous build: ${conflicts.join(', ')}`, {
+      detail: 'Move these files, or choose another directory with --out.',
+    });
+  mkdirSync(outDir, { recursive: true });
+  for (const name of names) copyFileSync(join(releaseDir, name), join(outDir, name));
+  writeFileSync(join(outDir, checksumsName), names.map((name) => `${toChecksumLine(outDir, name)}\n`).join(''));
+  return names.map((name) => join(outDir, name));
+}
+
+/** Deletes the unchanged files of the previous build, so that `*.deb` does not match the packages of two versions. */
+export function removePreviousRelease(dir) {
+  for (const name of existsSync(dir) ? readdirSync(dir) : [])
+    if (name.startsWith('quorate') && isReplaceable(dir, name)) rmSync(join(dir, name));
+}
+
+function isReplaceable(dir, name) {
+  const stats = lstatSync(join(dir, name), { throwIfNoEntry: false });
+  if (stats === undefined) return true;
+  if (!stats.isFile() || !lstatSync(join(dir, checksumsName), { throwIfNoEntry: false })?.isFile()) return false;
+  const lines = readFileSync(join(dir, checksumsName), 'utf8').trimEnd().split('\n');
+  return name === checksumsName
+    ? lines.every((line) => /^[0-9a-f]{64} {2}quorate/.test(line))
+    : lines.includes(toChecksumLine(dir, name));
+}
+
+function toChecksumLine(dir, name) {
+  const content = readFileSync(join(dir, name));
+  return `${createHash('sha256').update(content).digest('hex')}  ${name}`;
+}
