@@ -102,7 +102,7 @@ export async function setup({ etcd = true, build = true, dashboard = true, ...ne
       for (const problem of problems.slice(1)) printProblem(problem);
       if (problems.length > 0) throw problems[0];
       const { chromium, skipReasons } = outcomes[1].value;
-      log(`${describe({ etcd: await etcdStep, chromium })} (${((performance.now() - startedAt) / 1000).toFixed(1)} s)`);
+      log(`${describeTools({ etcd: await etcdStep, chromium })} (${((performance.now() - startedAt) / 1000).toFixed(1)} s)`);
       return { env: childEnv({ chromium }), skipReasons };
     },
   });
@@ -145,7 +145,7 @@ async function provideTools(needs, { require, log }) {
   return { chromium, skipReasons };
 }
 
-function describe({ etcd, chromium }) {
+function describeTools({ etcd, chromium }) {
   const parts = ['ready', `Node.js ${process.versions.node}`];
   if (etcd !== undefined) parts.push(`etcd ${etcd.version} from ${etcd.bin}`);
   if (chromium !== undefined) parts.push(`Chromium ${chromium}`);
