@@ -102,7 +102,9 @@ export async function setup({ etcd = true, build = true, dashboard = true, ...ne
       for (const problem of problems.slice(1)) printProblem(problem);
       if (problems.length > 0) throw problems[0];
       const { chromium, skipReasons } = outcomes[1].value;
-      log(`${describeTools({ etcd: await etcdStep, chromium })} (${((performance.now() - startedAt) / 1000).toFixed(1)} s)`);
+      log(
+        `${describeTools({ etcd: await etcdStep, chromium })} (${((performance.now() - startedAt) / 1000).toFixed(1)} s)`,
+      );
       return { env: childEnv({ chromium }), skipReasons };
     },
   });

@@ -156,7 +156,11 @@ const checkStoppedVm = async (vm: ManagedVm, { spec, process }: RevertPlan, sign
     const current = vm.record.spec;
     // Only a real start finds every reason why QEMU cannot start. The guest does not run.
     const onStarted = () => acquireExclusiveUse(vm, signal);
-    await launch(vm, process.spec, { ...process, signal, onStarted }).finally(() => vm.trySave({ spec: current }));
+    try {
+      await launch(vm, process.spec, { ...process, signal, onStarted });
+    } finally {
+      await vm.trySave({ spec: current });
+    }
     await vm.terminate({ state: 'stopped' });
   }
   await requireWritable(await openOffline(vm, spec.disks));

@@ -16,6 +16,7 @@ import { systemClock as clock } from '@quorate/kit/clock';
 import { createCloser } from '@quorate/kit/closer';
 import { ensureDataDir } from '@quorate/kit/data-dir';
 import { readEnvironment } from '@quorate/kit/environment';
+import { shortenHangTimeouts } from '@quorate/kit/isolated-directories';
 import { createLogger } from '@quorate/kit/logger';
 import { parseProxySettings } from '@quorate/kit/proxy-settings';
 import { resolvePaths } from '../config/paths';
@@ -23,7 +24,6 @@ import { checkFilePermissions } from '../main/file-permissions';
 import { enableNetworkService } from './install-network';
 import { withInterruptSignal } from './interrupt';
 import { type ConfigOptions, loadConfigFromOptions } from './options';
-import { shortenHangTimeouts } from '@quorate/kit/isolated-directories';
 
 export type AgentOptions = ConfigOptions & {
   readonly invite?: string;

@@ -11,6 +11,7 @@ import { systemClock } from '@quorate/kit/clock';
 import { type Environment, readEnvironment } from '@quorate/kit/environment';
 import { createFailpoint } from '@quorate/kit/failpoint';
 import { toFilePermissionError } from '@quorate/kit/file-permission-error';
+import { shortenHangTimeouts } from '@quorate/kit/isolated-directories';
 import { createLogTail } from '@quorate/kit/log-tail';
 import { createLogger } from '@quorate/kit/logger';
 import { type ProxySettings, parseProxySettings } from '@quorate/kit/proxy-settings';
@@ -23,7 +24,6 @@ import type { Stage } from '../modules/cluster/supervisor/run-log';
 import { writeLastError } from './last-error';
 import { type ConfigOptions, loadConfigFromOptions } from './options';
 import { describeError } from './print-error';
-import { shortenHangTimeouts } from '@quorate/kit/isolated-directories';
 
 /**
  * Runs the replica until it stops. A restart, for example after `quorated join`, reloads the configuration within the

@@ -82,7 +82,9 @@ export const startTestCeph = async ({ copies = 1, host = '127.0.0.1', enter = []
   };
   // Debian 13's OSDs load their classes from a path that is relative to the root directory.
   const startDaemon = (program: string, id: string, ...args: string[]) =>
-    daemons.push(spawn('env', [...enter, program, '--conf', config, '-f', '-i', id, ...args], { stdio: 'ignore', cwd: '/' }));
+    daemons.push(
+      spawn('env', [...enter, program, '--conf', config, '-f', '-i', id, ...args], { stdio: 'ignore', cwd: '/' }),
+    );
   /** Sends a signal to all of Ceph's daemons. */
   const signal = (name: NodeJS.Signals): void => {
     for (const daemon of daemons) daemon.kill(name);
@@ -127,7 +129,16 @@ export const startTestCeph = async ({ copies = 1, host = '127.0.0.1', enter = []
       daemons.findLast(({ spawnfile }) => spawnfile === 'ceph-mgr')?.kill('SIGKILL');
       startDaemon('ceph-mgr', 'a', '--public-addr', address);
     };
-    return { pool: POOL, connection: await createUser('quorate'), createUser, run, signal, stop, stopLastOsd, moveManager };
+    return {
+      pool: POOL,
+      connection: await createUser('quorate'),
+      createUser,
+      run,
+      signal,
+      stop,
+      stopLastOsd,
+      moveManager,
+    };
   } catch (error) {
     await stop();
     throw error;
