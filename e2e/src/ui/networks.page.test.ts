@@ -7,7 +7,7 @@ import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessibleAndResponsive, expectTabOrder } from '../pages/page-assertions';
 import { createSignInPage } from '../pages/sign-in-page';
 import { createVmsPage } from '../pages/vms-page';
-import { test } from './testing/page-fixtures';
+import { test as base } from './testing/page-fixtures';
 import { withSampleHardware } from './testing/sample-hardware';
 
 const NODE_COUNT = 20;
@@ -51,6 +51,14 @@ const enlarge = ({ network }: NetworkTopology): NetworkTopology => ({
   ],
 });
 
+// An `afterEach` hook would also run for a skipped test, and would then fail to launch Chromium.
+const test = base.extend({
+  page: async ({ page, problems }, use) => {
+    await use(page);
+    expect(problems).toEqual([]);
+  },
+});
+
 test.describe('networking in the dashboard', () => {
   const inputs: object[] = [];
   const record =
@@ -89,7 +97,6 @@ test.describe('networking in the dashboard', () => {
       }),
     },
   });
-  test.afterEach(({ problems }) => expect(problems).toEqual([]));
 
   const press = (page: Page, name: string) => createVmsPage(page).press(name);
   const field = (page: Page, label: string) => page.getByLabel(label, { exact: true });
