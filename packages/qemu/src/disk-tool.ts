@@ -56,6 +56,8 @@ export const createDiskTool = (searchPath: string) => {
     const result = await runTool('qemu-img', args, options);
     if (result.code !== 0) throw toToolError(result);
   };
+  const openForWriting = (path: string, signal: AbortSignal) =>
+    runTool('qemu-io', ['-f', 'raw', '-c', 'quit', path], { signal });
   const info = ({ path, format }: Disk, signal: AbortSignal) =>
     runTool('qemu-img', ['info', '-f', format, '--output=json', path], { signal });
   return {
@@ -116,10 +118,16 @@ export const createDiskTool = (searchPath: string) => {
      * Only a child process accesses the file, and it neither parses nor changes the contents.
      */
     isWriteBlocked: (path: string, signal: AbortSignal): Promise<boolean> =>
-      runTool('qemu-io', ['-f', 'raw', '-c', 'quit', path], { signal }).then(
+      openForWriting(path, signal).then(
         ({ stderr }) => LOCK_ERROR.test(stderr),
         (error: unknown) => (isAppError(error, 'TIMEOUT') && !signal.aborted) || Promise.reject(error),
       ),
+    /** Like `isWriteBlocked`, but throws if the lock cannot be tested, so that false proves that nobody holds it. */
+    isOpen: async (path: string, signal: AbortSignal): Promise<boolean> => {
+      const result = await openForWriting(path, signal);
+      if (result.code !== 0 && !LOCK_ERROR.test(result.stderr)) throw toToolError(result);
+      return result.code !== 0;
+    },
     /** Checks that a qcow2 file is self-contained and not corrupt. Returns the problem, or null if there is none. */
     findProblem: async (path: string, signal: AbortSignal): Promise<string | null> => {
       const infoResult = await info({ path, format: 'qcow2' }, signal);

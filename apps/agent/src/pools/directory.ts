@@ -150,7 +150,7 @@ export const createDirectoryDriver = (
 const createDiskAccess = (
   { getPath, create }: Pick<PoolDriver, 'getPath' | 'create'>,
   tool: DriverContext['tool'],
-): Pick<PoolDriver, 'locate' | 'createDisk' | 'withFile' | 'describeAll' | 'isInUse'> => ({
+): Pick<PoolDriver, 'locate' | 'createDisk' | 'withFile' | 'describeAll' | 'isInUse' | 'isOpen'> => ({
   locate: ({ name, format }) => ({ path: getPath(name), format }),
   createDisk: ({ name, format, sizeBytes, base = null, needsBytes, fill }, signal) => {
     const write = async (path: string): Promise<void> => {
@@ -169,6 +169,7 @@ const createDiskAccess = (
     }
     return found;
   },
+  isOpen: (name, signal) => tool.isOpen(getPath(name), signal),
   // If QEMU is not installed, no VM can be running here.
   isInUse: ({ name, format }, signal) =>
     tool

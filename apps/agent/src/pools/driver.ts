@@ -66,6 +66,8 @@ export type PoolDriver = {
   readonly describe: (name: string) => Promise<FoundVolume | null>;
   /** Describes those of the volumes that exist. */
   readonly describeAll: (names: readonly string[], signal: AbortSignal) => Promise<FoundVolume[]>;
+  /** Returns true if a QEMU on any host has a writable disk open, whatever its format. Throws if that is unknown. */
+  readonly isOpen: (name: string, signal: AbortSignal) => Promise<boolean>;
   /** Returns true if a process has the volume open and may write to it. */
   readonly isInUse: (volume: PoolEntry, signal: AbortSignal) => Promise<boolean>;
   /** Copies a volume within the pool, and keeps its base image. Absent if `qemu-img convert` can do that. */

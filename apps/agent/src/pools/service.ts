@@ -92,6 +92,9 @@ export const createPoolService = (context: PoolContext, proxySettings: ProxySett
     const info = await driver.describe(volume.name);
     return { sizeBytes, freeBytes, virtualBytes: info?.virtualBytes ?? undefined, base: info?.base ?? undefined };
   });
+  context.handle(volumeCalls.checkUse, async ({ volume }, { signal }) => ({
+    use: await checkUse(deps, volume, signal),
+  }));
   context.handle(volumeCalls.remove, async ({ volume }, { signal }) => {
     const driver = getDriver(volume.pool);
     if ((await driver.fileSize(volume.name)) === null) return {};
@@ -128,6 +131,12 @@ export const createPoolService = (context: PoolContext, proxySettings: ProxySett
   };
 };
 export type Pools = ReturnType<typeof createPoolService>;
+
+const checkUse = async ({ getDriver }: PoolDeps, { pool, name }: Volume, signal: AbortSignal) => {
+  const driver = getDriver(pool);
+  if ((await driver.fileSize(name)) === null) return 'missing' as const;
+  return (await driver.isOpen(name, signal)) ? ('open' as const) : ('closed' as const);
+};
 
 /** Wraps `fill` so that the file is flushed to disk afterward. */
 const withFsync =

@@ -134,6 +134,20 @@ export const testVms = (open: OpenNode): void => {
     expect(await driver.fileSize(vm.volume.name)).toBeNull();
   });
 
+  it('reports which disks a VM has open, in every format', async () => {
+    const { call, createVm, stop, newVolume } = await open();
+    const volumes = [newVolume('qcow2'), newVolume('raw')];
+    const checkUses = () =>
+      Promise.all(volumes.map(async (volume) => (await call(volumeCalls.checkUse, { volume })).use));
+    expect(await checkUses()).toEqual(['missing', 'missing']);
+    for (const volume of volumes) await call(volumeCalls.create, { volume, sizeBytes: MIB, base: null });
+    const vm = await createVm({ disks: volumes.map((volume) => ({ volume, sizeBytes: MIB, image: null })) });
+    await call(vmCalls.start, vm);
+    expect(await checkUses()).toEqual(['open', 'open']);
+    await stop(vm);
+    expect(await checkUses()).toEqual(['closed', 'closed']);
+  });
+
   it('reverts to snapshots with and without memory, and keeps a later resize', async () => {
     const { call, createVm, boot, attach, stop, driver } = await open();
     const vm = await createVm();

@@ -129,6 +129,8 @@ export const volumeCalls = {
       base: z.string().optional(),
     }),
   ),
+  /** Reports whether a process on any host has a VM's disk open. Throws if the storage cannot tell. */
+  checkUse: nodeCall('volume.check-use', VolumeInputSchema, z.object({ use: z.enum(['missing', 'open', 'closed']) })),
   /** Deletes the volume. Throws `IN_USE` while a process has it open. */
   remove: nodeCall('volume.remove', VolumeInputSchema, EmptySchema),
   /** Lists the volumes in the same pool that use this volume as their backing file. */

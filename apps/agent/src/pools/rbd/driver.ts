@@ -61,6 +61,7 @@ export const createRbdDriver = (pool: PoolLocation, rbdContext: RbdContext): Poo
   const withPool = <T>(work: () => Promise<T>): Promise<T> => connections.refresh(pool).then(work);
   const afterReleases = <T>(work: () => Promise<T>): Promise<T> =>
     rbdContext.fencing.waitForReleases(pool).then(() => withPool(work));
+  const isOpen = (name: string) => afterReleases(async () => (await ceph.listWatchers(name)).length > 0);
   const locate: PoolDriver['locate'] = ({ name }) => ({ path: ceph.getPath(name), format: 'raw' });
   return {
     getPath: ceph.getPath,
@@ -93,7 +94,8 @@ export const createRbdDriver = (pool: PoolLocation, rbdContext: RbdContext): Poo
     fileSize: (name) => withPool(async () => (await readInfo(context, name))?.size ?? null),
     describe: (name) => withPool(() => describeImage(context, name)),
     describeAll: (names) => withPool(() => describeImages(context, names)),
-    isInUse: ({ name }) => afterReleases(async () => (await ceph.listWatchers(name)).length > 0),
+    isOpen,
+    isInUse: ({ name }) => isOpen(name),
     createDisk: (disk, signal) => withPool(() => createImage(context, disk, signal)),
     copy: (names, signal) => withPool(() => copyImage(context, names, signal)),
     create: (name, fill, needsBytes) =>

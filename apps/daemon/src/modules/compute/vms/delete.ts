@@ -8,6 +8,7 @@ import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error
 import { commit } from '../../../platform/store/txn';
 import { isRetryableVmJobError } from '../vm-job';
 import type { VmsDeps } from './deps';
+import { requireClosedDisks } from './disk-use';
 import { hasLostItsNode, planOnAnotherNode } from './failover';
 import { createOperationFactory } from './operation';
 import { removeRestoreVolumes } from './restore-cleanup';
@@ -57,6 +58,7 @@ const deleteVm = async (deps: VmsDeps, task: TaskContext): Promise<'removed'> =>
   // An unusable pool must not block the deletion of a VM that was never created.
   const ignoreIfNeverCreated = (error: unknown) =>
     !isDefined && record.isMade !== true && isAppError(error, 'POOL_UNUSABLE') ? undefined : Promise.reject(error);
+  await requireClosedDisks(deps, { record }, run.signal).catch(ignoreIfNeverCreated);
   for (const volume of getOwnedVolumes(spec)) await call(volumeCalls.remove, { volume }).catch(ignoreIfNeverCreated);
   for (const entry of record.restoreVolumes ?? []) await removeRestoreVolumes(deps, { record, entry }, run.signal);
   if (isDefined) await call(vmCalls.undefine, fenced);

@@ -22,6 +22,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { randomHex } from '@quorate/kit/ids';
 import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
 import type { VmsDeps } from './deps';
+import { requireClosedDisks } from './disk-use';
 import { createOperationFactory, type Plan } from './operation';
 import { getRequirements, readPlacementState } from './placement-state';
 import { normalizeLimits, planDisk, validateDisks } from './plan-disks';
@@ -177,6 +178,7 @@ const deleteDisk = async (deps: VmsDeps, disk: SlottedDisk, task: TaskContext): 
         message: `the guest of VM ${spec.name} has not released disk ${disk.slot} yet`,
         hint: `Unmount the disk in the guest, or run "quorate vm reboot ${spec.name}". Then delete the disk again.`,
       });
+    await requireClosedDisks(deps, { record, disks: [disk] }, task.run.signal);
     const others = getAllDisks(spec).filter(({ slot }) => slot !== disk.slot);
     spec = withDisks(spec, others, getAttachedSlots(spec));
     await recordSpec(deps, task, spec);

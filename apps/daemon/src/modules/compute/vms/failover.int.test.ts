@@ -404,6 +404,43 @@ describe('after a restore of the cluster, which contains no leases', () => {
     await untilRestartedOn('n2', spec);
   });
 
+  it('a VM that was deleted after the backup stays missing, and does not delay later VMs', async () => {
+    const deleted = await recordVm();
+    const disks = deleted.disks.map((disk) => ({ ...disk, volume: { ...disk.volume, name: 'db.qcow2' } }));
+    const later = await recordVm({}, { name: 'db', disks, startOrder: 200 });
+    n1.vms.clear();
+    n1.checkUse = (volume) => (volume === 'db.qcow2' ? 'closed' : 'missing');
+    const replica = startReplica(server.client, { nodes, generation: 2 });
+    await expect.poll(() => replica.vms.get('web', signal), POLL_OPTIONS).toMatchObject({ state: 'missing' });
+    replica.skipTime(LEASE_SECONDS * 1_000);
+    await untilRestartedOn('n1', later);
+    expect(await readRecord(deleted)).toMatchObject({ task: null, generation: 1 });
+    expect(await replica.vms.get('web', signal)).toMatchObject({ state: 'missing' });
+  });
+
+  it('the VM of a lost node is deleted, but only when the storage has released all its disks', async () => {
+    const disks = ['first', 'second'].map((name) => ({
+      volume: { pool: SHARED_POOL, name, format: 'qcow2' } as const,
+      sizeBytes: 2 ** 20,
+      image: null,
+    }));
+    const spec = await recordVm({ wanted: 'stopped' }, { disks });
+    n1.isAlive = false;
+    const checkSecond = vi.fn((): 'open' | 'closed' => 'open');
+    n2.checkUse = (volume) => (volume === 'second' ? checkSecond() : 'closed');
+    n2.onRemoveVolume = vi.fn();
+    const replica = startReplica(server.client, { nodes, generation: 2 });
+    const remove = () => replica.vms.remove({ name: 'web', confirm: 'web' }, REQUEST_CONTEXT);
+    await expect(remove()).rejects.toMatchObject({ code: 'VM_BUSY' });
+    replica.skipTime(LEASE_SECONDS * 1_000);
+    await remove();
+    await expect.poll(() => checkSecond.mock.calls.length, POLL_OPTIONS).toBeGreaterThan(1);
+    expect(n2.onRemoveVolume).not.toHaveBeenCalled();
+    checkSecond.mockReturnValue('closed');
+    await expect.poll(() => readRecord(spec), POLL_OPTIONS).toBeUndefined();
+    expect(n2.onRemoveVolume).toHaveBeenCalledTimes(2);
+  });
+
   it('a stale record follows the VM to the node that runs it, and the VM is not started a second time', async () => {
     const spec = await recordVm();
     n1.vms.clear();

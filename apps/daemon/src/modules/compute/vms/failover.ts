@@ -10,6 +10,7 @@ import type { Txn } from '../../../platform/store/txn';
 import { getOpenChange } from './change-state';
 import { confirmRecord, isConfirmed } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
+import { isBootDiskMissing } from './disk-use';
 import { getRequirements, type PlacementState, readPlacementState } from './placement-state';
 import { fetchVmStatuses } from './queries';
 import { type Restart, restartVms, updateUnclaimedVm } from './restart-vms';
@@ -151,6 +152,10 @@ const checkVm = async (
   const decision = decideRestart({ task, state, isMade: record.isMade === true, restartsMs, nowMs });
   if (decision === 'leave') return { nextCheckMs: IDLE_DELAY_MS };
   if (decision === 'wait') return { nextCheckMs: SHORT_DELAY_MS };
+  // A start would define a VM that was deleted after the cluster backup, which would then look crashed, not missing.
+  const mayBeDeleted = state === 'absent' || (state === 'lost' && !isConfirmed(deps, record));
+  if (decision === 'start' && mayBeDeleted && (await isBootDiskMissing(deps, record, signal)))
+    return { nextCheckMs: LONG_DELAY_MS };
   if (decision === 'start' && !isConfirmed(deps, record)) return confirmBeforeRestart(deps, stored, signal);
   if (decision === 'start')
     return { nextCheckMs: LONG_DELAY_MS, restart: { stored, state, restartsMs: [...restartsMs, nowMs] } };

@@ -289,6 +289,16 @@ describe('a restored VM that its recorded node does not have', { timeout: 60_000
     await expect(remove()).resolves.toMatchObject({ name: 'web' });
   });
 
+  it.each([
+    ['has its disk open', { checkUse: () => 'open' }],
+    ['could use its disk without a visible lock', { hasLocalLocks: true }],
+  ])('is left unchanged if an unknown host %s', async (_title, storage) => {
+    const { nodes, remove } = await restore();
+    for (const node of nodes) Object.assign(node, storage);
+    await expect(remove()).rejects.toMatchObject({ code: 'IN_USE' });
+    expect((await openStore().get('web', signal))?.value).toMatchObject({ wanted: 'running', generation: 1 });
+  });
+
   it('is no longer missing when a node reports it later', { tags: ['extended'] }, async () => {
     const { other, replica, getState, runOnOther } = await restore();
     await expect.poll(getState, POLL).toBe('missing');

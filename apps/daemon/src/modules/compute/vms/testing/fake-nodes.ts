@@ -48,6 +48,11 @@ export type FakeNode = {
   getFreeBytes?: () => number;
   /** Why the node's mount of the shared pool is unsafe for HA VMs. */
   haProblem?: string;
+  /** Reports the use of a volume. Default: `closed`. */
+  checkUse?: (volume: string) => 'missing' | 'open' | 'closed';
+  onRemoveVolume?: (volume: string) => void;
+  /** True if the node does not see the file locks of other hosts. */
+  hasLocalLocks?: boolean;
   readonly vms: Map<string, FakeVm>;
   /** True if the node announces status changes. Otherwise it behaves like a 0.3.2 node. */
   readonly reportsChanges?: boolean;
@@ -189,7 +194,14 @@ const createFakeServices = (nodes: readonly FakeNode[]) => ({
       capabilities: version === '0.4.0' ? ['projects'] : undefined,
     })),
   pools: {
-    known: async () => [{ place: SHARED_POOL, isShared: true, nodes: nodes.map(({ name }) => name) }],
+    known: async () => [
+      {
+        place: SHARED_POOL,
+        isShared: true,
+        locksHold: !nodes.some((node) => node.hasLocalLocks),
+        nodes: nodes.map(({ name }) => name),
+      },
+    ],
     findHaProblem: async (pool: { readonly nodes: readonly string[] }) =>
       nodes.find(({ name, haProblem }) => haProblem && pool.nodes.includes(name))?.haProblem ?? null,
     getFreeBytes: async (_pool: unknown, node: string) =>
@@ -234,6 +246,11 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
     return { vms: [...node.vms.values()].map((vm) => ({ spec: vm.spec, status: toStatus(vm), fence: vm.fence })) };
   });
   handle(volumeCalls.create, async () => ({}));
+  handle(volumeCalls.checkUse, async ({ volume }) => ({ use: node.checkUse?.(volume.name) ?? 'closed' }));
+  handle(volumeCalls.remove, async ({ volume }) => {
+    node.onRemoveVolume?.(volume.name);
+    return {};
+  });
   handle(vmCalls.define, async ({ id, spec, fence }) => {
     const vm: FakeVm = { spec, fence, state: node.vms.get(id)?.state ?? 'stopped' };
     node.vms.set(id, vm);
