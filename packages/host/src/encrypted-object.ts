@@ -13,6 +13,10 @@ export type EncryptedObject = { readonly key: string; readonly secret: Uint8Arra
 
 const SALT_BYTES = 32;
 
+/** Returns the size in bytes of the object that stores `sizeBytes` of content. */
+export const getEncryptedSize = (sizeBytes: number): number =>
+  SALT_BYTES + sizeBytes + TAG_BYTES * Math.max(1, Math.ceil(sizeBytes / CHUNK_BYTES));
+
 /** Encrypts and uploads a stream. If the stream fails, no object is created. Throws the errors of `putStream`. */
 export const putEncrypted = (
   store: Pick<ObjectStore, 'putStream'>,
@@ -24,8 +28,7 @@ export const putEncrypted = (
     yield salt;
     yield* encryptChunks(deriveStreamKey(secret, salt), content);
   };
-  const overheadBytes = SALT_BYTES + TAG_BYTES * Math.max(1, Math.ceil(sizeBytes / CHUNK_BYTES));
-  return store.putStream(key, { content: encrypt(), sizeBytes: sizeBytes + overheadBytes }, options);
+  return store.putStream(key, { content: encrypt(), sizeBytes: getEncryptedSize(sizeBytes) }, options);
 };
 
 /**

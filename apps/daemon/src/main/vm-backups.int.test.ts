@@ -535,10 +535,13 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
       if (fault === 'missing') await objects.remove(key, createTestPass(signal));
       else await putObject(key, (await readObject(key)).reverse());
     if (fault === 'corrupt') {
-      expect((await runJob('vmBackups.verify', { id: first })).error?.hint).toContain('repository is corrupt');
+      expect((await runJob('vmBackups.restore', { id: first, as: 'unreadable' })).error?.code).toBe(
+        'REPOSITORY_CORRUPT',
+      );
       expect(await replica.call('query', 'vmBackupPolicies.coverage', { vm })).toMatchObject({
         vms: [{ lastBackupAt: null }],
       });
+      expect((await runJob('vmBackups.verify', { id: first })).error?.hint).toContain('repository is corrupt');
     }
 
     const id = await createBackup({ vm, verify: false });

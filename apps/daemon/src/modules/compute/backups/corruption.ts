@@ -3,7 +3,9 @@ import { PackIdsSchema, repositoryCalls } from '@quorate/core/compute/repository
 import { toAppError } from '@quorate/core/errors/app-error';
 import type { JobRun } from '../../jobs/job-kind';
 import type { BackupsDeps } from './deps';
+import { updateBackupRecord } from './maintenance';
 import { getRepository, type OpenRepository, updateRepository } from './repositories';
+import type { ResticBackupRecord, VmBackupRecord } from './store';
 
 /** The first write can find missing packs, and the second write, which reads the data, can find corrupt packs. */
 const MAX_WRITES = 3;
@@ -18,6 +20,20 @@ export const recordCorruption = (
   const at = new Date(deps.clock.now()).toISOString();
   const lastCheck = { at, isIntact: false, readData: true, output: message.slice(0, MAX_MESSAGE_LENGTH) };
   return updateRepository(deps, { id, change: () => ({ lastCheck }) }, signal);
+};
+
+/** Records a restore that found corrupt data as a failed verification, so that the backup is not counted as coverage. */
+export const recordFailedRestore = async (
+  deps: BackupsDeps,
+  { record, error }: { readonly record: ResticBackupRecord; readonly error: Error },
+  signal: AbortSignal,
+): Promise<void> => {
+  const message = `a restore failed: ${error.message}`.slice(0, MAX_MESSAGE_LENGTH);
+  const at = new Date(deps.clock.now()).toISOString();
+  const verification = { at, outcome: 'failed', message, consoleText: '' } as const;
+  const change = (current: VmBackupRecord) => (current.v === 2 ? { ...current, verification } : undefined);
+  await updateBackupRecord(deps, { record, change }, signal);
+  await recordCorruption(deps, { id: record.repository, message }, signal);
 };
 
 /**

@@ -4,7 +4,7 @@ import { BACKUP_FILES, type BackupFile, backupCalls, backupDiskFile } from '@quo
 import { getSlot, type Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { JobRun } from '../../jobs/job-kind';
-import { recordCorruption } from './corruption';
+import { recordFailedRestore } from './corruption';
 import type { BackupsDeps } from './deps';
 import { restoreLegacyDisks } from './legacy';
 import { findCompleteBackup, withBackupInUse } from './maintenance';
@@ -86,8 +86,7 @@ export const createRestoreOperations = (deps: BackupsDeps) => ({
           { signal, onProgress },
         ),
       ).catch(async (error: unknown) => {
-        if (isAppError(error, 'REPOSITORY_CORRUPT'))
-          await recordCorruption(deps, { id: repository.id, message: error.message }, signal);
+        if (isAppError(error, 'REPOSITORY_CORRUPT')) await recordFailedRestore(deps, { record, error }, signal);
         throw error;
       });
       deps.failpoint('vm-backup.restored');

@@ -5,7 +5,7 @@
 import type { FileContent } from '@quorate/core/api/files';
 import { baseImageName } from '@quorate/core/compute/image-calls';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { EncryptedObject } from '@quorate/host/encrypted-object';
+import { type EncryptedObject, getEncryptedSize } from '@quorate/host/encrypted-object';
 import type { StoredObject } from '@quorate/host/object-store';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import { type ReadyImage, toReadyImage } from '../pools/ready-image';
@@ -82,17 +82,25 @@ const openBucket = async (deps: SiteDeps, signal: AbortSignal) => {
     ownObjects: listed[0] ?? [],
     /** Returns the object in which to store a new copy. */
     nameCopy: (content: Content): EncryptedObject => toObject(folder, content, clusterKey),
-    /** Returns the copies that this cluster can decrypt, with the latest lineage first. */
+    /** Returns the complete copies that this cluster can decrypt, with the latest lineage first. */
     findCopies: (content: Content): ContentCopy[] =>
       folders.flatMap((prefix) =>
         [clusterKey, ...(clusterKey.former ?? [])].flatMap((candidate) => {
           const object = toObject(prefix, content, candidate);
           const stored = byKey.get(object.key);
-          return stored === undefined ? [] : [{ ...stored, ...object, isOwn: prefix === folder }];
+          return stored === undefined || !hasExpectedSize(stored, content)
+            ? []
+            : [{ ...stored, ...object, isOwn: prefix === folder }];
         }),
       ),
   };
 };
+
+/** Without a checksum, an upload accepts any base image, whose size may differ from the record. */
+const hasExpectedSize = ({ sizeBytes }: StoredObject, content: Content): boolean =>
+  content.kind === 'file'
+    ? sizeBytes === getEncryptedSize(content.file.sizeBytes)
+    : content.baseSha256 === undefined || sizeBytes === getEncryptedSize(content.image.sizeBytes);
 
 const toContentFolder = ({ folder }: { readonly folder: string }): string => `${folder}content/`;
 

@@ -27,14 +27,11 @@ const ABANDONED_UPLOAD_MS = 48 * 3_600_000;
 /** Runs the job `backup.site-upload`. A failed upload does not prevent the other uploads, and fails the job at the end. */
 export const runUploadJob = async (deps: SiteDeps, run: JobRun): Promise<{ uploaded: number }> => {
   // Only one of these jobs exists at a time, so the job also uploads what is added while it runs.
-  for (let uploaded = 0; ; ) {
-    const count = await uploadMissing(deps, run);
-    if (count === 0) return { uploaded };
-    uploaded += count;
-  }
+  const uploadedIds = new Set<string>();
+  for (;;) if ((await uploadMissing(deps, uploadedIds, run)) === 0) return { uploaded: uploadedIds.size };
 };
 
-const uploadMissing = (deps: SiteDeps, run: JobRun): Promise<number> =>
+const uploadMissing = (deps: SiteDeps, uploadedIds: Set<string>, run: JobRun): Promise<number> =>
   withContentBucket(deps, run.signal, async (bucket) => {
     const { objects } = bucket;
     const signal = deps.gate.pass(run.signal);
@@ -46,12 +43,17 @@ const uploadMissing = (deps: SiteDeps, run: JobRun): Promise<number> =>
     const failures: string[] = [];
     for (const [index, content] of missing.entries()) {
       const subject = `${content.kind} ${content.name}`;
+      if (uploadedIds.has(content.id)) {
+        failures.push(`${subject} (the object store does not list the uploaded copy with the expected size)`);
+        continue;
+      }
       run.progress({ percent: Math.floor((100 * index) / missing.length), words: `uploading ${subject}` });
       await uploadContent(deps, { bucket, content }, signal).catch((error: unknown) => {
         signal.throwIfAborted();
         failures.push(`${subject} (${toAppError(error).message})`);
       });
     }
+    for (const { id } of missing) uploadedIds.add(id);
     if (failures.length === 0) return missing.length;
     throw new AppError('JOB_FAILED', {
       message: `failed to upload ${formatNames(failures)}`,
