@@ -159,6 +159,15 @@ describe('a restore request', () => {
     expect(await apply(second)).toEqual({ id: makeRequest().id });
   });
 
+  it('is rejected if it reuses an expired idempotency key', async () => {
+    const first = await createService('n0');
+    await createService('n1');
+    await apply(first);
+    clockOffsetHours = 25;
+    for (const service of [first, await createService('n2')])
+      await expect(apply(service)).rejects.toMatchObject({ code: 'IDEMPOTENCY_MISMATCH' });
+  });
+
   it('is visible on other replicas while the coordinator hangs, and is aborted after the timeout', async () => {
     const other = await createService('n1');
     void apply(await createService('n0', { inspect: () => new Promise<never>(() => undefined) }));

@@ -24,7 +24,7 @@ import {
   type RestoreServiceDeps,
   requireConfirmation,
 } from './restore-context';
-import { findUnjournaledRequest, isHandling, isInJournal, startRestore, startUndo } from './start-operation';
+import { findUnjournaledRequest, isHandling, isRepeatedRequest, startRestore, startUndo } from './start-operation';
 
 export type RestoreService = ReturnType<typeof createRestoreService>;
 
@@ -75,7 +75,7 @@ export const createRestoreService = (deps: RestoreServiceDeps) => {
       signal: AbortSignal,
     ): Promise<{ id: string }> => {
       requireConfirmation(input.confirm, input.name, 'backup name');
-      if (isInJournal(journal.current(), request.id)) return { id: request.id };
+      if (isRepeatedRequest(context, request.id)) return { id: request.id };
       const url = await deps.findReplicaWithBackup(input.name, signal);
       return url === null
         ? startRestore(context, input.name, request)

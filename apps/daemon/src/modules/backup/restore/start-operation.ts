@@ -22,6 +22,8 @@ import { isPendingOutcome, type OutcomeRecord } from './store';
 const COORDINATOR_TIMEOUT_MS = 15_000;
 /** How long a status request waits for etcd to return the outcome record. */
 const OUTCOME_READ_TIMEOUT_MS = 1_000;
+/** How long a request with the same idempotency key counts as a retry, as for other mutations. */
+const RETRY_WINDOW_MS = 24 * 3_600_000;
 
 type StartOptions = { readonly snapshot: string; readonly plan: () => Promise<OperationPlan> };
 type OperationPlan = Omit<
@@ -105,7 +107,7 @@ const startOperation = async (
   { snapshot, plan }: StartOptions,
 ): Promise<{ id: string }> => {
   const { journal, clock, generation, selfName, signal } = context;
-  if (isInJournal(journal.current(), id)) return { id };
+  if (isRepeatedRequest(context, id)) return { id };
   const name = by.actor.name;
   const beganAtMs = clock.now();
   const outcomeRecord: OutcomeRecord = {
@@ -159,8 +161,29 @@ const startOperation = async (
   }
 };
 
+const isKeyExpired = ({ clock }: RestoreContext, { beganAtMs }: { readonly beganAtMs: number }): boolean =>
+  clock.now() - beganAtMs > RETRY_WINDOW_MS;
+
+const reusedKeyError = (id: string): AppError =>
+  new AppError('IDEMPOTENCY_MISMATCH', {
+    message: `nothing was restored, because this idempotency key belongs to the earlier restore ${id}`,
+    hint: 'Check "quorate restore status". To start another restore, send the request with a new Idempotency-Key.',
+  });
+
+/**
+ * Returns true if the request is a retry of this replica's latest operation.
+ *
+ * @throws AppError `IDEMPOTENCY_MISMATCH` if the request's operation is over a day old, or another one has followed it.
+ */
+export const isRepeatedRequest = (context: RestoreContext, id: string): boolean => {
+  const record = context.journal.current();
+  if (!isInJournal(record, id)) return false;
+  if (record?.operation.id !== id || isKeyExpired(context, record.operation)) throw reusedKeyError(id);
+  return true;
+};
+
 /** Returns whether the journal contains the operation, as the current one or an earlier one. */
-export const isInJournal = (record: RestoreRecord | null, id: string): boolean =>
+const isInJournal = (record: RestoreRecord | null, id: string): boolean =>
   record !== null && (record.operation.id === id || record.earlier.includes(id));
 
 /** Returns whether this process is working on the operation, which includes registering it in etcd. */
@@ -183,6 +206,7 @@ const registerRequest = async (context: RestoreContext, outcomeRecord: OutcomeRe
     // that an earlier process abandoned look active.
     const current: OutcomeRecord = await abortIfAbandoned(context, found, context.coordinating.has(found.id));
     if (current.id === outcomeRecord.id) {
+      if (isKeyExpired(context, current)) throw reusedKeyError(current.id);
       if (current.outcome !== 'aborted') return false;
       throw new AppError('RESTORE_REFUSED', { message: current.reason ?? 'the restore was aborted' });
     }
