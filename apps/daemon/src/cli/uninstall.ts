@@ -80,7 +80,8 @@ const uninstall = async (options: UninstallOptions): Promise<void> => {
 const purge = async (): Promise<void> => {
   const { stderr } = await run('rm', ['-rf', '--one-file-system', DEFAULT_DATA_DIR, NETWORK_SERVICE_DIRS.state]);
   process.stderr.write(stderr);
-  await rm(path.join(CONFIG_DIR, 'quorate.yaml'), { force: true });
+  for (const name of ['quorate.yaml', 'quorate.yaml.volume.json'])
+    await rm(path.join(CONFIG_DIR, name), { force: true });
   await rmdir(CONFIG_DIR).catch(() => undefined);
 };
 
