@@ -183,6 +183,12 @@ describe('quorated join fails early', () => {
     expect(await readdir(dataDir)).toEqual([]);
   });
 
+  it('if --token-dest names a file with other content', async () => {
+    const { configFile } = await createTestHost('join1');
+    const rejected = await runJoin(configFile, ...clusterArgs, '--token', TOKEN, '--token-dest', configFile);
+    expect(rejected.stderr).toContain('does not contain a join token');
+  });
+
   it('on a member of a multi-replica cluster, unless --force is used', async () => {
     const { configFile, dataDir } = await createTestHost('join2');
     const identity = {

@@ -5,12 +5,13 @@ import { JOINED_STEPS } from '@quorate/core/cluster/startup-steps';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { DAEMON_UNIT, restartUnit, stopUnit, unitState } from '@quorate/host/systemd';
-import { removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { writeFileAtomic } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { isProcessAlive } from '@quorate/kit/process-info';
 import { DEFAULT_CONFIG_PATH } from '../config/load-config';
 import { writeJoinerState } from '../modules/cluster/join/joiner-state';
 import { finishPushedJoin } from '../modules/cluster/join/pushed-join';
+import { removeTokenFile } from '../modules/cluster/join/token-file';
 import type { JoinPlan } from './join-plan';
 import { clearLastError, readLastError } from './last-error';
 import { readLocalState, restartLocalDaemon } from './local-daemon';
@@ -48,7 +49,7 @@ export const applyJoin = async (
   if (token !== '') await writeFileAtomic(plan.tokenPath, `${token}\n`);
   // Delete the original file, because the daemon deletes only its own copy after it has used the token.
   if (tokenFile !== null && tokenFile !== plan.tokenPath)
-    await removeFile(tokenFile).catch(() =>
+    await removeTokenFile(tokenFile).catch(() =>
       print(`failed to delete ${tokenFile}; delete it manually, because it contains a join token`),
     );
   // Do not overwrite the state of a resumed join, because the daemon may have advanced it since it was read.

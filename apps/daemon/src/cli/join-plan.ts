@@ -24,6 +24,7 @@ import {
 import { runPreflight } from '../modules/cluster/join/preflight';
 import { openSession } from '../modules/cluster/join/request-admission';
 import { describeJoiner, releaseReservation } from '../modules/cluster/join/run-join';
+import { requireTokenDestination } from '../modules/cluster/join/token-file';
 import { planJoinConfig } from './join-config';
 import type { JoinOptions, Ticket } from './join-options';
 import { resolveEarlierJoin } from './join-unfinished';
@@ -60,6 +61,7 @@ export const prepareJoin = async (
 ): Promise<JoinPlan> => {
   const joinConfig = await planJoinConfig(options, ticketOptions);
   const { config, paths, name, caFingerprint, tokenPath } = joinConfig;
+  if (options.tokenDest !== undefined) await requireTokenDestination(tokenPath);
   const local = await readLocalState(paths.adminSocket);
   const earlier = await resolveEarlierJoin({
     paths,

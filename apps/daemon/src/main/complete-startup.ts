@@ -2,16 +2,17 @@
  * The startup steps that run after etcd has been spawned: finishing a join, obtaining the keys and registering the
  * replica. `serveReplica` runs them before the replica reports that it is ready.
  */
+
 import { JOINED_STEPS, WAITING_FOR_ETCD_STEP } from '@quorate/core/cluster/startup-steps';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
-import { removeFile } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { saveCaKey } from '@quorate/pki/ca-files';
 import { auditRecoveryAtStartup, findRecoveryOfGeneration } from '../modules/backup/recovery/service';
 import { finalizeRestoreAtStartup, isRestoredInPlace, markRestoreDone } from '../modules/backup/restore/service';
 import { isLocalFailure } from '../modules/cluster/join/failed-join';
 import { readJoinerState, removeJoinerState, writeJoinerState } from '../modules/cluster/join/joiner-state';
+import { removeTokenFile } from '../modules/cluster/join/token-file';
 import { type FollowDeps, fetchCaKey, fetchClusterKey, followJoin } from '../modules/cluster/join/wait-for-promotion';
 import { writeLocalReplicaRecord } from '../modules/cluster/membership/local-replica-record';
 import { writeIdentity } from '../modules/cluster/supervisor/identity';
@@ -154,7 +155,7 @@ const finishJoin = async (deps: ServeDeps, joinId: string): Promise<void> => {
   await downloadKeys(deps);
   failpoint('joiner:ca-key');
   const tokenFile = config.cluster_join?.token_path;
-  if (tokenFile !== undefined) await removeFile(tokenFile);
+  if (tokenFile !== undefined) await removeTokenFile(tokenFile);
   await removeJoinerState(dataDir);
   await recordPushedJoinSuccess(context);
 };
