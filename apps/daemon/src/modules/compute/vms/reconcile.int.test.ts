@@ -52,7 +52,8 @@ const storeVm = (spec: VmSpec, node: string, generation: number) => {
 const withLocator = (stubs: object): VmsDeps => {
   const deps = stubs as VmsDeps;
   const links = { ...deps.links, onConnected: () => undefined };
-  return { ...deps, clock: systemClock, locateVm: createVmLocator({ clock: systemClock, links }) };
+  const clock = systemClock as VmsDeps['clock'];
+  return { ...deps, clock, locateVm: createVmLocator({ clock, links }) };
 };
 
 /**
