@@ -7,6 +7,18 @@ import { isGenerated, locate } from './layers.mjs';
 const KEYS_FILE = 'apps/daemon/src/platform/store/keys.ts';
 const ENVIRONMENT_FILE = 'packages/kit/src/environment.ts';
 const MAY_START_PROCESSES = /^packages\/(?:etcd\/src\/process|kit\/src\/exec)[-./]/;
+/** Code that handles paths in storage pools or backup directories. See apps/agent/src/pools/DESIGN.md. */
+const HANDLES_POOL_PATHS = [
+  /^apps\/agent\/src\/(?:backups|firmware|pools|repositories)\//,
+  /^apps\/agent\/src\/vms\/(?:disk-|live-storage|revert|saved-memory|snapshot-)/,
+  /^apps\/daemon\/src\/modules\/(?:compute|backup\/(?:browse|snapshots))\//,
+  /^packages\/qemu\/src\/(?:backup\/|disk|firmware\/small-volume|import\/|seed)/,
+  /^packages\/restic\/src\/directory-/,
+];
+/** Exceptions, which access only the data directory. */
+const HANDLES_LOCAL_PATHS = /\/(?:firmware\/tpm|rbd\/connections|storage-pool-scan-inventory)\.ts$/;
+/** `mkdtemp` is used only for scratch directories in the data directory. */
+const HARMLESS_FS_NAMES = ['BigIntStats', 'Stats', 'constants', 'mkdtemp'];
 
 /**
  * Checks the imports of every source file.
@@ -73,7 +85,7 @@ function checkLayers(from, to) {
 }
 
 /** Returns the rule that an import of Node.js or of a third-party package breaks, if any. */
-function checkExternalImport({ path, location }, { target, names }) {
+function checkExternalImport({ path, location }, { target, names, typeOnly }) {
   if (location.isTest || ['web', 'e2e'].includes(location.workspace)) return undefined;
   // These two packages also run in the browser.
   if (['core', 'client'].includes(location.workspace)) {
@@ -83,11 +95,19 @@ function checkExternalImport({ path, location }, { target, names }) {
   if (/^(?:node:)?child_process$/.test(target) && !MAY_START_PROCESSES.test(path)) {
     return 'only etcd/process and kit/exec may start processes';
   }
+  if (/^(?:node:)?fs(?:\/promises)?$/.test(target) && !typeOnly && handlesPoolPaths(path)) {
+    const isHarmless = names.length > 0 && names.every((name) => HARMLESS_FS_NAMES.includes(name));
+    if (!isHarmless) return 'use @quorate/kit/isolated-fs, because a storage pool can hang';
+  }
   // The linter rejects `process.env` (see biome.json), but not this import.
   if (/^(?:node:)?process$/.test(target) && names.includes('env') && path !== ENVIRONMENT_FILE) {
     return `only ${ENVIRONMENT_FILE} may read environment variables`;
   }
   return undefined;
+}
+
+function handlesPoolPaths(path) {
+  return HANDLES_POOL_PATHS.some((pattern) => pattern.test(path)) && !HANDLES_LOCAL_PATHS.test(path);
 }
 
 function findKeyLiterals({ path, text, location, literals }) {

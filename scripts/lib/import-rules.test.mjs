@@ -42,6 +42,8 @@ describe('the import check', () => {
     ['api must not import main', `${DAEMON}/api/x.ts`, "import type { run } from '../main/run';"],
     ['is in no layer of daemon', `${DAEMON}/util/x.ts`, 'export const x = 1;'],
     ['must not import Node.js built-in modules', 'packages/core/src/x.ts', "import { readFileSync } from 'fs';"],
+    ['a storage pool can hang', 'apps/agent/src/pools/x.ts', "import { stat } from 'node:fs/promises';"],
+    ['a storage pool can hang', 'packages/qemu/src/disk-x.ts', "import fs from 'node:fs';"],
     ['core must not import React', 'packages/core/src/x.ts', "import { jsx } from 'react/jsx-runtime';"],
     ['import core by its package name', 'packages/kit/src/x.ts', "import { version } from '../../core/src/version';"],
     ['web must not import daemon', 'apps/web/src/lib/x.ts', "import { AppRouter } from '@quorate/daemon/router';"],

@@ -74,7 +74,8 @@ export const startServices = async (
     networks,
   });
   const repositories = createRepositoryService(context, { pools, proxySettings });
-  await startBackupService(context, { qemu, launcher, pools, repositories, vms });
+  const backupContext = { ...context, handle: pools.watch.guardCalls(context.handle) };
+  await startBackupService(backupContext, { qemu, launcher, pools, repositories, vms });
   registerGuestTest(context, { qemu, launcher, pools });
   registerMigrationLimits(context, config);
   const hasUnexpectedSharedUser = qemu !== null && launcher.users === null && !config.allow_shared_user;

@@ -19,6 +19,7 @@ export type FileHelperOptions = {
   readonly timeoutSeconds?: number;
 };
 
+export const HANG_TIMEOUT_SECONDS = 15;
 const THREADS = 64;
 const IDLE_SECONDS = 90;
 
@@ -217,7 +218,7 @@ export class FileHelper {
 
   /** Ticks are counted instead of time, so that a pause of this process is not mistaken for a hang. */
   private tick(): void {
-    const { toError, timeoutSeconds = 15 } = this.options;
+    const { toError, timeoutSeconds = HANG_TIMEOUT_SECONDS } = this.options;
     this.timer = null;
     if (this.runningProbe !== null && this.process?.isReady()) this.probeSeconds += 1;
     if (this.probeSeconds >= timeoutSeconds && !this.isHung) {

@@ -7,7 +7,9 @@
  */
 import { readFileSync, readlinkSync, realpathSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { FileHelper, type FileHelperOptions } from './file-helper';
+import { systemClock } from './clock';
+import { FileHelper, type FileHelperOptions, HANG_TIMEOUT_SECONDS } from './file-helper';
+import { abandonDuringOutage } from './outage';
 
 type Directory = {
   readonly path: string;
@@ -57,7 +59,8 @@ export const findFileHelper = (path: string): FileHelper | null => {
 
 /**
  * Runs work in which another process, such as `qemu-img`, accesses `paths`. The signal that `work` receives also aborts
- * when one of their file systems hangs. Values that are not absolute paths are ignored.
+ * when one of their file systems has hung for two more probe timeouts, so that a long copy survives a short stall. Values
+ * that are not absolute paths are ignored.
  *
  * @throws The error of the registered directory if its file system hangs, and the errors of `work`.
  */
@@ -70,11 +73,13 @@ export const abortOnHang = async <T>(
   if (path === undefined) return work(signal ?? new AbortController().signal);
   const helper = path.startsWith('/') ? findFileHelper(path) : null;
   if (helper === null) return abortOnHang(others, signal, work);
-  return helper.watch((hang) =>
-    abortOnHang(others, signal === undefined ? hang : AbortSignal.any([signal, hang]), work).catch((error: unknown) =>
-      Promise.reject(hang.aborted ? hang.reason : error),
-    ),
-  );
+  const graceSeconds = 2 * (helper.options.timeoutSeconds ?? HANG_TIMEOUT_SECONDS);
+  return helper.watch((hang) => {
+    const findOutage = () => (helper.isHung ? hang.reason : undefined);
+    return abandonDuringOutage({ clock: systemClock, signal, findOutage, graceSeconds }, (workSignal) =>
+      abortOnHang(others, workSignal, work),
+    ).catch((error: unknown) => Promise.reject(findOutage() ?? error));
+  });
 };
 
 const contains = (parent: string, path: string): boolean =>

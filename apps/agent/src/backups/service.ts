@@ -1,8 +1,9 @@
 /** Creates, restores and verifies VM backups on this node. The replicas decide where backups are stored. See DESIGN.md. */
-import { mkdir, rm } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { backupCalls } from '@quorate/core/compute/backup-calls';
 import type { Progress } from '@quorate/core/compute/link';
+import { mkdir, rm } from '@quorate/kit/isolated-fs';
 import { createMutex } from '@quorate/kit/mutex';
 import { BOOT_TEST_DIR } from '@quorate/qemu/boot-test';
 import type { AgentContext, CallContext } from '../context';

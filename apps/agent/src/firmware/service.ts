@@ -1,5 +1,5 @@
 /** Manages the UEFI variables and the TPM of this node's VMs. See DESIGN.md. */
-import { mkdir, readFile, rm } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import {
   type FirmwareVolumeKind,
@@ -9,6 +9,7 @@ import {
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { type GuestArchitecture, getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
+import { mkdir, readFile, rm } from '@quorate/kit/isolated-fs';
 import { prepareWritableVolume } from '@quorate/qemu/disk-access';
 import { findSnapshot, offlineDisks, requireWritable } from '@quorate/qemu/disks';
 import { findUefiFirmware, listUefiFirmware, requireUefiFirmware } from '@quorate/qemu/firmware/descriptors';

@@ -29,7 +29,8 @@ export const pingDirectory = async (root: string, pool: string): Promise<PingRes
     await findFileHelper(root)?.probe();
     return { kind: 'responding', rejectsFencedWrites: rejectsFencedWrites((await readMount(root)).fileSystem) };
   } catch (error) {
-    if (isAppError(error)) return { kind: 'lost', error };
+    // A helper that cannot start, such as on a host that is out of memory, says nothing about the storage.
+    if (isAppError(error) && findFileHelper(root)?.isHung) return { kind: 'lost', error };
     const { code = '' } = error as NodeJS.ErrnoException;
     if (LOST_MOUNT_CODES.includes(code)) return { kind: 'lost', error: lostPoolError(pool, `fails with ${code}`) };
     throw error;

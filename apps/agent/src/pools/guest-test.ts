@@ -1,6 +1,5 @@
 /** Tests whether VMs can use a directory pool safely, and explains how to correct an NFS export or mount. */
 import { randomUUID } from 'node:crypto';
-import { mkdir } from 'node:fs/promises';
 import { basename, dirname, join, relative } from 'node:path';
 import { poolCalls } from '@quorate/core/compute/pool-calls';
 import {
@@ -11,6 +10,7 @@ import {
 } from '@quorate/core/compute/pool-file-system';
 import type { PoolLocation } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { mkdir } from '@quorate/kit/isolated-fs';
 import { BOOT_TEST_DIR } from '@quorate/qemu/boot-test';
 import { type Mount, prepareWritableVolume, readMount } from '@quorate/qemu/disk-access';
 import type { DiskTool } from '@quorate/qemu/disk-tool';

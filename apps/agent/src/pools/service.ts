@@ -11,7 +11,7 @@ import { poolCalls, poolStreams, VOLUMES_PER_PAGE, volumeCalls } from '@quorate/
 import { cephDaemonsCall, isRbdVolume, testRbdPoolCall } from '@quorate/core/compute/rbd';
 import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
-import { untilAborted } from '@quorate/kit/abort';
+import { raceAbort, untilAborted } from '@quorate/kit/abort';
 import { open } from '@quorate/kit/isolated-fs';
 import { DIRECT, type ProxySettings } from '@quorate/kit/proxy-settings';
 import { validateDiskHeader } from '@quorate/qemu/disk-header';
@@ -40,7 +40,9 @@ type Fill = (path: string) => Promise<void>;
 type PoolDeps = { readonly getDriver: (pool: PoolLocation) => PoolDriver; readonly tool: DiskTool };
 
 /** Registers the pool and volume calls, and returns the pool functions that the agent's other services use. */
-export const createPoolService = (context: PoolContext, proxySettings: ProxySettings = DIRECT) => {
+export const createPoolService = (agent: PoolContext, proxySettings: ProxySettings = DIRECT) => {
+  const watch = createPoolWatch(agent, (pool) => getDriver(pool).ping());
+  const context = { ...agent, handle: watch.guardCalls(agent.handle) };
   const tool = createDiskTool(context.searchPath);
   // The start time is moved back because file timestamps lag slightly behind the clock.
   const driverContext = {
@@ -50,7 +52,6 @@ export const createPoolService = (context: PoolContext, proxySettings: ProxySett
     agentStartMs: context.clock.now() - 100,
     pendingBytes: new Map<number, number>(),
   };
-  const watch = createPoolWatch(context, (pool) => getDriver(pool).ping());
   const storedConnections = createCephConnections(context);
   // Every Ceph operation starts with `refresh`, so no further process is started for a lost pool.
   const connections = {
@@ -157,10 +158,9 @@ const registerPoolCalls = ({ handle, serve }: PoolContext, { getDriver, tool }: 
     return {};
   });
   const probeHealth = createHealthProbe(getDriver);
-  const readSpace = (pool: PoolLocation, signal: AbortSignal) => {
-    watch.track(pool);
-    return probeHealth(pool, signal);
-  };
+  // The probe also starts for a lost pool, because it fetches the Ceph settings, which may have been corrected.
+  const readSpace = (pool: PoolLocation, signal: AbortSignal) =>
+    raceAbort(probeHealth(pool, signal), watch.track(pool).lost);
   handle(poolCalls.space, async ({ pool }, { signal }) => ({
     ...(await readSpace(pool, signal)),
     volumes: (await getDriver(pool).names()).filter(isFinished).length,

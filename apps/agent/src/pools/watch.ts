@@ -5,6 +5,7 @@
 import { MAX_LOST_POOLS } from '@quorate/core/compute/node';
 import type { PoolLocation } from '@quorate/core/compute/vm';
 import { runLoop } from '@quorate/kit/loop';
+import { abandonDuringOutage } from '@quorate/kit/outage';
 import type { AgentContext } from '../context';
 import type { PingResult } from './driver';
 
@@ -13,8 +14,8 @@ type WatchedPool = {
   readonly stop: AbortController;
   /** Aborted with the error while the pool is lost, and replaced when the pool returns. */
   lost: AbortController;
-  /** The result of the last successful ping. */
-  rejectsFencedWrites: boolean;
+  /** The result of the last successful ping, or null if there has been none. */
+  rejectsFencedWrites: boolean | null;
   trackedAtMs: number;
 };
 export type PoolWatch = ReturnType<typeof createPoolWatch>;
@@ -24,6 +25,13 @@ const PING_INTERVAL_MS = { responding: 10_000, lost: 1_000 };
 const UNUSED_AFTER_MS = 300_000;
 
 const toKey = ({ name, path }: PoolLocation): string => `${name} ${path}`;
+
+/** Returns true if the input of a call contains the pool's location at any depth. */
+const namesPool = (input: unknown, pool: PoolLocation): boolean => {
+  if (typeof input !== 'object' || input === null) return false;
+  const { name, path } = input as Partial<PoolLocation>;
+  return (name === pool.name && path === pool.path) || Object.values(input).some((value) => namesPool(value, pool));
+};
 
 /** Creates the watch. Its loops run until the agent stops. */
 export const createPoolWatch = (
@@ -55,7 +63,7 @@ export const createPoolWatch = (
       pool,
       stop,
       lost: new AbortController(),
-      rejectsFencedWrites: false,
+      rejectsFencedWrites: null,
       trackedAtMs: clock.monotonic(),
     };
     watched.set(toKey(pool), entry);
@@ -73,6 +81,18 @@ export const createPoolWatch = (
     /** Starts or keeps watching a pool, and returns its state. `lost` aborts with `POOL_UNUSABLE`. */
     track,
     forget,
+    /** Wraps `handle`, so that a call fails with `POOL_UNUSABLE` if a pool in its input stays lost. */
+    guardCalls:
+      (handle: AgentContext['handle']): AgentContext['handle'] =>
+      (definition, handler) =>
+        handle(definition, (input, call) => {
+          const findOutage = () =>
+            [...watched.values()].find(({ pool, lost }) => lost.signal.aborted && namesPool(input, pool))?.lost.signal
+              .reason;
+          return abandonDuringOutage({ clock, signal: call.signal, findOutage }, (workSignal) =>
+            handler(input, { ...call, signal: workSignal }),
+          );
+        }),
     /** Throws `POOL_UNUSABLE` if one of the pools is lost. */
     requireResponsive: (pools: readonly PoolLocation[]): void => {
       for (const pool of pools) track(pool).lost.throwIfAborted();

@@ -1,20 +1,25 @@
 // Tests when a node gives up an HA VM. The drill `lost-pool` tests the failover itself, with QEMU and Ceph.
+import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { silentLogger } from '@quorate/kit/logger';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import type { AgentContext } from '../context';
 import { createPoolWatch } from '../pools/watch';
 import type { VmContext } from './deps';
-import { startLostPoolFailover } from './lost-pools';
+import { guardVmCalls, startLostPoolFailover } from './lost-pools';
 import type { VmTable } from './table';
 
 const WAIT_MS = 120_000;
 
-/** Runs a VM with a disk in each pool, and loses the first pool. Only the pool `ceph` rejects fenced writes. */
-const losePool = async (pools: readonly string[], ha = true) => {
+/**
+ * Runs a VM with a disk in each pool, and loses the first pool. Only the pool `ceph` rejects fenced writes. With
+ * `savedRun`, the agent starts during the outage.
+ */
+const losePool = async (pools: readonly string[], ha = true, savedRun?: object) => {
   const stop = new AbortController();
   onTestFinished(() => stop.abort());
-  const state = { isLost: false, hasTarget: true };
+  const state = { isLost: savedRun !== undefined, hasTarget: true };
   const base = { clock: createFakeClock(), logger: silentLogger, signal: stop.signal };
   const poolWatch = createPoolWatch(base, async ({ name }) =>
     state.isLost && name === pools[0]
@@ -26,11 +31,14 @@ const losePool = async (pools: readonly string[], ha = true) => {
   const spec = { id: 'web', ha, disks: pools.map((name) => ({ volume: { pool: { name } } })) };
   const terminate = vi.fn(async () => undefined);
   const activeRun = { run: { spec }, requestedExit: null };
-  const vm = { context, record: { spec, run: activeRun.run, move: null }, activeRun, interrupt: vi.fn(), terminate };
-  startLostPoolFailover(context, { list: () => [vm] } as unknown as VmTable);
+  const record = { spec, run: savedRun ?? activeRun.run, move: null };
+  const trySave = async (change: object) => Object.assign(record, change);
+  const vm = { context, record, activeRun, interrupt: vi.fn(), terminate, trySave };
+  const table = { list: () => [vm], find: () => vm } as unknown as VmTable;
+  startLostPoolFailover(context, table);
   await base.clock.advance(20_000);
   state.isLost = true;
-  return { state, terminate, advance: base.clock.advance };
+  return { clock: base.clock, poolWatch, record, table, state, terminate, advance: base.clock.advance };
 };
 
 it.each(['hasTarget', 'isLost'] as const)('restarts the wait for a failover if %s is interrupted', async (key) => {
@@ -53,4 +61,31 @@ it.each([
   const { terminate, advance } = await losePool(pools, ha);
   await advance(3 * WAIT_MS);
   expect(terminate).not.toHaveBeenCalled();
+});
+
+it.each([
+  ['ceph', true],
+  ['nas', false],
+])('remembers whether %s fences if the agent starts during the outage', async (pool, failsOver) => {
+  const { record } = await losePool([pool]);
+  const { terminate, advance } = await losePool([pool], true, record.run);
+  await advance(2 * WAIT_MS);
+  expect(terminate.mock.calls.length > 0).toBe(failsOver);
+});
+
+it.each(['VM', 'volume'])('abandons a running %s call only if the pool stays lost', async (kind) => {
+  const { advance, clock, poolWatch, state, table } = await losePool(['nas']);
+  const onFailure = vi.fn();
+  const input = kind === 'VM' ? { id: 'web' } : { to: { pool: { name: 'nas' } } };
+  const handle: AgentContext['handle'] = (_, handler) =>
+    void handler(input as never, { signal: new AbortController().signal, progress: vi.fn() }).catch(onFailure);
+  const guarded = kind === 'VM' ? guardVmCalls({ clock, handle }, table) : poolWatch.guardCalls(handle);
+  guarded(vmCalls.snapshot, () => new Promise<never>(() => undefined));
+  for (const isLost of [true, false, true, false, true]) {
+    state.isLost = isLost;
+    await advance(25_000);
+  }
+  expect(onFailure).not.toHaveBeenCalled();
+  await advance(25_000);
+  expect(onFailure).toHaveBeenCalledWith(expect.objectContaining({ code: 'POOL_UNUSABLE' }));
 });

@@ -1,8 +1,12 @@
 /** Handles the VMs whose storage pool does not respond to this node. See ../pools/DESIGN.md. */
+import { isDeepStrictEqual } from 'node:util';
 import { claimRequests, MAX_VMS_PER_TAKEOVER } from '@quorate/core/compute/claims';
 import { getOwnedVolumes } from '@quorate/core/compute/vm';
-import { raceAbort, withTimeout } from '@quorate/kit/abort';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
+import { abandonDuringOutage } from '@quorate/kit/outage';
+import type { AgentContext } from '../context';
 import type { ActiveRun } from './active-run';
 import type { VmContext } from './deps';
 import type { ManagedVm } from './managed-vm';
@@ -23,17 +27,48 @@ export const requireResponsivePools = (vm: ManagedVm | undefined): void => {
   for (const { lost } of trackPools(vm)) lost.throwIfAborted();
 };
 
+/** Returns the error for an operation that is abandoned because one of the VM's pools is lost, or undefined. */
+export const findPoolOutage = (vm: ManagedVm | undefined): AppError | undefined => {
+  const pool = trackPools(vm).find(({ lost }) => lost.aborted);
+  if (vm === undefined || pool === undefined) return undefined;
+  const { message, hint, data } = toAppError(pool.lost.reason);
+  return new AppError('POOL_UNUSABLE', {
+    message: `the operation on VM ${vm.record.spec.name} may be incomplete, so repeat it when the pool responds: ${message}`,
+    hint,
+    data,
+  });
+};
+
 /**
- * Runs `work`, but aborts it and throws `POOL_UNUSABLE` when one of the VM's pools is lost. The caller then does not
- * wait for the cleanup of `work`, which needs a response from QEMU.
+ * Wraps `handle`, so that a call fails with `POOL_UNUSABLE` if a pool of the VM `input.id` stays lost. That frees the
+ * job's slot. The operation keeps the VM's lock until QEMU or qemu-img responds.
  */
-export const untilPoolIsLost = <T>(
-  vm: ManagedVm | undefined,
-  signal: AbortSignal,
-  work: (signal: AbortSignal) => Promise<T>,
-): Promise<T> => {
-  const lost = AbortSignal.any(trackPools(vm).map((pool) => pool.lost));
-  return raceAbort(work(AbortSignal.any([signal, lost])), lost);
+export const guardVmCalls =
+  (
+    { clock, handle }: Pick<AgentContext, 'clock' | 'handle'>,
+    { find }: Pick<VmTable, 'find'>,
+  ): AgentContext['handle'] =>
+  (definition, handler) =>
+    handle(definition, (input, call) => {
+      const { id = '', isForced = false } = input as { readonly id?: string; readonly isForced?: boolean };
+      // A forced stop has its own timeouts, and must go on to kill QEMU.
+      if (isForced) return handler(input, call);
+      return abandonDuringOutage({ clock, signal: call.signal, findOutage: () => findPoolOutage(find(id)) }, (signal) =>
+        handler(input, { ...call, signal }),
+      );
+    });
+
+/** Returns the names of the VM's pools that rejected a fenced node's writes when they last responded. */
+const listFencingPools = (vm: ManagedVm): string[] =>
+  trackPools(vm)
+    .filter(({ name, rejectsFencedWrites }) => rejectsFencedWrites ?? vm.record.run?.fencingPools?.includes(name))
+    .map(({ name }) => name);
+
+const saveFencingPools = async (vm: ManagedVm): Promise<void> => {
+  const { run } = vm.record;
+  if (!run?.spec.ha) return;
+  const fencingPools = [...new Set(listFencingPools(vm))];
+  if (!isDeepStrictEqual(fencingPools, run.fencingPools ?? [])) await vm.trySave({ run: { ...run, fencingPools } });
 };
 
 /**
@@ -46,7 +81,7 @@ const findFailoverCause = (vm: ManagedVm): string | undefined => {
   const pools = record.run === null ? [] : trackPools(vm);
   if (!activeRun?.run.spec.ha || activeRun.requestedExit !== null) return undefined;
   if (record.move !== null || record.state === 'paused') return undefined;
-  return pools.every((pool) => pool.rejectsFencedWrites) ? pools.find(({ lost }) => lost.aborted)?.name : undefined;
+  return listFencingPools(vm).length === pools.length ? pools.find(({ lost }) => lost.aborted)?.name : undefined;
 };
 
 /** Kills the process and releases its claim, after which the replicas restart the VM as after a crash. */
@@ -67,6 +102,7 @@ export const startLostPoolFailover = ({ callReplica, clock, logger, signal }: Vm
   const run = async (runSignal: AbortSignal): Promise<void> => {
     const previous = confirmedSinceMs;
     confirmedSinceMs = new Map();
+    for (const vm of list()) await saveFencingPools(vm);
     const affected = list().filter((vm) => findFailoverCause(vm) !== undefined);
     if (affected.length === 0) return;
     const request = { ids: affected.slice(0, MAX_VMS_PER_TAKEOVER).map(({ record }) => record.spec.id) };

@@ -40,6 +40,8 @@ const RecordSchema = z.object({
       bootIso: VmIsoSchema.optional(),
       networkBackend: NetworkBackendSchema.default('switch'),
       networkAccess: z.enum(NETWORK_ACCESS_LEVELS).default('ip'),
+      /** The pools that reject a fenced node's writes. An agent that starts during an outage cannot ask them. */
+      fencingPools: z.array(z.string()).optional(),
     })
     .nullable(),
   /**

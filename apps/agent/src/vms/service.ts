@@ -10,6 +10,7 @@ import type { VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls, vmStreams } from '@quorate/core/compute/vm-calls';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
+import { abandonDuringOutage } from '@quorate/kit/outage';
 import { processStartTime } from '@quorate/kit/process-info';
 import { FILES } from '@quorate/qemu/arguments';
 import { readGuestMemoryBytes } from '@quorate/qemu/process';
@@ -24,7 +25,7 @@ import { createSnapshot, deleteSnapshot, resizeDisk } from './disk-operations';
 import { toFirmwareVm } from './firmware-sync';
 import type { GuestAgent } from './guest-agent';
 import { tryApplyNics } from './live-nics';
-import { requireResponsivePools, startLostPoolFailover, untilPoolIsLost } from './lost-pools';
+import { findPoolOutage, guardVmCalls, requireResponsivePools, startLostPoolFailover } from './lost-pools';
 import { ManagedVm } from './managed-vm';
 import { pollMigrationVerdict, registerMigrationCalls, settleMigration } from './migration';
 import { registerTransferCalls } from './migration-transfer';
@@ -57,7 +58,7 @@ export type LockedVm = {
 export type VmService = {
   /**
    * Runs `work` under a VM's lock. A forced stop aborts the signal that `work` receives. Throws `NOT_FOUND`,
-   * `JOB_LEASE_LOST`, `VM_BUSY`, or `POOL_UNUSABLE` as soon as one of the VM's pools is lost.
+   * `JOB_LEASE_LOST`, `VM_BUSY`, or `POOL_UNUSABLE` if one of the VM's pools is lost.
    */
   readonly use: <T>(
     target: MaybeFenced,
@@ -111,16 +112,19 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
 
   const table = createVmTable(context, vms, settleMigration);
   startLostPoolFailover(context, table);
-  registerChangeCalls(agent, table);
+  const guarded = { ...agent, handle: guardVmCalls(agent, table) };
+  registerChangeCalls(guarded, table);
   registerReadCalls(agent, table);
-  registerFirmwareCalls(agent, context, table);
+  registerFirmwareCalls(guarded, context, table);
   agent.handle(vmCalls.converge, createConverger(context, table));
   agent.handle(vmCalls.list, async (input) => reporter.list(input));
-  registerMigrationCalls(agent, context, table);
-  registerTransferCalls(agent, table);
+  registerMigrationCalls(guarded, context, table);
+  registerTransferCalls(guarded, table);
   return {
-    use: (target, callerSignal, work) =>
-      untilPoolIsLost(table.find(target.id), callerSignal, (useSignal) =>
+    use: async (target, callerSignal, work) => {
+      requireResponsivePools(table.find(target.id));
+      const findOutage = () => findPoolOutage(table.find(target.id));
+      return abandonDuringOutage({ clock, signal: callerSignal, findOutage }, (useSignal) =>
         table.change(target, useSignal, ({ record: { spec }, activeRun, dir }, lockSignal) =>
           work(
             {
@@ -133,7 +137,8 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
             lockSignal,
           ),
         ),
-      ),
+      );
+    },
     listRunning: () =>
       [...vms.values()].flatMap(({ activeRun, dir }) =>
         activeRun?.qmp
@@ -155,7 +160,7 @@ const registerChangeCalls = ({ handle }: ServiceContext, { find, get, change }: 
       await work(vm, signal);
       return vm.status();
     });
-  /** Registers a call that would wait for a lost pool without a timeout, and would occupy a job slot until then. */
+  /** Registers a call that cannot succeed while one of the VM's pools is lost. */
   const handleDiskCall: typeof handle = (definition, handler) =>
     handle(definition, async (input, call) => {
       requireResponsivePools(find((input as Fenced).id));

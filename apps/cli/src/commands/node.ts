@@ -90,6 +90,7 @@ const formatNode = (node: Node, nowMs: number): string =>
     ['Capabilities', node.capabilities?.join(', ') || null],
     ['Quorate version', node.quorateVersion],
     ['Storage pools', node.pools.join(', ')],
+    ['Lost pools', (node.isAlive && node.lostPools?.join(', ')) || null],
     ['Networks', node.networks.join(', ')],
     ['Network mode', node.network?.mode ?? null],
     ['Network lacks', node.network?.missing.join(', ') || null],

@@ -1,9 +1,10 @@
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
 import { abortOnHang } from '@quorate/kit/isolated-directories';
+import { rm } from '@quorate/kit/isolated-fs';
 import type { DiskLocation } from '../disk-location';
 import { toToolError } from '../disk-tool';
 import { findProgram } from '../import/sandbox';

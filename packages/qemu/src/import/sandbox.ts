@@ -4,7 +4,6 @@
  * lists what each sandbox guarantees.
  */
 import { constants } from 'node:fs';
-import { access } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import { formatDuration } from '@quorate/core/config/duration';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -12,6 +11,7 @@ import { withTimeout } from '@quorate/kit/abort';
 import { exec } from '@quorate/kit/exec';
 import { type ExecFiles, type ExecFilesResult, execWithFiles } from '@quorate/kit/exec-files';
 import { randomHex } from '@quorate/kit/ids';
+import { access } from '@quorate/kit/isolated-fs';
 import { canChangeUser, readGuestUsers } from '../guest-users';
 
 /** The paths under which a confined program opens its input file and its output file. */

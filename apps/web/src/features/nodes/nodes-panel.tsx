@@ -128,6 +128,12 @@ const NodeRow = ({ node, onAction }: { readonly node: Node; readonly onAction: (
       <Cell>
         <StatusLabel tone={tone}>{stateLabel}</StatusLabel>
         {isCordoned && <span className="block text-xs whitespace-nowrap text-soft">accepts no new VMs</span>}
+        {node.isAlive &&
+          node.lostPools?.map((pool) => (
+            <div key={pool}>
+              <StatusLabel tone="critical">lost pool {pool}</StatusLabel>
+            </div>
+          ))}
         {!node.isAlive && (
           <span className="block text-xs whitespace-nowrap text-soft">
             last seen <RelativeTime at={node.since} />

@@ -195,7 +195,7 @@ const SharingStatus = ({ type, isShared, supportsLocks }: Pool) => {
  * Shows a pool's free space, once for a shared pool and per node for a local pool, and the nodes on which the pool is
  * not ready.
  */
-const PoolCapacity = ({ name, type, isShared, nodes }: Pool) => {
+const PoolCapacity = ({ name, path, isShared, nodes }: Pool) => {
   const ready = nodes.filter(({ state }) => state === 'ready');
   return (
     <div className="flex flex-col gap-2">
@@ -228,7 +228,7 @@ const PoolCapacity = ({ name, type, isShared, nodes }: Pool) => {
             <StatusLabel tone={state === 'unusable' ? 'critical' : 'warning'}>
               {state === 'unusable'
                 ? `unusable on ${node}`
-                : `${node} ${type === 'rbd' ? 'or Ceph ' : ''}is not responding`}
+                : `${node} ${path === null ? '' : 'or its storage '}is not responding`}
             </StatusLabel>
             {state === 'unusable' && <span className="block text-xs text-soft">{problem}</span>}
           </div>

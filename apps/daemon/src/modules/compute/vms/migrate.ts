@@ -15,6 +15,7 @@ import { formatElapsed } from '@quorate/core/text/format';
 import { requireFeature } from '@quorate/core/versions/features';
 import { withTimeout } from '@quorate/kit/abort';
 import { randomHex } from '@quorate/kit/ids';
+import { abandonDuringOutage } from '@quorate/kit/outage';
 import { z } from 'zod';
 import { commit } from '../../../platform/store/txn';
 import { requireAllowedPool } from '../projects/admission';
@@ -183,7 +184,10 @@ export const createMigrationHandler = (deps: VmsDeps) =>
           // The job waits only now, when a guest that an earlier attempt left paused is running again.
           pausedAtMs = await withMigrationSlots(deps.links, slots, async (bytesPerSecond) => {
             const startedAtMs = deps.clock.monotonic();
-            const result = await transferVm(deps, { ...route, attempt, bytesPerSecond }, task);
+            const findOutage = () => findTargetOutage(deps, route, task);
+            const result = await abandonDuringOutage({ clock: deps.clock, signal: run.signal, findOutage }, (signal) =>
+              transferVm(deps, { ...route, attempt, bytesPerSecond }, { ...task, run: { ...run, signal } }),
+            );
             const durationMs = Math.round(deps.clock.monotonic() - startedAtMs);
             await commitMigration(deps, { ...route, attempt, run }, { ...result, durationMs });
             return result.pausedAtMs;
@@ -224,6 +228,25 @@ export const createMigrationHandler = (deps: VmsDeps) =>
       });
     },
   });
+
+/**
+ * Returns an error if the target has lost a pool that the VM will use. The source would wait for the target without a
+ * timeout, and the migration would keep its slots.
+ */
+const findTargetOutage = async (
+  deps: VmsDeps,
+  { to, pool }: Pick<MigrationAttempt, 'pool' | 'to'>,
+  { record, run }: TaskContext,
+): Promise<AppError | undefined> => {
+  const pools = getAllDisks(record.spec).map(({ volume }) => pool ?? volume.pool.name);
+  const nodes = await deps.nodes(run.signal).catch(() => []);
+  const lost = nodes.find(({ name }) => name === to)?.lostPools?.find((name) => pools.includes(name));
+  if (lost === undefined) return undefined;
+  return new AppError('POOL_UNUSABLE', {
+    message: `cannot migrate VM ${record.spec.name}: storage pool ${lost} is not responding on node ${to}`,
+    hint: `Migrate the VM again when "quorate pool show ${lost}" reports no problem.`,
+  });
+};
 
 /** Throws `VM_STATE` if an HA VM is down. Failover waits for a VM's job, so that job must not wait for a slot. */
 const requireNoPendingRestart = (deps: VmsDeps, name: string): void => {
