@@ -30,7 +30,8 @@ const SHORT_ROUNDS = 12;
 const ROUNDS = Number(process.env['DRILL_ROUNDS'] ?? repetitions(SHORT_ROUNDS, 110));
 const MIB = 2 ** 20;
 const SECTOR_BYTES = 512;
-const CLUSTER_BYTES = 64 * 1_024;
+/** The cluster size of an overlay, which is a multiple of the cluster size of other disks. */
+const CLUSTER_BYTES = 128 * 1_024;
 const POLL = { timeout: 90_000, interval: 50 };
 const NODES = ['one', 'other'];
 const DESTINATIONS = ['first', 'second'];
