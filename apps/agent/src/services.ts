@@ -95,6 +95,7 @@ export const startServices = async (
     hasUnexpectedSharedUser,
     transferPorts: config.transfer_ports,
     lostPools: pools.watch.listLost(),
+    haUnsafePools: pools.watch.listUnsafeForHa(),
     watchdogFailure: hostWatchdog.getFailure(),
   });
 };

@@ -74,6 +74,16 @@ export const keepDirectoryPrivate = async (ownFile: string, fileSystem: PoolFile
   if (!(await isPrivate())) throw notPrivateError('the server ignores changes of the mode');
 };
 
+/** Undoes `keepDirectoryPrivate`, unless that would let other users write to a disk. Throws system errors. */
+export const restoreDirectoryMode = async (dir: string, mode: number): Promise<void> => {
+  if ((await stat(dir)).mode === mode || !checksCurrentUser((await readMount(dir)).fileSystem)) return;
+  for (const name of await readdir(dir)) {
+    const stats = await lstat(join(dir, name)).catch(nullUnlessHung);
+    if (stats !== null && (stats.mode & 0o777) === GUEST_WRITABLE_MODE) return;
+  }
+  await chmod(dir, mode & 0o7777);
+};
+
 /**
  * Lets a VM's user make every kind of write to a file that QEMU already has open.
  *

@@ -90,7 +90,8 @@ describe.skipIf(installedQemu === null || !hasSwtpm)('TPM', () => {
     await expectBootCount(2);
   });
 
-  it('does not overwrite the state of a later run on another node', EXTENDED, async () => {
+  // The later run has epoch 2. The earlier run has the same epoch if its node failed before the first save.
+  it.for([1, 2])('does not let a run with epoch %i overwrite a later run', EXTENDED, async (epoch) => {
     const { node, vm, boot, stop, tpmPath, expectBootCount } = await setUp({ tpm: true });
     const pid = await boot();
     await expectBootCount(1);
@@ -101,7 +102,7 @@ describe.skipIf(installedQemu === null || !hasSwtpm)('TPM', () => {
       const description = join(vm.dir, TPM_DIR, 'working-copy.json');
       writeFileSync(
         description,
-        JSON.stringify({ ...JSON.parse(readFileSync(description, 'utf8')), savedSha256: null }),
+        JSON.stringify({ ...JSON.parse(readFileSync(description, 'utf8')), epoch, savedSha256: null }),
       );
       renameSync(join(vm.dir, TPM_DIR), join(vm.dir, 'hidden'));
     });

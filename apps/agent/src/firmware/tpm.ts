@@ -2,20 +2,30 @@
  * Runs the TPM emulator of each VM, and copies the emulator's working state to the VM's `tpmState` volume. See
  * DESIGN.md.
  */
-import { createHash } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import type { Volume } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { createMutex } from '@quorate/kit/mutex';
-import { readSwtpmState, requireSwtpm, startSwtpm, stopSwtpm, TPM_DIR } from '@quorate/qemu/firmware/swtpm';
+import {
+  findSwtpmProcess,
+  readSwtpmState,
+  requireSwtpm,
+  startSwtpm,
+  stopSwtpm,
+  TPM_DIR,
+} from '@quorate/qemu/firmware/swtpm';
 import { readTpmArchive, type TpmArchive, writeTpmArchive } from '@quorate/qemu/firmware/tpm-archive';
 import { z } from 'zod';
 import type { FirmwareDeps, VmLocation } from './deps';
 
 /** Describes the working copy in a VM's directory. */
 const WorkingCopySchema = z.object({
+  id: z.string().optional(),
   epoch: z.number(),
   /** False until the guest has run with this copy. Until then, the VM may still be running on another node. */
   isInUse: z.boolean(),
@@ -37,7 +47,16 @@ const markInUse = async (dir: string): Promise<void> => {
   if (copy?.isInUse === false) await writeWorkingCopy(dir, { ...copy, isInUse: true });
 };
 
-/** Creates the TPM operations. They throw `POOL_FULL`, `POOL_UNUSABLE`, `IMAGE_INVALID` or `QEMU_FAILED`. */
+/**
+ * Returns false if the volume belongs to a later run. Two runs have the same epoch if the earlier one had not saved
+ * when its node failed. Only the later one can still have an emulator.
+ */
+const maySave = (dir: string, copy: WorkingCopy, archive: TpmArchive): boolean =>
+  archive.epoch === copy.epoch
+    ? archive.writer === copy.id || findSwtpmProcess(dir) !== undefined
+    : archive.epoch < copy.epoch;
+
+/** Creates the TPM operations. They throw `VM_BUSY`, `POOL_FULL`, `POOL_UNUSABLE`, `IMAGE_INVALID` or `QEMU_FAILED`. */
 export const createTpms = (deps: FirmwareDeps) => {
   const { launcher, getPath, getTools } = deps;
   // Saves happen in the background and after an exit, so the VM's own lock does not cover them.
@@ -54,8 +73,16 @@ export const createTpms = (deps: FirmwareDeps) => {
     }
   };
   const read = (volume: Volume) => readTpmArchive(getTools(), getPath(volume));
-  const write = (volume: Volume, archive: TpmArchive) =>
-    deps.replaceVolume(volume, (path) => writeTpmArchive(getTools(), path, archive));
+  const write = (volume: Volume, before: TpmArchive, after: TpmArchive) =>
+    deps.replaceVolume(volume, async (path) => {
+      await writeTpmArchive(getTools(), path, after);
+      // In a directory pool, a write by another node after this check cancels the replacement.
+      if (isDeepStrictEqual(await read(volume), before)) return;
+      throw new AppError('VM_BUSY', {
+        message: `another node changed the TPM state in volume ${volume.name} while this node was saving it`,
+        data: { isFinal: false },
+      });
+    });
 
   const save = async ({ spec: { tpmState: volume }, dir }: VmLocation): Promise<void> => {
     const copy = await readWorkingCopy(dir);
@@ -64,9 +91,8 @@ export const createTpms = (deps: FirmwareDeps) => {
     const sha256 = createHash('sha256').update(state).digest('hex');
     if (sha256 === copy.savedSha256) return;
     const archive = await read(volume);
-    // After a failover or a migration, the volume belongs to the VM's new run.
-    if (archive.epoch <= copy.epoch)
-      await write(volume, { ...archive, epoch: copy.epoch, state: state.toString('base64') });
+    if (maySave(dir, copy, archive))
+      await write(volume, archive, { ...archive, epoch: copy.epoch, writer: copy.id, state: state.toString('base64') });
     await writeWorkingCopy(dir, { ...copy, savedSha256: sha256 });
   };
   /** If the save fails, the working copy is kept, and the next operation on the TPM saves it. */
@@ -85,7 +111,7 @@ export const createTpms = (deps: FirmwareDeps) => {
         const { epoch, state } = await read(volume);
         const options = { program, state: state === null ? null : Buffer.from(state, 'base64') };
         await startSwtpm({ launcher, id: vm.spec.id, dir: vm.dir }, options, signal);
-        await writeWorkingCopy(vm.dir, { epoch: epoch + 1, isInUse: false, savedSha256: null });
+        await writeWorkingCopy(vm.dir, { id: randomUUID(), epoch: epoch + 1, isInUse: false, savedSha256: null });
       }),
     /** Brings the volume up to date. `hasGuestRun` is true if the guest has run in the VM's current or last process. */
     save: (vm: VmLocation, hasGuestRun: boolean) =>
@@ -111,8 +137,9 @@ export const createTpms = (deps: FirmwareDeps) => {
     edit: (vm: VmLocation, volume: Volume, edit: (archive: TpmArchive) => TpmArchive | null) =>
       withLock(vm, async () => {
         await save(vm);
-        const edited = edit(await read(volume));
-        if (edited !== null) await write(volume, edited);
+        const archive = await read(volume);
+        const edited = edit(archive);
+        if (edited !== null) await write(volume, archive, edited);
       }),
   };
 };

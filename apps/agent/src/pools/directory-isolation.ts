@@ -1,6 +1,6 @@
 /** Connects directory pools to `@quorate/kit/isolated-fs`, so that a hung file system cannot block the agent. */
 import { join } from 'node:path';
-import { rejectsFencedWrites } from '@quorate/core/compute/pool-file-system';
+import { findHaProblem, rejectsFencedWrites } from '@quorate/core/compute/pool-file-system';
 import type { PoolLocation } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { findFileHelper, isolateDirectory } from '@quorate/kit/isolated-directories';
@@ -27,7 +27,12 @@ export const isolatePool = ({ name, path }: PoolLocation, agentDir: string): str
 export const pingDirectory = async (root: string, pool: string): Promise<PingResult> => {
   try {
     await findFileHelper(root)?.probe();
-    return { kind: 'responding', rejectsFencedWrites: rejectsFencedWrites((await readMount(root)).fileSystem) };
+    const { fileSystem } = await readMount(root);
+    return {
+      kind: 'responding',
+      rejectsFencedWrites: rejectsFencedWrites(fileSystem),
+      isUnsafeForHa: findHaProblem(fileSystem) !== null,
+    };
   } catch (error) {
     // A helper that cannot start, such as on a host that is out of memory, says nothing about the storage.
     if (isAppError(error) && findFileHelper(root)?.isHung) return { kind: 'lost', error };

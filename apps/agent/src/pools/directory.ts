@@ -6,6 +6,7 @@
  * complete.
  */
 
+import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { join } from 'node:path';
 import { readQcow2Header } from '@quorate/core/compute/image-header';
@@ -30,7 +31,7 @@ import {
   unlink,
   writeFile,
 } from '@quorate/kit/isolated-fs';
-import { keepDirectoryPrivate, readMount } from '@quorate/qemu/disk-access';
+import { keepDirectoryPrivate, readMount, restoreDirectoryMode } from '@quorate/qemu/disk-access';
 import { isolatePool, pingDirectory } from './directory-isolation';
 import type { DriverContext, PoolDriver, Workspace } from './driver';
 
@@ -114,6 +115,8 @@ export const createDirectoryDriver = (
       }),
     unmark: () =>
       withPoolErrors(async () => ((await readMarker()) === pool.name ? removeFile(getPath(MARKER_FILE)) : undefined)),
+    readMode: async () => (await stat(root).catch(nullUnlessHung))?.mode,
+    restoreMode: (mode) => withPoolErrors(() => restoreDirectoryMode(root, mode)),
     space: () => withPool(space),
     ping: () => pingDirectory(root, pool.name),
     requireSpace: (bytes) => withPool(() => requireSpace(bytes)),
@@ -136,8 +139,8 @@ export const createDirectoryDriver = (
     create,
     replace: (name, fill) =>
       withPool(async () => {
-        await scratch((path) => fill(path).then(() => rename(path, getPath(name))));
-        await syncDirectory(root);
+        await requireSpace(0);
+        await replaceFile(root, name, fill);
       }),
     scratch: (use, needsBytes) => withPool(() => scratch(use, needsBytes)),
     withWorkspace: (use) => withPool(() => withWorkspace(use)),
@@ -278,6 +281,28 @@ const publishFile = async (from: string, to: string): Promise<void> => {
     if (getErrorCode(error) === 'EEXIST') return;
     if (!['EPERM', 'ENOTSUP', 'ENOSYS'].includes(String(getErrorCode(error)))) throw error;
     if ((await unlessMissing(lstat(to))) === null) await rename(from, to);
+  }
+};
+
+/**
+ * Replaces a file, and first cancels its unfinished replacements on all nodes by deleting their directories. No lock
+ * covers a rename, so a failed node's delayed rename would otherwise overwrite newer content. Each replacement has a
+ * directory because `fill` could create a deleted file again.
+ */
+const replaceFile = async (root: string, name: string, fill: (path: string) => Promise<void>): Promise<void> => {
+  const prefix = `${INCOMPLETE_PREFIX}${createHash('sha256').update(name).digest('hex').slice(0, 32)}-`;
+  const ownDir = prefix + randomHex(8);
+  const path = join(root, ownDir, name);
+  const removeDir = (entry: string) => rm(join(root, entry), { force: true, recursive: true });
+  await mkdir(join(root, ownDir), { mode: 0o700 });
+  try {
+    for (const entry of await readdir(root)) if (entry.startsWith(prefix) && entry !== ownDir) await removeDir(entry);
+    await writeFile(path, '', { flag: 'wx', mode: 0o600 });
+    await fill(path);
+    await rename(path, join(root, name));
+    await syncDirectory(root);
+  } finally {
+    await removeDir(ownDir);
   }
 };
 

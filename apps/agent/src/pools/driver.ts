@@ -13,7 +13,7 @@ export type PoolEntry = Pick<Volume, 'name' | 'format'>;
 
 /** `rejectsFencedWrites` means that the storage rejects this node's writes after another node has taken over a disk. */
 export type PingResult =
-  | { readonly kind: 'responding'; readonly rejectsFencedWrites: boolean }
+  | { readonly kind: 'responding'; readonly rejectsFencedWrites: boolean; readonly isUnsafeForHa?: boolean }
   | { readonly kind: 'lost'; readonly error: AppError };
 
 /** A disk to create. */
@@ -50,6 +50,10 @@ export type PoolDriver = {
   readonly mark: () => Promise<boolean>;
   /** Removes the marker file, or this node's copy of the Ceph key. */
   readonly unmark: () => Promise<void>;
+  /** Returns the mode of the pool's directory, which the pool's test can change. Needs no marker. */
+  readonly readMode?: () => Promise<number | undefined>;
+  /** Restores the result of `readMode` after the pool was rejected. Needs no marker. */
+  readonly restoreMode?: (mode: number) => Promise<void>;
   readonly space: () => Promise<PoolSpace>;
   /** Checks cheaply whether the storage responds. Throws if the pool is unusable for another reason. */
   readonly ping: () => Promise<PingResult>;
@@ -79,7 +83,7 @@ export type PoolDriver = {
   readonly create: (name: string, fill: (path: string) => Promise<void>, needsBytes?: number) => Promise<void>;
   /**
    * Replaces a volume atomically with what `fill` writes to disk. In a directory, a process that has the volume
-   * open keeps the old one. Throws `POOL_FULL`.
+   * open keeps the old one, and earlier replacements that have not finished when `fill` starts fail. Throws `POOL_FULL`.
    */
   readonly replace: (name: string, fill: (path: string) => Promise<void>) => Promise<void>;
   /** Provides an empty temporary file while `use` runs. Throws `POOL_FULL`. */

@@ -151,10 +151,14 @@ const withFsync =
 const isFinished = (name: string): boolean => !name.startsWith('.');
 
 const registerPoolCalls = ({ handle, serve }: PoolContext, { getDriver, tool }: PoolDeps, watch: PoolWatch): void => {
-  handle(poolCalls.mark, async ({ pool }) => ({ wasMarked: await withExportHint(pool, getDriver(pool).mark) }));
-  handle(poolCalls.unmark, async ({ pool }) => {
+  handle(poolCalls.mark, async ({ pool }) => ({
+    mode: await getDriver(pool).readMode?.(),
+    wasMarked: await withExportHint(pool, getDriver(pool).mark),
+  }));
+  handle(poolCalls.unmark, async ({ pool, mode }) => {
     watch.forget(pool);
     await getDriver(pool).unmark();
+    if (mode !== undefined) await getDriver(pool).restoreMode?.(mode);
     return {};
   });
   const probeHealth = createHealthProbe(getDriver);

@@ -16,6 +16,7 @@ type WatchedPool = {
   lost: AbortController;
   /** The result of the last successful ping, or null if there has been none. */
   rejectsFencedWrites: boolean | null;
+  isUnsafeForHa: boolean;
   trackedAtMs: number;
 };
 export type PoolWatch = ReturnType<typeof createPoolWatch>;
@@ -48,7 +49,10 @@ export const createPoolWatch = (
     if (clock.monotonic() - entry.trackedAtMs > UNUSED_AFTER_MS) return forget(pool);
     // The health check reports other failures, such as a revoked key. They do not affect running VMs.
     const result = await ping(pool).catch(() => null);
-    if (result?.kind === 'responding') entry.rejectsFencedWrites = result.rejectsFencedWrites;
+    if (result?.kind === 'responding') {
+      entry.rejectsFencedWrites = result.rejectsFencedWrites;
+      entry.isUnsafeForHa = result.isUnsafeForHa === true;
+    }
     if (signal.aborted || lost.signal.aborted === (result?.kind === 'lost')) return;
     if (result?.kind === 'lost') {
       logger.warn({ pool: pool.name, reason: result.error.message }, 'a storage pool is not responding');
@@ -64,6 +68,7 @@ export const createPoolWatch = (
       stop,
       lost: new AbortController(),
       rejectsFencedWrites: null,
+      isUnsafeForHa: false,
       trackedAtMs: clock.monotonic(),
     };
     watched.set(toKey(pool), entry);
@@ -77,6 +82,12 @@ export const createPoolWatch = (
     entry.trackedAtMs = clock.monotonic();
     return { name: pool.name, lost: entry.lost.signal, rejectsFencedWrites: entry.rejectsFencedWrites };
   };
+  const listNames = (matches: (entry: WatchedPool) => boolean): string[] =>
+    [...watched.values()]
+      .filter(matches)
+      .map(({ pool }) => pool.name)
+      .sort()
+      .slice(0, MAX_LOST_POOLS);
   return {
     /** Starts or keeps watching a pool, and returns its state. `lost` aborts with `POOL_UNUSABLE`. */
     track,
@@ -98,10 +109,8 @@ export const createPoolWatch = (
       for (const pool of pools) track(pool).lost.throwIfAborted();
     },
     /** Returns the sorted names of the lost pools, for the heartbeat. */
-    listLost: (): string[] =>
-      [...watched.values()]
-        .flatMap(({ pool, lost }) => (lost.signal.aborted ? [pool.name] : []))
-        .sort()
-        .slice(0, MAX_LOST_POOLS),
+    listLost: (): string[] => listNames(({ lost }) => lost.signal.aborted),
+    /** Returns the sorted names of the pools whose mounts are unsafe for a failover, for the heartbeat. */
+    listUnsafeForHa: (): string[] => listNames(({ isUnsafeForHa }) => isUnsafeForHa),
   };
 };

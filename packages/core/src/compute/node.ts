@@ -46,6 +46,8 @@ export const NodeFactsSchema = z.object({
   watchdogFailure: z.string().max(MAX_WATCHDOG_FAILURE_LENGTH).nullable().optional(),
   /** The names of the storage pools whose storage does not respond to this node. */
   lostPools: z.array(ShortTextSchema).max(MAX_LOST_POOLS).optional(),
+  /** The names of the storage pools that could accept this node's delayed writes after a failover. */
+  haUnsafePools: z.array(ShortTextSchema).max(MAX_LOST_POOLS).optional(),
 });
 export type NodeFacts = z.infer<typeof NodeFactsSchema>;
 

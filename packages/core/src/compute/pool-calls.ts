@@ -46,11 +46,18 @@ export const poolCalls = {
    * Writes a marker file that assigns an existing directory to the pool. `wasMarked` means that the directory already
    * belonged to the pool. Throws `CONFLICT` if it belongs to another pool.
    */
-  mark: nodeCall('pool.mark', PoolInputSchema, z.object({ wasMarked: z.boolean() })),
+  mark: nodeCall('pool.mark', PoolInputSchema, z.object({ wasMarked: z.boolean(), mode: z.number().int().optional() })),
   /** Checks the mount options of a marked directory, and verifies that a VM's user can use its own disk and no other. */
   testGuestAccess: nodeCall('pool.test-guest-access', PoolInputSchema, EmptySchema),
   /** Removes the marker file and keeps the volumes. */
-  unmark: nodeCall('pool.unmark', PoolInputSchema, EmptySchema),
+  unmark: nodeCall(
+    'pool.unmark',
+    PoolInputSchema.extend({
+      /** The directory's mode as `mark` returned it. It is set to undo the test of a rejected pool. */
+      mode: z.number().int().optional(),
+    }),
+    EmptySchema,
+  ),
   space: nodeCall('pool.space', PoolInputSchema, PoolSpaceSchema.extend({ volumes: z.number() })),
   /**
    * Like `space`, but for periodic checks: it does not read the directory, and throws `POOL_UNUSABLE` if the file

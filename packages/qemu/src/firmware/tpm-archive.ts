@@ -10,6 +10,8 @@ const TpmArchiveSchema = z.object({
   v: z.literal(1),
   /** Each run of the VM writes a higher epoch than it has read, so an earlier run can tell that it was replaced. */
   epoch: z.number().int(),
+  /** The ID of the working copy that was saved last. It distinguishes two runs that have the same epoch. */
+  writer: z.string().optional(),
   state: StateSchema,
   snapshots: z.array(z.object({ name: z.string(), state: StateSchema })),
 });

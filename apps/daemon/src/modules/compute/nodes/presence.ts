@@ -206,4 +206,7 @@ const areFactsUnchanged = (recorded: NodeFacts, reported: NodeFacts): boolean =>
   Object.entries(reported).every(([key, value]) => isDeepStrictEqual(recorded[key as keyof NodeFacts], value));
 
 const getWriteIntervalMs = (recorded: NodeFacts, reported: NodeFacts): number =>
-  isDeepStrictEqual(recorded.lostPools, reported.lostPools) ? FACTS_WRITE_INTERVAL_MS : LOST_POOLS_WRITE_INTERVAL_MS;
+  isDeepStrictEqual(recorded.lostPools, reported.lostPools) &&
+  isDeepStrictEqual(recorded.haUnsafePools, reported.haUnsafePools)
+    ? FACTS_WRITE_INTERVAL_MS
+    : LOST_POOLS_WRITE_INTERVAL_MS;

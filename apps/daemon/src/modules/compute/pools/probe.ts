@@ -33,7 +33,7 @@ const GROUP_SIZE = 32;
 /**
  * Verifies a pool's directory before the pool is saved. Writes the pool's marker file on each node, tests the
  * directory as a VM's user, and checks that the directory is shared if and only if `isShared` is true. If a step fails,
- * the new marker files are removed.
+ * the new marker files are removed, and the directory's mode is restored.
  *
  * On success, calls `save`. Its argument says whether file locks work across nodes, and is null if the pool is not
  * shared or has only one node.
@@ -47,11 +47,13 @@ export const probePool = async (
 ) => {
   const { place: pool, nodes, save } = request;
   const signal = withTimeout(parentSignal, PROBE_TIMEOUT_MS);
-  const newlyMarkedNodes: string[] = [];
+  // The keys are the nodes that wrote a new marker file.
+  const modes = new Map<string, number | undefined>();
   let locksWork: boolean | null = null;
   const mark = async (node: string): Promise<void> => {
     const call = deps.links.call({ node, call: poolCalls.mark }, { pool }, { signal });
-    if (!(await withNodeName(node, call)).wasMarked) newlyMarkedNodes.push(node);
+    const { wasMarked, mode } = await withNodeName(node, call);
+    if (!wasMarked) modes.set(node, mode);
   };
   const testGuestAccess = (node: string) =>
     withNodeName(node, deps.links.call({ node, call: poolCalls.testGuestAccess }, { pool }, { signal }));
@@ -62,7 +64,7 @@ export const probePool = async (
     await waitForAll(nodes.map(testGuestAccess));
     if (nodes.length > 1) locksWork = await verifySharing(deps, request, signal);
   } catch (error) {
-    await unmarkPool(deps, { pool, nodes: newlyMarkedNodes });
+    await Promise.all([...modes].map(([node, mode]) => unmarkPool(deps, { pool, nodes: [node], mode })));
     throw error;
   }
   // If `save` fails, the marker files are kept, because its etcd write may still have been applied. An unused marker
@@ -73,11 +75,14 @@ export const probePool = async (
 /** Removes the pool's marker file or Ceph key on the nodes that respond. */
 export const unmarkPool = (
   { links }: ProbeDeps,
-  { pool, nodes }: { readonly pool: PoolLocation; readonly nodes: readonly string[] },
+  {
+    nodes,
+    ...input
+  }: { readonly pool: PoolLocation; readonly nodes: readonly string[]; readonly mode?: number | undefined },
 ): Promise<unknown> =>
   Promise.allSettled(
     nodes.map((node) =>
-      links.call({ node, call: poolCalls.unmark }, { pool }, { signal: AbortSignal.timeout(CLEANUP_TIMEOUT_MS) }),
+      links.call({ node, call: poolCalls.unmark }, input, { signal: AbortSignal.timeout(CLEANUP_TIMEOUT_MS) }),
     ),
   );
 

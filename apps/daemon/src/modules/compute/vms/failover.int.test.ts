@@ -105,6 +105,17 @@ it('does not fail over to a node whose mount of the pool is unsafe', async () =>
   await untilRestartedOn('n3', spec);
 });
 
+it('waits for a manual start if the failed node had reported an unsafe mount', async () => {
+  const { spec, replica } = await runVm();
+  n1.haProblem = 'nfs.recover_lost_locks';
+  n1.isAlive = false;
+  await expireLease(spec);
+  await expect.poll(async () => (await readScheduled(spec))?.message, POLL_OPTIONS).toContain('n1 has an unsafe mount');
+  expect(await readRecord(spec)).toMatchObject({ node: 'n1', isStranded: true });
+  await replica.vms.start({ name: spec.name }, REQUEST_CONTEXT);
+  await expect.poll(() => readClaimHolder(spec), POLL_OPTIONS).toBe('n2');
+});
+
 describe('the lease of a VM', () => {
   it('is renewed for its holder through any replica, and denied to other nodes and processes', async () => {
     const { spec } = await runVm();

@@ -111,6 +111,13 @@ const planRestarts = async (cluster: PlacementState, restarts: readonly Restart[
     const { stored, restartsMs } = restart;
     const { spec, node: previousNode } = stored.value;
     const request = getRestartRequirements(spec);
+    const unsafePools = cluster.nodes.find(({ name }) => name === previousNode)?.haUnsafePools;
+    const unsafePool = request.pools.find(({ name }) => unsafePools?.includes(name));
+    if (unsafePool !== undefined) {
+      const message = `node ${previousNode} has an unsafe mount of pool ${unsafePool.name} and may still write to the disks; correct the mount, or power off the node and start the VM manually`;
+      stranded.push({ stored, message });
+      continue;
+    }
     // The first restart prefers the current node. After repeated failures, that node is the last choice.
     const preference = restartsMs.length === 1 ? { node: previousNode } : { excludedNodes: [previousNode] };
     try {

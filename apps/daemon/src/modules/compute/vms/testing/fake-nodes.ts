@@ -182,7 +182,8 @@ export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOpt
 /** Fakes the node, pool and network services. Every node has the shared pool. */
 const createFakeServices = (nodes: readonly FakeNode[]) => ({
   nodes: async () =>
-    nodes.map(({ name, isAlive, memoryBytes, labels = {}, version = '0.4.0' }) => ({
+    nodes.map(({ name, isAlive, memoryBytes, haProblem, labels = {}, version = '0.4.0' }) => ({
+      haUnsafePools: haProblem === undefined ? [] : [SHARED_POOL.name],
       quorateVersion: version,
       labels,
       cpus: 4,
