@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { findHaProblem, findMountProblem, rejectsFencedWrites } from '@quorate/core/compute/pool-file-system';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { allowGuestWrites, findMount, readMount } from './disk-access';
+import { diskNodeOption, type HardwareInput } from './hardware/options';
 
 const getMount = (options: string, query: Partial<Parameters<typeof findMount>[1]> = {}) => {
   const mountInfo = [
@@ -71,5 +72,19 @@ describe('allowGuestWrites', () => {
     symlinkSync(path, `${path}.link`);
     await expect(allowGuestWrites(`${path}.link`, getMount('vers=4.2').fileSystem)).rejects.toThrow('ELOOP');
     expect(readModes()).toEqual(['755', '600']);
+  });
+});
+
+describe('diskNodeOption', () => {
+  it("applies native AIO to the disk's file, but not to its cached image", () => {
+    const volume = { pool: { name: 'nas', type: 'dir', path: '/nas' }, name: 'disk', format: 'qcow2' } as const;
+    const input: Partial<HardwareInput> = {
+      getPath: ({ name }) => `/nas/${name}`,
+      bases: [{ ...volume, name: 'image' }],
+      fileAccess: new Map([['/nas/disk', { isDirect: true, aio: 'native' }]]),
+    };
+    const node = JSON.parse(diskNodeOption(input as HardwareInput, volume, { index: 0, slot: 0 })[1] ?? '');
+    expect(node).toMatchObject({ cache: { direct: true }, file: { filename: '/nas/disk', aio: 'native' } });
+    expect(node.backing.file).toEqual({ driver: 'file', filename: '/nas/image' });
   });
 });

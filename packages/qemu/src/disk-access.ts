@@ -18,6 +18,23 @@ export type Mount = { readonly source: string; readonly mountPoint: string; read
 /** `device` is the directory's device number, as in "0:52". */
 type MountQuery = { readonly dir: string; readonly device: string; readonly recoversLostLocks: boolean };
 
+/** How QEMU must access a file that it writes. */
+export type FileAccess = {
+  /**
+   * True if QEMU must bypass the host's page cache, from which the kernel would still send writes after QEMU was
+   * killed. That applies to every directory pool except `local`, if its file system supports `O_DIRECT`.
+   */
+  readonly isDirect: boolean;
+  /**
+   * QEMU's `aio` option, which HA VMs on NFS require. Linux discards a queued NFS write after a failover only if the
+   * file still has the lock that the server has revoked. A native AIO request keeps the file open and locked until the
+   * request finishes. With the default thread pool, a killed QEMU drops its locks, and the write succeeds later.
+   */
+  readonly aio?: 'native';
+};
+
+/** The share of `fs.aio-max-nr` that one QEMU process reserves. */
+const AIO_EVENTS_PER_VM = 1_024;
 const UNSAFE_NFS_OPTIONS = ['soft', 'softerr', 'nolock', 'local_lock=all', 'local_lock=posix'];
 const GUEST_WRITABLE_MODE = 0o602;
 const OPEN_FLAGS = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
@@ -104,20 +121,22 @@ export const allowGuestWrites = async (path: string, fileSystem: PoolFileSystem)
 /**
  * Prepares a volume that a VM is about to open for writing.
  *
- * @returns `isDirect` is true if QEMU must bypass the host's page cache, from which the kernel would still send writes
- *   after QEMU was killed. That applies to every directory pool except `local`, if its file system supports `O_DIRECT`.
  * @throws AppError `POOL_UNUSABLE`, or `POOL_UNSAFE_FOR_HA` if `ha` is set and the mount is unsafe for a failover.
  */
 export const prepareWritableVolume = async (
   { pool, name }: Volume,
   { path, ha }: { readonly path: string; readonly ha: boolean },
-): Promise<{ readonly isDirect: boolean }> => {
+): Promise<FileAccess> => {
   if (pool.type !== 'dir') return { isDirect: false };
   try {
     const { fileSystem } = await readMount(dirname(path));
     const problem = ha ? findHaProblem(fileSystem) : null;
     if (problem !== null) throw unsafeForHaError(pool.name, problem);
     await allowGuestWrites(path, fileSystem);
+    if (ha && fileSystem.nfsVersion !== null) {
+      await requireNativeAio(pool.name);
+      return { isDirect: true, aio: 'native' };
+    }
     return { isDirect: pool.path !== null && (await supportsDirectIo(path)) };
   } catch (cause) {
     if (isAppError(cause)) throw cause;
@@ -129,17 +148,28 @@ export const prepareWritableVolume = async (
   }
 };
 
-/** Calls `prepareWritableVolume` for each attached disk, and returns the paths of the disks that use direct I/O. */
+/** Calls `prepareWritableVolume` for each attached disk, and returns the results by path. */
 export const prepareDisks = async (
   { disks, ha }: VmSpec,
   getPath: (volume: Volume) => string,
-): Promise<Set<string>> => {
-  const directPaths = new Set<string>();
+): Promise<Map<string, FileAccess>> => {
+  const fileAccess = new Map<string, FileAccess>();
   for (const { volume } of disks) {
     const path = getPath(volume);
-    if ((await prepareWritableVolume(volume, { path, ha })).isDirect) directPaths.add(path);
+    fileAccess.set(path, await prepareWritableVolume(volume, { path, ha }));
   }
-  return directPaths;
+  return fileAccess;
+};
+
+/** Recent QEMU versions fall back to the thread pool if the kernel's limit for AIO requests is reached. */
+const requireNativeAio = async (pool: string): Promise<void> => {
+  const read = async (name: string) => Number(await readFileIfExists(`/proc/sys/fs/${name}`));
+  // The margin covers VMs that start at the same time.
+  if ((await read('aio-max-nr')) - (await read('aio-nr')) >= 16 * AIO_EVENTS_PER_VM) return;
+  throw new AppError('POOL_UNSAFE_FOR_HA', {
+    message: `HA VMs in storage pool ${pool} require Linux AIO, but this node is too close to its limit fs.aio-max-nr`,
+    hint: 'Run "sysctl fs.aio-max-nr=1048576" on the node, and add that setting to /etc/sysctl.d.',
+  });
 };
 
 const checksCurrentUser = ({ nfsVersion }: PoolFileSystem): boolean => nfsVersion === '4.2';

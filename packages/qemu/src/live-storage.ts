@@ -11,7 +11,7 @@ import type { SlottedDisk } from '@quorate/core/compute/vm-disks';
 import type { SomeVmSettings } from '@quorate/core/compute/vm-settings';
 import { z } from 'zod';
 import { diskNode, FILES, withoutBackupPrefix } from './arguments';
-import { prepareWritableVolume } from './disk-access';
+import { type FileAccess, prepareWritableVolume } from './disk-access';
 import { toUncachedOptions } from './disk-location';
 import { buildDiskDevice, cdDeviceId, cdNode, diskDeviceId } from './hardware/devices';
 import type { Properties } from './hardware/options';
@@ -52,11 +52,10 @@ type PlugRequest = {
   /** Must call `open`, which makes QEMU open the volume. The guest gets the disk only after this has resolved. */
   readonly aroundOpen: (open: () => Promise<void>) => Promise<void>;
 };
-type NodeRequest = {
+type NodeRequest = Partial<FileAccess> & {
   readonly name: string;
   readonly volume: Volume;
   readonly base: Volume | null;
-  readonly isDirect?: boolean;
 };
 
 /**
@@ -83,7 +82,7 @@ export const openRbdNode = async (
 /** Opens a volume as a block node. As on the command line, QEMU is not allowed to follow the volume's header. */
 const openNode = async (
   live: LiveProcess,
-  { name, volume, base, isDirect = false }: NodeRequest,
+  { name, volume, base, isDirect = false, aio }: NodeRequest,
   isWritable: boolean,
 ): Promise<void> => {
   await closeNode(live.qmp, name);
@@ -102,6 +101,7 @@ const openNode = async (
       file: {
         driver: 'file',
         filename: await pass(live.getPath(entry), { isWritable: writes, isDirect: writes && isDirect }),
+        aio: writes ? aio : undefined,
       },
       ...(entry.format === 'raw' ? {} : { backing }),
     });
@@ -123,9 +123,9 @@ export const plugDisk = async (
   { disk, base, aroundOpen }: PlugRequest,
 ): Promise<void> => {
   const name = diskNode(disk.slot);
-  const { isDirect } = await prepareWritableVolume(disk.volume, { path: live.getPath(disk.volume), ha: vm.ha });
+  const access = await prepareWritableVolume(disk.volume, { path: live.getPath(disk.volume), ha: vm.ha });
   try {
-    await aroundOpen(() => openNode(live, { name, volume: disk.volume, base, isDirect }, true));
+    await aroundOpen(() => openNode(live, { name, volume: disk.volume, base, ...access }, true));
     await live.qmp.run('device_add', buildDiskDevice(vm, disk, disk.slot), { timeoutMs: null });
   } catch (error) {
     await closeNode(live.qmp, name).catch(() => undefined);

@@ -3,6 +3,7 @@ import { FIRMWARE_VARS_SLOT } from '@quorate/core/compute/firmware';
 import type { GuestArchitecture } from '@quorate/core/compute/vm-settings';
 import { z } from 'zod';
 import { diskNode } from '../arguments';
+import type { FileAccess } from '../disk-access';
 import { isFilePath, toUncachedOptions } from '../disk-location';
 import { toDiskError } from '../disks';
 import { jsonOption } from '../hardware/options';
@@ -23,7 +24,7 @@ const NodesSchema = z.array(
 export const buildUefiArguments = (
   { code, features }: UefiFirmware,
   varsPath: string,
-  { isDirect }: { readonly isDirect: boolean },
+  { isDirect, aio }: FileAccess,
 ): string[] => [
   // QEMU would lock the code, which all VMs share and which can be on a file system without locks.
   ...jsonOption('-blockdev', {
@@ -36,7 +37,12 @@ export const buildUefiArguments = (
   ...jsonOption('-blockdev', {
     'node-name': VARS_NODE,
     ...(isFilePath(varsPath)
-      ? { driver: 'qcow2', file: { driver: 'file', filename: varsPath }, backing: null, cache: { direct: isDirect } }
+      ? {
+          driver: 'qcow2',
+          file: { driver: 'file', filename: varsPath, aio },
+          backing: null,
+          cache: { direct: isDirect },
+        }
       : toUncachedOptions(varsPath)),
     // QEMU rewrites the whole store after a migration. For aarch64, nearly all of its 64 MiB are zeros.
     'detect-zeroes': 'on',

@@ -6,6 +6,7 @@
 import { isRbdVolume } from '@quorate/core/compute/rbd';
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { diskNode } from '../arguments';
+import type { FileAccess } from '../disk-access';
 import { toUncachedOptions } from '../disk-location';
 
 /** The properties of a device or block node, as the command line and QMP both take them. */
@@ -21,8 +22,8 @@ export type HardwareInput = {
    * disks.
    */
   readonly bases?: readonly (Volume | null)[];
-  /** The paths of the disks that bypass the host's page cache. */
-  readonly directPaths?: ReadonlySet<string>;
+  /** How QEMU accesses each writable disk, by path. The default is the host's page cache. */
+  readonly fileAccess?: ReadonlyMap<string, FileAccess>;
   /** The QEMU machine type, or null for the latest. Saved or migrated memory requires the type on which it ran. */
   readonly board: string | null;
 };
@@ -42,20 +43,23 @@ const describeVolume = (getPath: HardwareInput['getPath'], volume: Volume, base?
           : { backing: base && { ...describeVolume(getPath, base, null), cache: { direct: false } } }),
       };
 
+const describeDirectAccess = (filename: string, access: FileAccess | undefined): Properties =>
+  access?.isDirect ? { cache: { direct: true }, file: { driver: 'file', filename, aio: access.aio } } : {};
+
 /** Returns the `-blockdev` option of a read-only volume. */
 export const readOnlyNodeOption = ({ getPath }: HardwareInput, node: string, volume: Volume): string[] =>
   jsonOption('-blockdev', { 'node-name': node, ...describeVolume(getPath, volume, null), 'read-only': true });
 
 /** Returns the `-blockdev` option of a disk. `index` is the disk's position in the spec. */
 export const diskNodeOption = (
-  { getPath, bases, directPaths }: HardwareInput,
+  { getPath, bases, fileAccess }: HardwareInput,
   volume: Volume,
   { index, slot }: { readonly index: number; readonly slot: number },
 ): string[] =>
   jsonOption('-blockdev', {
     'node-name': diskNode(slot),
     ...describeVolume(getPath, volume, bases?.[index]),
-    ...(directPaths?.has(getPath(volume)) && { cache: { direct: true } }),
+    ...describeDirectAccess(getPath(volume), fileAccess?.get(getPath(volume))),
     discard: 'unmap',
   });
 
