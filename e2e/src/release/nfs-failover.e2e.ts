@@ -37,10 +37,17 @@ describe('VMs on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
   const getId = async (name: string) => (await api().vm(name)).id;
   const request = (procedure: string, input: object) =>
     runVmRequest(replica(), { procedure: `vms.${procedure}`, input }, STEP_TIMEOUT_MS);
+  const runCli = async (command: string) =>
+    expectSuccess(command, await replica().quorate(command.split(' '), { timeoutMs: STEP_TIMEOUT_MS }));
   const create = (name: string, host: RealNode, fields: object) =>
     request('create', { name, node: host.name, nics: [], ...TINY_GUEST, ...fields });
   const waitUntilReady = ({ name }: RealNode) =>
     getHosts().waitFor(async () => (await api().getNodeState(name)) === 'ready', `node ${name} to be ready`);
+  const listUnusablePools = async () => {
+    const { healthChecks } = await getHosts().cluster.status(replica());
+    const text = JSON.stringify(healthChecks.filter(({ code }) => code === 'POOL_UNUSABLE'));
+    return POOL_NAMES.filter((pool) => text.includes(pool));
+  };
 
   /** Waits until the last line on the console of a `tiny` guest contains `text`. */
   const waitForConsole = async (host: RealNode, name: string, text: string) =>
@@ -89,8 +96,7 @@ describe('VMs on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
     for (const [pool, options] of Object.entries(POOLS)) {
       const source = await nfs.addExport(pool);
       await Promise.all([first, second].map((host) => host.mountNfs(source, `/mnt/${pool}`, options)));
-      const command = `pool create ${pool} --shared --path /mnt/${pool} --node h1 --node h2`;
-      expectSuccess(command, await replica().quorate(command.split(' '), { timeoutMs: STEP_TIMEOUT_MS }));
+      await runCli(`pool create ${pool} --shared --path /mnt/${pool} --node h1 --node h2`);
       await create(pool, first, { pool, ha: HA_POOLS.includes(pool) });
       await waitForBoot(first, pool);
       await type(first, pool, { keys: 'CW', until: 'disk 1' });
@@ -161,12 +167,7 @@ describe('VMs on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
   });
 
   it('wait for a stopped NFS server, while their nodes and other pools keep working', async () => {
-    const { cluster, waitFor } = getHosts();
-    const listUnusablePools = async () => {
-      const { healthChecks } = await cluster.status(replica());
-      const text = JSON.stringify(healthChecks.filter(({ code }) => code === 'POOL_UNUSABLE'));
-      return POOL_NAMES.filter((pool) => text.includes(pool));
-    };
+    const { waitFor } = getHosts();
     await waitFor(async () => (await listUnusablePools()).length === 0, 'all pools to be usable');
     for (const name of HA_POOLS) await waitForBoot(first, name);
     const { pid } = await api().vm('nfs42');
@@ -206,5 +207,14 @@ describe('VMs on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
     await first.run(`ip neighbor delete ${nfs.address} dev eth0`);
     await waitFor(async () => (await listQueuedWrites(first)).length === 0, 'the queued writes to finish');
     expect(await fingerprintDisks()).toEqual(before);
+  });
+
+  it('migrate live to the recovered node, and write there', async () => {
+    await getHosts().waitFor(async () => (await listUnusablePools()).length === 0, 'the alerts to clear');
+    await waitForBoot(second, 'nfs42');
+    await type(second, 'nfs42', { keys: 'CCCCCCW', until: 'disk 6' });
+    await runCli(`vm migrate nfs42 --to ${first.name} --live-only`);
+    await type(first, 'nfs42', { keys: 'D', until: 'disk 6' });
+    await type(first, 'nfs42', { keys: 'CW', until: 'disk 7' });
   });
 });

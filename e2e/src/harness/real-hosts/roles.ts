@@ -40,7 +40,7 @@ export const toNode = (host: EmulatedHost): RealNode => ({
     await host.run(`mkdir -p ${dir}; echo '${source} ${dir} nfs ${options}' >>/etc/fstab; sync -f /; mount ${dir}`);
   },
   runInGuest: (vmId, command) =>
-    host.run(`cd ${getVmDir(vmId)}; socat UNIX-CONNECT:serial.sock EXEC:guest-shell.sh 2>&1`, {
+    host.run(`cd ${getVmDir(vmId)}; socat UNIX-CONNECT:serial.sock EXEC:guest-shell.sh,nofork 2>&1`, {
       env: { COMMAND: command },
     }),
   typeInGuest: (vmId, input, until) => exchange(host, `${getVmDir(vmId)}/serial.sock`, { input, until }),
