@@ -112,7 +112,7 @@ export const launch = async (
       await waitForDiskLocks(context, spec, { tool, signal, progress: options.progress });
     }
     const bases = await resolveBackingVolumes(withBootIso(spec, bootIso), context.getPath);
-    const directPaths = await prepareDisks(spec, context.getPath);
+    const fileAccess = await prepareDisks(spec, context.getPath);
     // A guest that is migrated here keeps the seed that it booted with.
     if (!isIncoming) await context.updateSeed(spec, signal);
     const { args } = await context.networks.connect(spec, { accel }, signal);
@@ -127,7 +127,7 @@ export const launch = async (
         accel,
         getPath: context.getPath,
         bases,
-        directPaths,
+        fileAccess,
         network: args,
         firmware: await context.firmware.prepareRun({ spec, dir, isIncoming }, signal),
         board,
