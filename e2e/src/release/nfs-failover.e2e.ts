@@ -102,6 +102,7 @@ describe('VMs on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
       await type(first, pool, { keys: 'CW', until: 'disk 1' });
     }
     expect(await first.run('grep /mnt/nfs42 /proc/mounts')).toContain('vers=4.2');
+    await expect(create('unsafe', first, { pool: 'nfs3', ha: true })).rejects.toThrow(/NFS/);
     expect(await first.qmp(await getId('nfs42'), 'query-kvm')).toMatchObject({ enabled: true });
   });
 
@@ -133,7 +134,6 @@ describe('VMs on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
     const after = await fingerprintDisks();
     expect(POOL_NAMES.filter((name) => after[name] !== before[name])).toEqual(['nfs3']);
     for (const name of HA_POOLS) await type(second, name, { keys: 'D', until: 'disk 3' });
-    await expect(create('unsafe', first, { pool: 'nfs3', ha: true })).rejects.toThrow(/NFS/);
   });
 
   it('keep every flushed write of a Linux guest whose host loses power', async () => {
