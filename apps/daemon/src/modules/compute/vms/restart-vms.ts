@@ -140,12 +140,16 @@ const commitRestarts = async (
   signal: AbortSignal,
 ): Promise<boolean> => {
   const { allocationGuard } = cluster.inventory;
-  const getAccel = (node: string) => cluster.nodes.find(({ name }) => name === node)?.accel;
+  const getNode = (node: string) => cluster.nodes.find(({ name }) => name === node);
   const eventPuts = await Promise.all(
     placed.map(({ stored, state, record: { spec, node } }) => {
-      const losesKvm = getAccel(stored.value.node) === 'kvm' && getAccel(node) === 'tcg';
+      const losesKvm = getNode(stored.value.node)?.accel === 'kvm' && getNode(node)?.accel === 'tcg';
       const note = losesKvm ? `. Node ${node} has no KVM, so the VM is emulated and much slower` : '';
-      const detail = `Restarting VM ${spec.name} on node ${node} because ${restartReason(state, stored.value.node)}${note}`;
+      const lostPool = getRequirements(spec).pools.find(({ name }) =>
+        getNode(stored.value.node)?.lostPools?.includes(name),
+      );
+      const reason = restartReason(state, stored.value.node, lostPool?.name);
+      const detail = `Restarting VM ${spec.name} on node ${node} because ${reason}${note}`;
       return events.toPut({ type: 'vm.restarted', subject: spec.name, detail }, signal);
     }),
   );
@@ -168,8 +172,9 @@ const commitRestarts = async (
   return jobIds !== null;
 };
 
-const restartReason = (state: UnclaimedVm['state'], node: string): string => {
+const restartReason = (state: UnclaimedVm['state'], node: string, lostPool?: string): string => {
   if (state === 'lost') return `its node ${node} is unreachable and the VM's lease has expired`;
+  if (lostPool !== undefined) return `its node ${node} lost storage pool ${lostPool}`;
   if (state === 'crashed') return `its QEMU process on ${node} exited unexpectedly`;
   if (state === 'absent') return `it should be running, but its node ${node} has no record of it`;
   return `it should be running, but its node ${node} reported it as ${state}`;
