@@ -18,10 +18,12 @@ it('every documented command is run in the lab or by a step of the installation 
   );
   // The drill `ceph` runs this command against a real Ceph.
   const cephCommand = findCommand(commands, 'quorate pool create ceph');
+  // The drill `nfs-failover` runs this command against a real NFS server.
+  const nfsCommand = findCommand(commands, 'quorate pool create nas');
   // The drill `opentofu` installs the provider with this command.
   const goCommand = findCommand(commands, 'go build');
   const covered = new Set(
-    [goCommand, cephCommand, ...COVERED_ELSEWHERE, ...labCommands, ...scenarioCommands].map(withoutSudo),
+    [goCommand, cephCommand, nfsCommand, ...COVERED_ELSEWHERE, ...labCommands, ...scenarioCommands].map(withoutSudo),
   );
   expect(
     commands.filter(({ text }) => !covered.has(withoutSudo(text))).map(({ file, text }) => `${file}: ${text}`),

@@ -5,6 +5,7 @@
 import { createHash } from 'node:crypto';
 import { JobSchema } from '@quorate/core/api/jobs';
 import { describe, expect, it } from 'vitest';
+import { findCommand, readDocumentedCommands } from '../documents/commands';
 import { addLinuxImage, LINUX_GUEST } from '../harness/linux-guests';
 import { createVmHelpers } from '../harness/node-host';
 import { STEP_TIMEOUT_MS } from '../harness/real-hosts/host-shell';
@@ -96,7 +97,13 @@ describe('VMs on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
     for (const [pool, options] of Object.entries(POOLS)) {
       const source = await nfs.addExport(pool);
       await Promise.all([first, second].map((host) => host.mountNfs(source, `/mnt/${pool}`, options)));
-      await runCli(`pool create ${pool} --shared --path /mnt/${pool} --node h1 --node h2`);
+      const documented = findCommand(readDocumentedCommands(), 'quorate pool create nas');
+      await runCli(
+        documented
+          .replace('quorate ', '')
+          .replaceAll(/nas|vms/g, pool)
+          .replaceAll('host-', 'h'),
+      );
       await create(pool, first, { pool, ha: HA_POOLS.includes(pool) });
       await waitForBoot(first, pool);
       await type(first, pool, { keys: 'CW', until: 'disk 1' });
