@@ -3,9 +3,7 @@
  * that nothing except Ceph can stop the old guest. The tiny guest's keys C, W and D count, write and read a number.
  */
 import { spawnSync } from 'node:child_process';
-import { once } from 'node:events';
-import { closeSync, openSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs';
-import { connect } from 'node:net';
+import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
 import { hasCeph, startTestCeph, type TestCeph } from '@quorate/qemu/testing/ceph';
@@ -15,33 +13,13 @@ import { createNodeHosts, createVmHelpers, type NodeHost } from '../harness/node
 import { isAlive, sendSignal } from '../harness/processes';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
+import { getVmDir, readConsole, typeOnConsole as type } from '../harness/tiny-console';
 import { cutPower, hasQemu, sendQmpCommand } from '../harness/vm-processes';
 
 const POLL = { timeout: 60_000, interval: 250 };
 /** Longer than a client that is not blocklisted needs to take over the lock of an image. */
 const LOCK_TAKEOVER_MS = 35_000;
 const config = { node: { heartbeat: '2s', lease: '10s' } };
-
-const getVmDir = (pid: number): string => readlinkSync(`/proc/${pid}/cwd`);
-const readConsole = (pid: number): string => readFileSync(path.join(getVmDir(pid), 'console.log'), 'utf8');
-
-/** Types on the serial console of a QEMU process without its agent, and waits for the expected output. */
-const type = async (pid: number, keys: string, expected: string): Promise<void> => {
-  const before = readConsole(pid).length;
-  const fd = openSync(getVmDir(pid), 'r');
-  const socket = connect(`/proc/self/fd/${fd}/serial.sock`);
-  const getOutput = () => readConsole(pid).slice(before);
-  try {
-    await once(socket.resume(), 'connect');
-    // The guest echoes this character once it has booted.
-    await expect.poll(() => socket.write('~') && getOutput(), POLL).toContain('~');
-    socket.write(keys);
-    await expect.poll(getOutput, POLL).toContain(expected);
-  } finally {
-    socket.destroy();
-    closeSync(fd);
-  }
-};
 
 describe.runIf(hasCeph && hasQemu())('Ceph RBD pools', { timeout: 240_000 }, () => {
   const getCluster = useCluster('ceph', { count: 1, founders: 1, block: 213, config });

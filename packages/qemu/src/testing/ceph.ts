@@ -123,10 +123,10 @@ export const startTestCeph = async ({ copies = 1, host = '127.0.0.1', enter = []
     // The manager reports a new pool with a delay.
     for (let attempt = 0; attempt < 200; attempt += 1)
       if (/"max_avail":[1-9]/.test(await run('ceph', 'df', '--format=json'))) break;
-    const stopLastOsd = () => daemons.findLast(({ spawnfile }) => spawnfile === 'ceph-osd')?.kill();
+    const stopLastOsd = () => daemons.findLast(({ spawnargs }) => spawnargs.includes('ceph-osd'))?.kill();
     /** Restarts the manager on another loopback address. */
     const moveManager = (address: string): void => {
-      daemons.findLast(({ spawnfile }) => spawnfile === 'ceph-mgr')?.kill('SIGKILL');
+      daemons.findLast(({ spawnargs }) => spawnargs.includes('ceph-mgr'))?.kill('SIGKILL');
       startDaemon('ceph-mgr', 'a', '--public-addr', address);
     };
     return {
