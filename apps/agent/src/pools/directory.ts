@@ -235,10 +235,10 @@ const createTemporaryFiles = (context: SpaceContext & Pick<PoolDriver, 'sweep'>)
       const { claim, release } = await createReservation(context, { isImport: false });
       await claim(bytes).finally(release);
     },
-    scratch: async <T>(use: (path: string) => Promise<T>, needsBytes = 0): Promise<T> => {
-      if (needsBytes > 0) await sweep();
+    scratch: async <T>(use: (path: string) => Promise<T>, needsBytes: number | null = 0): Promise<T> => {
+      if (needsBytes !== null && needsBytes > 0) await sweep();
       const { claim, release } = await createReservation(context, { isImport: false });
-      await claim(needsBytes);
+      if (needsBytes !== null) await claim(needsBytes);
       const path = join(root, INCOMPLETE_PREFIX + randomHex(8));
       try {
         await writeFile(path, '', { flag: 'wx', mode: 0o600 });

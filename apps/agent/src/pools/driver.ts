@@ -86,8 +86,8 @@ export type PoolDriver = {
    * open keeps the old one, and earlier replacements that have not finished when `fill` starts fail. Throws `POOL_FULL`.
    */
   readonly replace: (name: string, fill: (path: string) => Promise<void>) => Promise<void>;
-  /** Provides an empty temporary file while `use` runs. Throws `POOL_FULL`. */
-  readonly scratch: <T>(use: (path: string) => Promise<T>, needsBytes?: number) => Promise<T>;
+  /** Provides an empty temporary file while `use` runs. Throws `POOL_FULL`, unless `needsBytes` is null. */
+  readonly scratch: <T>(use: (path: string) => Promise<T>, needsBytes?: number | null) => Promise<T>;
   /** Provides a private temporary directory while `use` runs. */
   readonly withWorkspace: <T>(use: (workspace: Workspace) => Promise<T>) => Promise<T>;
   readonly remove: (name: string) => Promise<void>;

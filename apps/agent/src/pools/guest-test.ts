@@ -59,7 +59,8 @@ export const registerGuestTest = (
     }
   };
   context.handle(poolCalls.testGuestAccess, async ({ pool }, { signal }) => {
-    await withExportHint(pool, () => pools.getDriver(pool).scratch((path) => testFile(pool, path, signal)));
+    // The test's small file may use the pool's reserve, so that the nodes of a nearly full pool can be changed.
+    await withExportHint(pool, () => pools.getDriver(pool).scratch((path) => testFile(pool, path, signal), null));
     return {};
   });
 };
