@@ -23,8 +23,11 @@ const NEXT_VERSION = '90.0.0';
 const BROKEN_VERSION = '91.0.0';
 /** Code that makes a repacked release exit as soon as the daemon starts. */
 const FAILING_PRELUDE = "if (process.argv.includes('serve')) process.exit(78);";
-/** The highest accepted score from `systemd-analyze security`. A score of 10 means no protection. */
-const MAX_EXPOSURE = 2.5;
+/**
+ * The highest accepted score from `systemd-analyze security`. A score of 10 means no protection. The unit restricts
+ * devices with DevicePolicy= instead of PrivateDevices=, so that it sees a late /dev/kvm, which adds 0.2.
+ */
+const MAX_EXPOSURE = 2.7;
 /** The expected maximum duration of a join with the install command. */
 const EXPECTED_JOIN_MS = 10_000;
 
