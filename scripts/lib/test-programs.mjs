@@ -37,6 +37,7 @@ export const extendedPrograms = {
   '/usr/share/AAVMF': 'qemu-efi-aarch64',
   as: 'binutils',
   caddy: 'caddy',
+  dhcpcd: 'dhcpcd-base',
   faketime: 'faketime',
   keepalived: 'keepalived',
   nginx: 'nginx',
