@@ -84,10 +84,12 @@ describe("a corrupt value in one member's database", () => {
         timeout: 20_000,
       })
       .toBe(3);
-    // etcd writes its database at most 100 ms after a change, and always before it exits.
-    await runs.get(victim)?.stop();
-    expect(await corruptMarker(join(victim.dataDir, 'etcd', 'member', 'snap', 'db'))).toBeGreaterThan(0);
-    runs.set(victim, victim.start(config));
+    // The member keeps running, because etcd's own check at startup could find the change first. etcd maps the file
+    // into memory, and writes it at most 100 ms after a change.
+    const database = join(victim.dataDir, 'etcd', 'member', 'snap', 'db');
+    await expect.poll(() => corruptMarker(database)).toBeGreaterThan(0);
+    // A concurrent commit can have copied the original value to another page.
+    await expect.poll(() => corruptMarker(database)).toBe(0);
 
     const findCorruptionCheck = async (replica: LocalReplica) =>
       (await getStatus(replica)).healthChecks.find(({ code }) => code === 'MEMBER_CORRUPT') ?? null;
