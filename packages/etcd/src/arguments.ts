@@ -77,6 +77,14 @@ export const resolveHttpSocket = ({
 }: Pick<EtcdFlags, 'httpSocket' | 'version'>): string | null =>
   /^[\w./-]{1,107}$/.test(httpSocket) && !/^3\.5\.(\d|1[0-5])\b/.test(version) ? httpSocket : null;
 
+/**
+ * Returns the flag that allows standbys, concurrent joins, and voters that old etcd data lists as learners (3.6 corrects
+ * those at startup). etcd also applies the limit when it replays a log, so every etcd that opens a member's data needs
+ * this flag. etcd 3.5 has a fixed limit of one.
+ */
+export const buildLearnerLimitArguments = (version: string): string[] =>
+  toMinorVersion(version) === '3.5' ? [] : [`--max-learners=${MAX_LEARNERS}`];
+
 /** Returns the flags that depend on the etcd version. etcd 3.7 rejects the 3.5 names, and 3.5 accepts no others. */
 const versionSpecificArguments = ({
   version,
@@ -102,8 +110,7 @@ const versionSpecificArguments = ({
     `--${isV35 ? 'experimental-' : ''}peer-skip-client-san-verification=true`,
     // Require TLS 1.3 on both ports, because only other members and this daemon connect. The flag was added in 3.5.8.
     ...(/^3\.5\.[0-7]\b/.test(version) ? [] : ['--tls-min-version=TLS1.3']),
-    // Allow for standbys, and for voters that old etcd data lists as learners (3.6 corrects those at startup).
-    ...(isV35 ? [] : [`--max-learners=${MAX_LEARNERS}`]),
+    ...buildLearnerLimitArguments(version),
     ...(defragmentOnStart && !isV35 ? ['--bootstrap-defrag-threshold-megabytes=1'] : []),
   ];
 };

@@ -8,9 +8,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Logger } from '@quorate/kit/logger';
 import type { EtcdClient } from './api';
+import { buildLearnerLimitArguments } from './arguments';
 import { createEtcdClient } from './client';
 import { runEtcd } from './process';
 import { waitReady } from './ready';
+import { readEtcdVersion } from './version';
 
 /** A single member elects itself immediately. This timeout allows for indexing a large database. */
 const READY_TIMEOUT_MS = 5 * 60_000;
@@ -68,7 +70,7 @@ export const startPrivateEtcd = async (options: PrivateEtcdOptions, signal: Abor
       logger,
       isBackground,
       signal: abort.signal,
-      args: privateArguments(options),
+      args: [...privateArguments(options), ...(await forceNewClusterArguments(options, signal))],
       cwd: socketDir,
     });
     const stop: PrivateEtcd['stop'] = async ({ graceful } = { graceful: false }) => {
@@ -149,7 +151,7 @@ const copyWalSegment = async (from: string, to: string): Promise<void> => {
   }
 };
 
-const privateArguments = ({ name, dataDir, forceNewCluster, isTemporary }: PrivateEtcdOptions): string[] => [
+const privateArguments = ({ name, dataDir, isTemporary }: PrivateEtcdOptions): string[] => [
   `--name=${name}`,
   `--data-dir=${dataDir}`,
   `--listen-client-urls=unix://${CLIENT_SOCKET}`,
@@ -158,7 +160,6 @@ const privateArguments = ({ name, dataDir, forceNewCluster, isTemporary }: Priva
   // The data already contains the member list, and etcd never dials a peer.
   `--initial-advertise-peer-urls=unix://${PEER_SOCKET}`,
   `--initial-cluster=${name}=unix://${PEER_SOCKET}`,
-  ...(forceNewCluster ? ['--force-new-cluster=true'] : []),
   ...(isTemporary ? ['--unsafe-no-fsync=true'] : []),
   '--enable-grpc-gateway=false',
   // A single member elects itself after the election timeout, so a short timeout speeds up startup.
@@ -170,6 +171,15 @@ const privateArguments = ({ name, dataDir, forceNewCluster, isTemporary }: Priva
   '--log-outputs=stderr',
   '--log-level=warn',
 ];
+
+const forceNewClusterArguments = async (
+  { binary, forceNewCluster }: PrivateEtcdOptions,
+  signal: AbortSignal,
+): Promise<string[]> => {
+  if (!forceNewCluster) return [];
+  const { text } = await readEtcdVersion(binary, { signal });
+  return ['--force-new-cluster=true', ...buildLearnerLimitArguments(text)];
+};
 
 const socketDirectory = (directory: string): Promise<string> | string =>
   Buffer.byteLength(join(directory, CLIENT_SOCKET)) <= SOCKET_PATH_MAX

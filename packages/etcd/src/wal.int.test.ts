@@ -4,7 +4,7 @@ import { cp, mkdtemp, open, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { silentLogger } from '@quorate/kit/logger';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { startPrivateEtcd } from './private-etcd';
 import { findEtcdTool, testPath } from './testing/etcd-binary';
 import { freeze, thaw } from './testing/freeze';
@@ -95,6 +95,18 @@ describe('the WAL of a leader that died with unreplicated writes', () => {
 
   it('loses those writes with --force-new-cluster', async () => {
     expect(await replay(await copyTo('plain'))).toEqual({ members: 1, revision, tail: null });
+  });
+
+  it('replays a log that lists as many learners as etcd accepts', async () => {
+    const single = await startTestCluster(['127.0.87.21']);
+    onTestFinished(single.stop);
+    const [member] = single.members;
+    if (!member) throw new Error('the cluster has no members');
+    const count = (await member.client.status()).version.startsWith('3.5.') ? 1 : 2;
+    for (let port = 1; port <= count; port += 1) await member.client.memberAddLearner(`https://127.0.87.22:${port}`);
+    await member.halt();
+    await cp(member.flags.dataDir, join(directory, 'learners'), { recursive: true });
+    expect(await replay(join(directory, 'learners'))).toMatchObject({ members: 1 });
   });
 
   it('keeps those writes after commitWalTail', async () => {
