@@ -100,6 +100,8 @@ const startProcess = (dir: string, toError: FileHelperOptions['toError']) => {
   let lastId = 0;
   let isReady = false;
   const stop = (reason: Error): void => {
+    // The abort emits the child's `error` event synchronously, which must not replace the reason.
+    if (stopped.signal.aborted) return;
     child.kill('SIGKILL');
     stopped.abort(reason);
     for (const { reject } of pending.values()) reject(reason);

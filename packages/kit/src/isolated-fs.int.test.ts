@@ -13,7 +13,7 @@ import { createReadStream, mkdir, open, readdir, readFile, stat, watch, writeFil
 import { canHangMounts, createHangingMount } from './testing/hanging-mount';
 
 const POLL = { timeout: 20_000 };
-const HUNG = { code: 'POOL_UNUSABLE' };
+const HUNG = { code: 'POOL_UNUSABLE', message: 'did not respond within 2 s' };
 
 /** `dir` is an isolated directory, which is reached through a symbolic link to the mount. */
 const setUp = async (timeoutSeconds = 15) => {
