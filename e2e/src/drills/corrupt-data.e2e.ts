@@ -3,7 +3,16 @@
  * the data aside and rejoins. It does the same if etcd serves a changed value and the hash comparison between members
  * detects it.
  */
-import { readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+  writeSync,
+} from 'node:fs';
 import path from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { expectStatus } from '../harness/operator';
@@ -18,6 +27,15 @@ const MARKER = 'the-mark-of-the-drill';
 
 const etcdFile = (replica: Replica, ...parts: readonly string[]): string =>
   path.join(replica.dir, 'data', 'etcd', 'member', ...parts);
+
+/** Changes the marker in place, because a running etcd maps the file into memory. Returns the number of changes. */
+const changeMarker = (replica: Replica): number => {
+  const file = openSync(etcdFile(replica, 'snap', 'db'), 'r+');
+  const matches = [...readFileSync(file, 'latin1').matchAll(new RegExp(MARKER, 'g'))];
+  for (const { index } of matches) writeSync(file, 'T', index);
+  closeSync(file);
+  return matches.length;
+};
 
 /**
  * The ways to corrupt existing data. Missing data is a different case, in which the replica waits: see the
@@ -34,12 +52,8 @@ const CORRUPTIONS: Readonly<Record<string, (replica: Replica) => void>> = {
     writeFileSync(etcdFile(replica, 'snap', 'db'), Buffer.alloc(size, 0x5a));
   },
   identity: (replica) => writeFileSync(path.join(replica.dir, 'data', 'identity.json'), '{"v":1'),
-  value: (replica) => {
-    const bytes = readFileSync(etcdFile(replica, 'snap', 'db'));
-    for (let offset = bytes.indexOf(MARKER); offset >= 0; offset = bytes.indexOf(MARKER, offset + 1))
-      bytes.write('T', offset);
-    writeFileSync(etcdFile(replica, 'snap', 'db'), bytes);
-  },
+  // Either etcd's check at startup or Quorate's periodic check finds this change.
+  value: changeMarker,
 };
 
 describe('a replica with corrupt data', () => {
@@ -51,43 +65,50 @@ describe('a replica with corrupt data', () => {
     config: { rejoin: 'automatic', rebuildCorrupt: 'automatic', hashInterval: '2s' },
   });
 
-  it.each(Object.keys(CORRUPTIONS))(
-    'rejoins as a voter and keeps the corrupt files (%s)',
-    { timeout: 180_000 },
-    async (corruption) => {
-      const cluster = getCluster();
-      const first = cluster.replica(0);
-      const victim = cluster.replica(2);
-      const names = cluster.replicas.map(({ name }) => name);
-      if (!first.isRunning()) await cluster.bootstrap();
-      const oldMemberId = (await cluster.waitVoters(first, names)).members.find(({ name }) => name === victim.name)?.id;
-      await cluster.createJoinToken(first, { name: MARKER });
+  /** Corrupts the third replica and waits until it has rejoined. Returns the number of new `member.corrupt` events. */
+  const expectRejoin = async (corrupt: (victim: Replica) => Promise<void>): Promise<number> => {
+    const cluster = getCluster();
+    const first = cluster.replica(0);
+    const victim = cluster.replica(2);
+    const names = cluster.replicas.map(({ name }) => name);
+    const countEvents = async () =>
+      (await cluster.events(first)).filter(({ type }) => type === 'member.corrupt').length;
+    if (!first.isRunning()) await cluster.bootstrap();
+    const oldMemberId = (await cluster.waitVoters(first, names)).members.find(({ name }) => name === victim.name)?.id;
+    const earlierEvents = await countEvents();
+    await cluster.createJoinToken(first, { name: MARKER });
+    await corrupt(victim);
+    await waitFor(
+      async () =>
+        (await cluster.members(first)).members.some(
+          ({ name, id, role, phase }) =>
+            name === victim.name && id !== oldMemberId && role === 'voter' && phase === 'ready',
+        ),
+      { timeoutMs: REJOIN_TIMEOUT_MS, everyMs: 200, description: 'the replica to be a voter again' },
+    );
+    expect(readdirSync(path.join(victim.dir, 'data', 'set-aside')).length).toBeGreaterThan(0);
+    await victim.waitReady();
+    // The automatic rejoin policy leaves no request that needs approval.
+    const response = await first.call({ path: '/v1/cluster/rejoins', token: cluster.adminToken() });
+    expect(expectStatus('listing the rejoin requests', response, 200)).toEqual({ rejoins: [] });
+    return (await countEvents()) - earlierEvents;
+  };
+
+  it.each(Object.keys(CORRUPTIONS))('rejoins as a voter and keeps the corrupt files (%s)', async (corruption) => {
+    const events = await expectRejoin(async (victim) => {
       await victim.stop();
       CORRUPTIONS[corruption]?.(victim);
       victim.start();
-      await waitFor(
-        async () =>
-          (await cluster.members(first)).members.some(
-            ({ name, id, role, phase }) =>
-              name === victim.name && id !== oldMemberId && role === 'voter' && phase === 'ready',
-          ),
-        {
-          timeoutMs: REJOIN_TIMEOUT_MS,
-          everyMs: 200,
-          description: 'the replica to be a voter again',
-        },
-      );
-      expect(readdirSync(path.join(victim.dir, 'data', 'set-aside')).length).toBeGreaterThan(0);
-      await victim.waitReady();
-      expect((await cluster.events(first)).some(({ type }) => type === 'member.corrupt')).toBe(corruption === 'value');
-      // The automatic rejoin policy leaves no request that needs approval.
-      expect(
-        expectStatus(
-          'listing the rejoin requests',
-          await first.call({ path: '/v1/cluster/rejoins', token: cluster.adminToken() }),
-          200,
-        ),
-      ).toEqual({ rejoins: [] });
-    },
-  );
+    });
+    if (corruption !== 'value') expect(events).toBe(0);
+  });
+
+  it('is reported and rejoins if a value changes while etcd runs', async () => {
+    const events = await expectRejoin(async (victim) => {
+      await expect.poll(() => changeMarker(victim)).toBeGreaterThan(0);
+      // A concurrent commit can have copied the original value to another page.
+      await expect.poll(() => changeMarker(victim)).toBe(0);
+    });
+    expect(events).toBe(1);
+  });
 });
