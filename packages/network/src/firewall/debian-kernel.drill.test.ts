@@ -51,7 +51,8 @@ it.runIf(canRun)(
       `local,path=${path},mount_tag=${tag},security_model=none,readonly=on,multidevs=remap`,
     ];
     const args = [
-      ...'-accel kvm -accel tcg -m 1536 -nodefaults -no-reboot -display none'.split(' '),
+      // The guest is always emulated, because some nested hosts have a /dev/kvm with which Linux hangs.
+      ...'-accel tcg -m 1536 -nodefaults -no-reboot -display none'.split(' '),
       ...['-serial', `file:${join(dir, 'console.log')}`],
       ...['-kernel', join(KERNEL_DIR, 'vmlinuz'), '-initrd', join(KERNEL_DIR, 'initrd'), '-append', KERNEL_OPTIONS],
       ...share('host', '/'),
