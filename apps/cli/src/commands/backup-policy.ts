@@ -74,6 +74,7 @@ const RULE_OPTIONS = {
   keep_daily: ['<n>', 'also keep the latest backup of each day, for this many days'],
   keep_weekly: ['<n>', 'also keep the latest backup of each week, for this many weeks'],
   keep_monthly: ['<n>', 'also keep the latest backup of each month, for this many months'],
+  time_zone: ['<zone>', 'time zone in which retention counts periods, such as Europe/Berlin'],
   per_replica: ['<yes|no>', 'create a separate backup on every replica instead of one for the cluster'],
   copies: ['<yes|no>', 'copy each backup to the other replicas'],
   target_age: ['<duration>', 'maximum acceptable age of the latest verified backup'],

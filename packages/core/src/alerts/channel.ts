@@ -4,6 +4,7 @@
 
 import { z } from 'zod';
 import { SeveritySchema } from '../health/health-check';
+import { TimeZoneSchema } from '../schedules/time-zone';
 import { currentHealthCode } from '../versions/legacy-names';
 import { type AlertState, type Incident, isSeverityAtLeast } from './incident';
 
@@ -11,13 +12,6 @@ export const CHANNEL_KINDS = ['webhook', 'slack', 'ntfy', 'mail'] as const;
 export const ChannelKindSchema = z.enum(CHANNEL_KINDS);
 export type ChannelKind = z.infer<typeof ChannelKindSchema>;
 
-const isTimeZone = (timeZone: string): boolean => {
-  try {
-    return new Intl.DateTimeFormat('en', { timeZone }) !== null;
-  } catch {
-    return false;
-  }
-};
 const TimeOfDaySchema = z
   .string()
   .regex(/^([01]\d|2[0-3]):[0-5]\d$/, 'the time must have the format HH:MM, from 00:00 to 23:59');
@@ -26,7 +20,7 @@ export type QuietHours = z.infer<typeof StoredQuietHoursSchema>;
 
 /** Quiet hours in an API request. Unlike the stored form, this schema validates the time zone. */
 export const QuietHoursSchema = StoredQuietHoursSchema.extend({
-  timeZone: z.string().max(64).refine(isTimeZone, 'unknown time zone; use a name such as Europe/Berlin').default('UTC'),
+  timeZone: TimeZoneSchema.default('UTC'),
 })
   .strict()
   .refine(({ from, to }) => from !== to, 'the start and end of the quiet hours must be different times');

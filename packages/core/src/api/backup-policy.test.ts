@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { toPlanningPolicy } from '../backup/planning-policy';
 import { findDifferingRules, toRulesText } from '../backup/rules-text';
 import { BackupConfigSchema, BackupRulesSchema } from '../config/backup-schema';
 import { plainErrorMap } from '../text/validation';
@@ -17,6 +18,7 @@ describe('the cluster-wide backup policy', () => {
     [{ retention: 0 }, ['retention: must be at least 1']],
     [{ interval: 'often' }, ['interval: must be a duration such as 500ms, 30s, 15m, 6h or 7d']],
     [{ keep_daily: -1 }, ['keep_daily: must be at least 0']],
+    [{ time_zone: 'Berlin' }, ['time_zone: unknown time zone; use a name such as Europe/Berlin']],
     [{ dir: 'backups' }, ['dir: must be an absolute directory path']],
     [
       { ping_url: 'http://10.0.0.9/' },
@@ -31,6 +33,11 @@ describe('the cluster-wide backup policy', () => {
     expect(validate(input)).toEqual(problems);
     const { ifMatch: _, ...previewInput } = { ...rules, ifMatch: '', ...input };
     expect(PreviewBackupPolicyInputSchema.strict().safeParse(previewInput).success).toBe(problems.length === 0);
+  });
+
+  it('passes its time zone to retention', () => {
+    const { retention } = toPlanningPolicy(BackupRulesSchema.parse({ time_zone: 'Europe/Berlin' }), '/backups');
+    expect(retention.zone).toBe('Europe/Berlin');
   });
 
   it('rejects an incomplete policy, because an omitted rule would be disabled', () => {

@@ -35,6 +35,7 @@ const RetentionSchema = z.object({
   daily: z.number(),
   weekly: z.number(),
   monthly: z.number(),
+  zone: z.string().optional(),
 });
 
 /** A replica's backup settings and latest results, used by health checks, metrics and the dashboard. */

@@ -108,3 +108,15 @@ export const createObsoleteSegmentFilter = (
     return oldestKept === undefined ? generation < currentGeneration : last <= oldestKept.revision;
   };
 };
+
+/** Returns whether the segments contain every revision of a generation above `after`, up to and including `upTo`. */
+export const coversRevisions = (
+  segments: readonly Segment[],
+  { generation, after, upTo }: { readonly generation: number; readonly after: bigint; readonly upTo: bigint },
+): boolean => {
+  let covered = after;
+  for (const segment of segments.toSorted((a, b) => Number(a.first - b.first)))
+    if (segment.generation === generation && segment.first <= covered + 1n && segment.last > covered)
+      covered = segment.last;
+  return covered >= upTo;
+};

@@ -6,7 +6,7 @@ import type { Snapshot } from '../api/backups';
 import type { BackupState } from './catalog';
 import { findNewestVerified } from './newest-verified';
 import { isSameBucket } from './off-site-location';
-import { planPrune, type Retention } from './retention';
+import { planPrune, type Retention, type RetentionTier } from './retention';
 
 /** The reachable replicas that are configured for a bucket, in order of preference. */
 export type RankedUploaders = readonly { readonly replica: string; readonly isFailing: boolean }[];
@@ -32,13 +32,15 @@ export const sharedRetention = (location: string, states: readonly BackupState[]
   const all = states
     .filter(({ offSite }) => offSite !== undefined && isSameBucket(offSite.place, location))
     .map(({ policy }) => policy.retention);
-  const maxOfTier = (tier: keyof Retention): number => Math.max(0, ...all.map((retention) => retention[tier]));
+  const maxOfTier = (tier: RetentionTier): number => Math.max(0, ...all.map((retention) => retention[tier]));
   return {
     newest: maxOfTier('newest'),
     hourly: maxOfTier('hourly'),
     daily: maxOfTier('daily'),
     weekly: maxOfTier('weekly'),
     monthly: maxOfTier('monthly'),
+    // Every replica must count the same periods, even if their configuration files differ.
+    zone: all.flatMap(({ zone }) => zone ?? []).toSorted()[0],
   };
 };
 

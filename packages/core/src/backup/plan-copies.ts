@@ -43,6 +43,12 @@ export const planCopies = (
   if (candidates.length === 0) return [];
   // Only one file of each name can be stored. Keep the first, which has the better verification state.
   const uniqueByName = [...new Map(candidates.toReversed().map((candidate) => [candidate.name, candidate])).values()];
-  const prunable = new Set(planPrune([...present, ...uniqueByName.map(({ name }) => name)], retention, { nowMs }));
+  const exempt = new Set(snapshots.filter((snapshot) => !isUnderRetention(snapshot)).map(({ name }) => name));
+  const counted = [...present, ...uniqueByName.map(({ name }) => name)].filter((name) => !exempt.has(name));
+  const prunable = new Set(planPrune(counted, retention, { nowMs }));
   return uniqueByName.filter(({ name }) => !prunable.has(name)).toSorted((a, b) => (a.name < b.name ? 1 : -1));
 };
+
+/** The counterpart of `isCreatedByCluster` for the merged catalog. */
+const isUnderRetention = ({ origin, isOfThisCluster, isFromEarlierGeneration }: Snapshot): boolean =>
+  origin !== 'imported' && (isOfThisCluster || isFromEarlierGeneration === true);

@@ -12,6 +12,7 @@ export const toPlanningPolicy = (rules: BackupRules, dir: string): BackupState['
     daily: rules.keep_daily,
     weekly: rules.keep_weekly,
     monthly: rules.keep_monthly,
+    ...(rules.time_zone === 'UTC' ? {} : { zone: rules.time_zone }),
   },
   each: rules.per_replica,
   copies: rules.copies,

@@ -4,7 +4,7 @@ import type { BackupState } from './catalog';
 import { type CatalogEntry, type CatalogView, mergeCopies } from './merge-copies';
 import { planOffSitePrune, sharedRetention } from './off-site';
 import { type BackupPlanInput, planBackup } from './plan-backup';
-import { findProtectedSnapshots } from './protected-snapshots';
+import { findProtectedSnapshots, isCreatedByCluster } from './protected-snapshots';
 import { planPrune } from './retention';
 
 export type PolicyPreview = {
@@ -33,7 +33,7 @@ const previewDeletions = ({ nowMs, states, entries, view }: PreviewInput): Polic
     const local = entries
       .filter((entry) => entry.replica === replica)
       .map(({ record }) => ({ name: record.manifest.name, record }));
-    const names = local.map(({ name }) => name);
+    const names = local.filter(({ record }) => isCreatedByCluster(record.manifest, view)).map(({ name }) => name);
     return policy.dir === ''
       ? []
       : planPrune(names, policy.retention, { nowMs, held: findProtectedSnapshots(local, { ...view, nowMs }) }).map(

@@ -18,14 +18,14 @@ const makeManifest = (overrides: Partial<Manifest>): Manifest => ({
   ...overrides,
 });
 
-it('isOfUnusedCluster is true only for a scheduled snapshot of another cluster that has no users', () => {
-  expect(isOfUnusedCluster(makeManifest({}), { clusterId: 'c2' })).toBe(true);
+it("isOfUnusedCluster is true only for a scheduled snapshot of the host's former cluster, if it had no users", () => {
+  expect(isOfUnusedCluster(makeManifest({}), 'c1')).toBe(true);
   for (const overrides of [
     { origin: 'on-demand' as const },
     { keys: { access: 5 } },
     { keys: null },
     { cluster: null },
   ])
-    expect(isOfUnusedCluster(makeManifest(overrides), { clusterId: 'c2' })).toBe(false);
-  expect(isOfUnusedCluster(makeManifest({}), { clusterId: 'c1' })).toBe(false);
+    expect(isOfUnusedCluster(makeManifest(overrides), 'c1')).toBe(false);
+  for (const formerClusterId of ['c2', null]) expect(isOfUnusedCluster(makeManifest({}), formerClusterId)).toBe(false);
 });

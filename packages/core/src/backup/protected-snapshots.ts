@@ -28,19 +28,26 @@ export const isFromEarlierGeneration = (
 };
 
 /**
- * Returns whether a host created this snapshot between its installation and its join. Nobody had set up the host's
+ * Returns whether a cluster created this snapshot. Retention counts and deletes only such snapshots, because a backup
+ * directory can also contain the backups of other clusters and the files of users.
+ */
+export const isCreatedByCluster = (
+  manifest: CatalogRecord['manifest'] | null | undefined,
+  { clusterId }: Pick<Lineage, 'clusterId'>,
+): boolean => manifest?.cluster?.clusterId === clusterId && manifest.origin !== 'imported';
+
+/**
+ * Returns whether a host created this snapshot between its installation and its join. No one had set up the host's
  * initial cluster, so the snapshot contains no useful data.
+ *
+ * @param formerClusterId - The cluster that the host has just left, or null if it has left none.
  */
 export const isOfUnusedCluster = (
   { cluster, origin, keys }: CatalogRecord['manifest'],
-  { clusterId }: Pick<Lineage, 'clusterId'>,
+  formerClusterId: string | null,
 ): boolean =>
   // The only access record of such a cluster is the setup secret.
-  origin === 'scheduled' &&
-  cluster !== null &&
-  cluster.clusterId !== clusterId &&
-  keys !== null &&
-  (keys.access ?? 0) <= 1;
+  origin === 'scheduled' && cluster?.clusterId === formerClusterId && keys !== null && (keys.access ?? 0) <= 1;
 
 /**
  * Returns the names of the snapshots that a replica must keep regardless of retention: the newest verified snapshot,

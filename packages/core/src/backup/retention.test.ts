@@ -70,5 +70,5 @@ it.each([
 ])('planPrune counts %s periods in %s', (tier, zone, earlier, later) => {
   const nowMs = Date.parse(later);
   const names = [Date.parse(earlier), nowMs - 60_000, nowMs].map((ms) => formatSnapshotName(ms));
-  expect(planPrune(names, { ...keepNewest(1), [tier]: 7 }, { nowMs, zone })).toEqual([names[1]]);
+  expect(planPrune(names, { ...keepNewest(1), [tier]: 7, zone }, { nowMs })).toEqual([names[1]]);
 });

@@ -15,7 +15,12 @@ export type Retention = {
   readonly daily: number;
   readonly weekly: number;
   readonly monthly: number;
+  /** The IANA time zone in which periods are counted. Default: UTC. */
+  readonly zone?: string | undefined;
 };
+
+/** The fields of `Retention` that are counts. */
+export type RetentionTier = Exclude<keyof Retention, 'zone'>;
 
 const TIERS = ['hourly', 'daily', 'weekly', 'monthly'] as const;
 const HOUR_MS = 3_600_000;
@@ -42,12 +47,7 @@ const createCalendar = (zone: string) => {
   };
 };
 
-type PruneOptions = {
-  readonly nowMs: number;
-  readonly held?: ReadonlySet<string>;
-  /** The IANA time zone in which periods are counted. Default: UTC. */
-  readonly zone?: string | undefined;
-};
+type PruneOptions = { readonly nowMs: number; readonly held?: ReadonlySet<string> };
 
 /**
  * Returns the names that can be deleted, oldest first. Never returns a name that is not a snapshot name or that is in
@@ -58,7 +58,7 @@ type PruneOptions = {
 export const planPrune = (
   names: readonly string[],
   retention: Retention,
-  { nowMs, held = new Set(), zone = 'UTC' }: PruneOptions,
+  { nowMs, held = new Set() }: PruneOptions,
 ): readonly string[] => {
   const newestFirst = names
     .filter((name) => {
@@ -67,7 +67,7 @@ export const planPrune = (
     })
     .toSorted((a, b) => (a < b ? 1 : -1));
   const kept = new Set(newestFirst.slice(0, Math.max(1, retention.newest)));
-  const toPeriods = createCalendar(zone);
+  const toPeriods = createCalendar(retention.zone ?? 'UTC');
   for (const tier of TIERS) {
     const seen = new Set<number>();
     for (const name of newestFirst) {

@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { SNAPSHOT_COMPRESSIONS, SNAPSHOT_ENCRYPTIONS } from '../backup/encoding';
+import { TimeZoneSchema } from '../schedules/time-zone';
 import { DurationSchema } from './duration';
 import { PingUrlSchema, S3ConfigSchema } from './off-site-schema';
 
@@ -26,16 +27,14 @@ const rules = {
     .int()
     .min(0)
     .max(10_000)
-    .describe(
-      'Also keep the last backup of each day (UTC), for this many days. Days without a backup are not counted.',
-    ),
+    .describe('Also keep the last backup of each day, for this many days. Days without a backup are not counted.'),
   keep_weekly: z
     .number()
     .int()
     .min(0)
     .max(10_000)
     .describe(
-      'Also keep the last backup of each week (starting Monday, UTC), for this many weeks. Weeks without a backup are not counted.',
+      'Also keep the last backup of each week (starting Monday), for this many weeks. Weeks without a backup are not counted.',
     ),
   keep_monthly: z
     .number()
@@ -43,8 +42,11 @@ const rules = {
     .min(0)
     .max(10_000)
     .describe(
-      'Also keep the last backup of each month (UTC), for this many months. Months without a backup are not counted.',
+      'Also keep the last backup of each month, for this many months. Months without a backup are not counted.',
     ),
+  time_zone: TimeZoneSchema.default('UTC').describe(
+    'Time zone in which retention counts hours, days, weeks and months.',
+  ),
   per_replica: z
     .boolean()
     .describe(
@@ -72,7 +74,7 @@ const rules = {
 };
 /**
  * The backup rules without defaults. A request that replaces all rules must use this schema, so that it cannot disable
- * a rule by omitting it.
+ * a rule by omitting it. Only the time zone is optional.
  */
 export const CompleteBackupRulesSchema = z.strictObject(rules);
 
@@ -88,6 +90,7 @@ export const BackupConfigSchema = z.strictObject({
   keep_daily: rules.keep_daily.default(0),
   keep_weekly: rules.keep_weekly.default(0),
   keep_monthly: rules.keep_monthly.default(0),
+  time_zone: rules.time_zone,
   per_replica: rules.per_replica.default(false),
   copies: rules.copies.default(true),
   target_age: rules.target_age.prefault('12h'),

@@ -1,5 +1,5 @@
 /** The messages of the health checks about cluster backups and the recovery kit. Part of `message-catalog.ts`. */
-import type { Retention } from '../backup/retention';
+import type { Retention, RetentionTier } from '../backup/retention';
 import { formatDuration } from '../config/duration';
 import type { KitProblem } from '../recovery/kit';
 import { formatList } from './format-list';
@@ -131,8 +131,8 @@ const RETENTION_FLAGS = {
   daily: 'keep-daily',
   weekly: 'keep-weekly',
   monthly: 'keep-monthly',
-} as const satisfies Record<keyof Retention, string>;
-const TIERS = Object.keys(RETENTION_FLAGS) as (keyof Retention)[];
+} as const satisfies Record<RetentionTier, string>;
+const TIERS = Object.keys(RETENTION_FLAGS) as RetentionTier[];
 
 /** Formats a retention policy, for example as "60 latest, 14 daily". */
 const formatRetention = (retention: Retention): string =>

@@ -206,7 +206,7 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'upgrade.start': '{"confirm":"etcd 3.6.17"}',
   'queues.change': '{"cluster":10,"replica":4}',
   'backups.policy.set':
-    '{"enabled":true,"interval":"6h","retention":7,"keep_hourly":0,"keep_daily":14,"keep_weekly":0,"keep_monthly":0,"per_replica":false,"copies":true,"target_age":"24h","compression":"gzip","encryption":"none","rate_limit":0}',
+    '{"enabled":true,"interval":"6h","retention":7,"keep_hourly":0,"keep_daily":14,"keep_weekly":0,"keep_monthly":0,"time_zone":"UTC","per_replica":false,"copies":true,"target_age":"24h","compression":"gzip","encryption":"none","rate_limit":0}',
   'alerts.putChannel': '{"kind":"webhook","url":"https://example.net/alerts"}',
   'alerts.mute': '{"for":"2h","reason":"the backup disk is being replaced"}',
   'vms.create': '{"name":"web1","image":"tiny","memoryBytes":268435456}',

@@ -29,19 +29,23 @@ const tierLabels = {
   keep_weekly: 'Weekly',
   keep_monthly: 'Monthly',
 } as const;
+const TEXT_RULES = ['interval', 'target_age', 'time_zone'] as const;
 const TIERS = ['retention', 'keep_hourly', 'keep_daily', 'keep_weekly', 'keep_monthly'] as const;
 
 /** The fields for the cluster-wide backup rules. `problems` holds the validation message of each invalid rule. */
 export const PolicyFields = ({ problems }: { readonly problems: RuleProblems }) => {
   const { control, watch } = useFormContext<PolicyValues>();
-  const renderTextField = (rule: 'interval' | 'target_age' | 'rate_limit' | (typeof TIERS)[number], hint?: string) => (
+  const renderTextField = (
+    rule: (typeof TEXT_RULES)[number] | 'rate_limit' | (typeof TIERS)[number],
+    hint?: string,
+  ) => (
     <FormText
       control={control}
       name={rule}
       key={rule}
       label={rule in tierLabels ? tierLabels[rule as keyof typeof tierLabels] : ruleNames[rule]}
       {...(hint === undefined ? {} : { hint })}
-      inputMode={rule === 'interval' || rule === 'target_age' ? 'text' : 'numeric'}
+      inputMode={TEXT_RULES.some((textRule) => textRule === rule) ? 'text' : 'numeric'}
       autoComplete="off"
       spellCheck={false}
       externalError={problems[rule] ?? null}
@@ -66,9 +70,10 @@ export const PolicyFields = ({ problems }: { readonly problems: RuleProblems }) 
           {TIERS.map((tier) => renderTextField(tier))}
         </div>
         <p className="text-xs text-faint">
-          Quorate keeps the most recent backups, plus the last backup of each hour, day, week and month (UTC), up to the
+          Quorate keeps the most recent backups, plus the last backup of each hour, day, week and month, up to the
           numbers above.
         </p>
+        {renderTextField('time_zone', 'The time zone in which these periods start, such as UTC or Europe/Berlin.')}
       </fieldset>
       <div className="grid grid-cols-1 gap-3 sm:grid-cols-2">
         <Controller

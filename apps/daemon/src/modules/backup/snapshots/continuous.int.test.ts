@@ -168,6 +168,18 @@ describe('continuous backup', () => {
     expect(snapshots).toHaveLength(1);
   });
 
+  it('creates a new base if a segment disappears from the bucket', async () => {
+    const first = start('n0');
+    await waitForBase();
+    const revision = await write(put('lost'));
+    await expect.poll(async () => BigInt((await readProgress())?.upTo ?? 0) >= revision, POLL_OPTIONS).toBe(true);
+    await first.stop();
+    for (const segment of await listSegments(objects, LOCATION.segmentFolder, signal))
+      await objects.remove(LOCATION.segmentFolder + segmentName(segment), signal);
+    start('n1');
+    expect(BigInt(await waitForBase(2))).toBeGreaterThanOrEqual(revision);
+  });
+
   it.each([
     ['missing', (name: string) => objects.remove(name, signal), /no segment contains revision/],
     [

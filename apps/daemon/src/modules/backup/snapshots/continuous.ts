@@ -7,6 +7,7 @@ import { setMaxListeners } from 'node:events';
 import type { Snapshot } from '@quorate/core/api/backups';
 import {
   type ContinuousRecord,
+  coversRevisions,
   createObsoleteSegmentFilter,
   PROGRESS_REPORT_INTERVAL_MS,
   segmentName,
@@ -73,6 +74,8 @@ const IDLE_UPLOAD_INTERVAL_MS = 5 * 60_000;
 const MAX_BASE_AGE = { ms: 24 * 3_600_000, revisions: 100_000n };
 /** The delay before another attempt if a snapshot did not become a base, for example because verification failed. */
 const BASE_RETRY_DELAY_MS = 5 * 60_000;
+/** How often the bucket is searched for missing segments. One request lists a thousand segments. */
+const SEGMENT_CHECK_INTERVAL_MS = 5 * 60_000;
 /** The TTL that is recorded if etcd does not report a lease's TTL. Keeping the keys too long is the safer error. */
 const UNKNOWN_LEASE_SECONDS = 30 * 86_400;
 const MAX_CACHED_LEASES = 10_000;
@@ -115,7 +118,7 @@ export const runContinuousBackup = async (deps: ContinuousDeps, parentPass: Exte
     objects = await deps.openObjectStore();
     const session: UploadSession = { ...deps, objects, location, externalPass, progress };
     await deps.renewOwnership(objects, location, deps.gate.pass(withTimeout(externalPass, REQUEST_TIMEOUT_MS)));
-    running.push(uploadForever(session), reportProgress(session), pruneSegments(session));
+    running.push(uploadForever(session), reportProgress(session), pruneSegments(session), checkSegments(session));
     await Promise.race(running);
   } catch (error) {
     if (progress !== null && !parentPass.aborted)
@@ -360,6 +363,27 @@ const reportProgress = async (session: UploadSession): Promise<void> => {
 
 const isElectionError = (error: unknown): boolean =>
   isAppError(error, 'NO_LEADER') || isAppError(error, 'NO_QUORUM') || isAppError(error, 'TIMEOUT');
+
+/** Requests a new base snapshot if a segment that follows the base is missing, because a replay would stop there. */
+const checkSegments = async (session: UploadSession): Promise<never> => {
+  const { objects, location, progress, clock, logger, externalPass } = session;
+  const check = async (): Promise<void> => {
+    const { base, generation, upTo } = progress;
+    const revision = (await session.snapshots(externalPass)).find(({ name }) => name === base)?.revision;
+    if (revision == null) return;
+    const segments = await listSegments(objects, location.segmentFolder, externalPass);
+    const isComplete = coversRevisions(segments, { generation, after: BigInt(revision), upTo: BigInt(upTo) });
+    // The segments of a former base may have been pruned during the listing.
+    if (isComplete || progress.base !== base) return;
+    logger.warn({ base }, 'a continuous backup segment is missing; restarting from a new base backup');
+    Object.assign(progress, { after: progress.upTo, base: null });
+  };
+  for (; ; await clock.sleep(SEGMENT_CHECK_INTERVAL_MS, externalPass))
+    await check().catch((error: unknown) => {
+      externalPass.throwIfAborted();
+      logger.warn({ chain: errorChain(error) }, 'failed to list the continuous backup segments');
+    });
+};
 
 /**
  * Deletes obsolete segments whenever the base snapshot changes. The decision uses the bucket's contents instead of the

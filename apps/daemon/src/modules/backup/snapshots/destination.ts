@@ -86,7 +86,7 @@ const prepareDirectory = async (
       await policy.requireMounted(dir);
       await prepareSnapshotDir(dir);
       const unused = (await readSnapshots(dir, MAX_PRE_JOIN_SNAPSHOTS)).filter(
-        ({ manifest }) => manifest !== null && isOfUnusedCluster(manifest, context.ca()),
+        ({ manifest }) => manifest !== null && isOfUnusedCluster(manifest, policy.formerClusterId),
       );
       for (const { name } of unused) await removeSnapshot(dir, name);
       const removed = [
@@ -99,7 +99,8 @@ const prepareDirectory = async (
       await state.load(signal).catch(() => undefined);
       if (state.now().lastFailure?.code === 'BACKUP_DIR_UNUSABLE') state.clearFailure();
       const from = policy.formerDir();
-      if (from === null || (await tryMoveSnapshots({ from, to: dir, replica, logger }, signal)))
+      const { clusterId } = context.ca();
+      if (from === null || (await tryMoveSnapshots({ from, to: dir, clusterId, replica, logger }, signal)))
         await policy.useDir(dir);
       return;
     } catch (error) {

@@ -90,14 +90,7 @@ export const createEffectivePolicy = (deps: PolicyDeps) => {
   let memory = deps.memory?.clusterId === deps.cluster().clusterId ? deps.memory : null;
   for (const { dir } of [file, memory ?? file]) isolateBackupDir(dir, deps.dataDir);
 
-  const remember = async (): Promise<void> => {
-    if (memory === null) return;
-    await deps
-      .remember(memory)
-      .catch((error: unknown) =>
-        logger.warn({ chain: errorChain(error) }, 'failed to save a local copy of the backup policy'),
-      );
-  };
+  const remember = (): Promise<void> => saveMemory(deps, memory);
   const isExplicit = (key: string): boolean => isExplicitKey(explicitKeys, key);
   /**
    * Resolves the effective policy. An unreadable record changes nothing. If the record is unreadable at startup, all
@@ -168,6 +161,8 @@ export const createEffectivePolicy = (deps: PolicyDeps) => {
           'applied the backup policy',
         );
     },
+    /** The cluster that this host belonged to when it last ran, or null if that is the current cluster or unknown. */
+    formerClusterId: memory === null ? (deps.memory?.clusterId ?? null) : null,
     /** Returns the previous directory if its snapshots still have to be moved, or null. */
     formerDir: (): string | null => (memory === null || memory.dir === now().dir ? null : memory.dir),
     /**
@@ -197,6 +192,13 @@ export const createEffectivePolicy = (deps: PolicyDeps) => {
   };
 };
 export type EffectivePolicy = ReturnType<typeof createEffectivePolicy>;
+
+const saveMemory = async ({ remember, logger }: PolicyDeps, memory: BackupMemory | null): Promise<void> => {
+  if (memory === null) return;
+  await remember(memory).catch((error: unknown) =>
+    logger.warn({ chain: errorChain(error) }, 'failed to save a local copy of the backup policy'),
+  );
+};
 
 const isExplicitKey = (explicitKeys: ExplicitKeys, key: string): boolean =>
   Object.keys(explicitKeys).some((entry) => entry === key || entry.startsWith(`${key}.`));

@@ -4,6 +4,7 @@
  */
 
 import { join } from 'node:path';
+import { isCreatedByCluster } from '@quorate/core/backup/protected-snapshots';
 import { manifestFileName, verificationFileName } from '@quorate/core/backup/snapshot-name';
 import { errorChain } from '@quorate/core/errors/app-error';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
@@ -11,8 +12,8 @@ import { createReadStream, rm, stat } from '@quorate/kit/isolated-fs';
 import type { Logger } from '@quorate/kit/logger';
 import {
   isFileExistsError,
-  listSnapshots,
   readSnapshot,
+  readSnapshots,
   removeSnapshot,
   requireAvailableBytes,
   temporaryFileName,
@@ -22,16 +23,20 @@ import { commitSnapshotFile, writeSnapshotFile } from './write-snapshot';
 type MoveOptions = {
   readonly from: string;
   readonly to: string;
+  readonly clusterId: string;
   readonly replica: string;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
 };
 
 /**
- * Moves all snapshots, newest first. If it throws, the next call moves the remaining snapshots.
+ * Moves the snapshots that the cluster created, newest first. If it throws, the next call moves the remaining snapshots.
  * @throws AppError `DISK_FULL` or `BACKUP_DIR_UNUSABLE`, or the signal's reason.
  */
-export const moveSnapshots = async ({ from, to, replica, logger }: MoveOptions, signal: AbortSignal): Promise<void> => {
-  const names = await listSnapshots(from);
+export const moveSnapshots = async (options: MoveOptions, signal: AbortSignal): Promise<void> => {
+  const { from, to, replica, logger } = options;
+  const names = (await readSnapshots(from, Number.MAX_SAFE_INTEGER))
+    .filter(({ manifest }) => isCreatedByCluster(manifest, options))
+    .map(({ name }) => name);
   for (const name of names.toReversed()) {
     signal.throwIfAborted();
     await requireAvailableBytes(to, (await stat(join(from, name))).size);

@@ -3,11 +3,13 @@
 import { mkdir, mkdtemp, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Manifest } from '@quorate/core/backup/manifest';
 import { formatSnapshotName, manifestFileName, parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
 import type { Verification } from '@quorate/core/backup/verification';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
+import { makeManifest } from './testing/backup-fixtures';
 import { createFakeBackupReplica, HOUR_MS } from './testing/fake-backup-replica';
 
 let etcd: TestEtcd;
@@ -214,10 +216,14 @@ describe('a failed backup', () => {
 });
 
 describe('pruning', () => {
-  const old = async (hoursAgo: number): Promise<string> => {
+  /** Creates an old snapshot and its catalog record. */
+  const old = async (hoursAgo: number, overrides: Partial<Manifest> = {}): Promise<string> => {
     const name = formatSnapshotName(Date.UTC(2026, 5, 6, 3) - hoursAgo * HOUR_MS);
+    const manifest = makeManifest({ name, ...overrides });
     await writeFile(join(dir, name), 'x');
-    await writeFile(join(dir, manifestFileName(name)), '{}');
+    await writeFile(join(dir, manifestFileName(name)), JSON.stringify(manifest));
+    const record = { v: 1, manifest, verification: null, copiedFrom: null, currentAtMs: 0 } as const;
+    await createFakeBackupReplica(etcd, dir).store.change({ replica: 'n1', name }, () => record, { signal });
     return name;
   };
   const keepTwo = { retention: { newest: 2, hourly: 0, daily: 0, weekly: 0, monthly: 0 } };
@@ -239,6 +245,16 @@ describe('pruning', () => {
     expect((await readdir(dir)).sort()).toEqual(
       [...foreign, 'sub', ...retainedNames, ...retainedNames.map(manifestFileName)].sort(),
     );
+  });
+
+  it('neither counts nor deletes imported snapshots, those of other clusters and those without a record', async () => {
+    const cluster = { clusterId: 'other', generation: 1, caFingerprint: 'ff', replica: 'n1', memberId: 'a1' };
+    const kept = [formatSnapshotName(0), await old(3), await old(2, { cluster }), await old(1, { origin: 'imported' })];
+    await writeFile(join(dir, formatSnapshotName(0)), 'x');
+    await old(4);
+    const replica = createFakeBackupReplica(etcd, dir, { policy: keepTwo });
+    const { name } = await replica.snapshotCreator.take({ origin: 'on-demand', signal });
+    expect(await snapshots()).toEqual([...kept, name]);
   });
 
   it('keeps the newest verified snapshot regardless of its age', async () => {

@@ -81,12 +81,12 @@ export const removeLeftovers = async (
 };
 
 /**
- * Deletes a snapshot and its metadata files. The metadata goes first: after a crash, a snapshot without metadata is
- * found and deleted later, but metadata without a snapshot is not.
+ * Deletes a snapshot and its metadata files. The snapshot is deleted first, because retention never deletes a snapshot
+ * that has no manifest.
  */
 export const removeSnapshot = async (dir: string, name: string): Promise<void> => {
   try {
-    for (const file of [verificationFileName(name), manifestFileName(name), name])
+    for (const file of [name, verificationFileName(name), manifestFileName(name)])
       await rm(join(dir, file), { force: true });
     await syncDirectory(dir);
   } catch (error) {

@@ -8,7 +8,7 @@ import type { BackupState, CatalogRecord } from '@quorate/core/backup/catalog';
 import type { EncodingOptions } from '@quorate/core/backup/encoding';
 import { adviseOnFullDisk } from '@quorate/core/backup/full-disk-advice';
 import type { Manifest } from '@quorate/core/backup/manifest';
-import { findProtectedSnapshots, type Lineage } from '@quorate/core/backup/protected-snapshots';
+import { findProtectedSnapshots, isCreatedByCluster, type Lineage } from '@quorate/core/backup/protected-snapshots';
 import { planPrune, type Retention } from '@quorate/core/backup/retention';
 import { formatSnapshotName, manifestFileName } from '@quorate/core/backup/snapshot-name';
 import { AppError, errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
@@ -175,21 +175,24 @@ export const createSnapshotCreator = (deps: SnapshotCreatorDeps) => {
 };
 export type SnapshotCreator = ReturnType<typeof createSnapshotCreator>;
 
-/** Lists the snapshots that this replica may delete. A suspended clone may delete only the ones that it created. */
+/**
+ * Lists the snapshots that this replica may delete, which are those that its cluster created. A suspended clone may
+ * delete only the ones that the clone created.
+ */
 const listOwnSnapshots = async (
   deps: SnapshotCreatorDeps,
   dir: string,
   signal: AbortSignal,
 ): Promise<readonly string[]> => {
-  const names = await listSnapshots(dir);
-  if (!deps.isSuspendedClone()) return names;
-  const { replica } = deps.state.now();
-  const { generation } = deps.cluster();
+  const cluster = deps.cluster();
   // Also compare the generation, because the data may come from a cluster that was itself a clone.
   const isOwn = (record: CatalogRecord | null): boolean =>
-    record?.isOfCopy === true && record.manifest.cluster?.generation === generation;
-  const created = (await deps.store.listByReplica(replica, signal)).filter(({ record }) => isOwn(record));
-  return names.filter((name) => created.some((entry) => entry.name === name));
+    deps.isSuspendedClone()
+      ? record?.isOfCopy === true && record.manifest.cluster?.generation === cluster.generation
+      : isCreatedByCluster(record?.manifest, cluster);
+  const entries = await deps.store.listByReplica(deps.state.now().replica, signal);
+  const ownNames = new Set(entries.filter(({ record }) => isOwn(record)).map(({ name }) => name));
+  return (await listSnapshots(dir)).filter((name) => ownNames.has(name));
 };
 
 /** Replaces the general hint of a DISK_FULL error with the setting and the value that would make backups fit. */

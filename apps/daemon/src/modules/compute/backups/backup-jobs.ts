@@ -209,7 +209,11 @@ const findTiming = async (
 
 const createBackup = async (
   deps: BackupsDeps,
-  request: VmBackupPayload & { readonly takenBy: string; readonly retention: Retention },
+  request: VmBackupPayload & {
+    readonly takenBy: string;
+    readonly retention: Retention;
+    readonly requestedAtMs: number;
+  },
   run: JobRun,
 ) => {
   const { signal, progress: onProgress } = run;
@@ -217,10 +221,11 @@ const createBackup = async (
   const { node, spec } = vm;
   const project = getProjectOf(vm.spec.name);
   const repository = await prepareRepository(deps, { project, place, preferredNode: node }, signal);
-  const { policy, retention, takenBy } = request;
+  const { policy, retention, takenBy, requestedAtMs } = request;
   const takenAtMs = Math.round(deps.clock.now());
   const minDays = (await requireProject(deps.resources, project, signal)).spec.backupRetentionDays;
-  const lock = planRetentionLock({ takenAtMs, minDays, retention, ...(await findTiming(deps, request, signal)) });
+  const timing = await findTiming(deps, request, signal);
+  const lock = planRetentionLock({ takenAtMs, requestedAtMs, minDays, retention, ...timing });
   const description = { vm: describeVm(vm), takenAtMs, takenBy, policy, lock };
   const input = {
     id: spec.id,
@@ -267,13 +272,14 @@ const requireRetentionOwner = ({ policy, retention }: VmBackupPayload, createdBy
 /** Runs the job `vm.backup`. A backup that fails verification is kept. */
 export const runBackupJob = async (deps: BackupsDeps, request: VmBackupPayload, run: JobRun) => {
   const { id, signal } = run;
-  const { createdBy: takenBy } = await deps.queue.jobs.show(id, signal);
+  const { createdBy: takenBy, createdAt } = await deps.queue.jobs.show(id, signal);
   requireRetentionOwner(request, takenBy);
   return reportBackupOutcome(deps, { vm: request.vm, run }, async () => {
     const retention = request.retention ?? (await deps.policy.rules(signal)).retention;
     const createInTurn = async () => {
       const { node } = await getVm(deps, request.vm, signal);
-      return deps.backupQueue(node, run, () => createBackup(deps, { ...request, retention, takenBy }, run));
+      const fullRequest = { ...request, retention, takenBy, requestedAtMs: Date.parse(createdAt) };
+      return deps.backupQueue(node, run, () => createBackup(deps, fullRequest, run));
     };
     const latest = (await resumeEarlierAttempt(deps, run)) ?? (await createInTurn());
     const shouldVerify = request.verify ?? request.prove;

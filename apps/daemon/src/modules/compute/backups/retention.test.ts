@@ -37,6 +37,20 @@ it('predicts whether a planned backup will replace an older backup', () => {
   expect(willExpireAnother(planned, { backups, retention: { ...retention, newest: 2 } })).toBe(false);
 });
 
+it('counts a backup that waited past midnight for the day on which it was requested', () => {
+  const retention = { newest: 1, hourly: 0, daily: 7, weekly: 0, monthly: 0 };
+  const createNightly = (day: number, waitMinutes: number) => {
+    const requestedAtMs = Date.UTC(2027, 0, day, 23, 30);
+    const takenAtMs = requestedAtMs + waitMinutes * 60_000;
+    const ticks = createTicks({ everyMs: 86_400_000 }, requestedAtMs);
+    const lock = planRetentionLock({ takenAtMs, requestedAtMs, minDays: 0, retention, ticks });
+    return createBackupRecord(day, { ...nightly, takenAtMs, lock });
+  };
+  const latest = createNightly(6, 0);
+  const backups = [createNightly(4, 35), createNightly(5, 20), latest];
+  expect(findExpiredBackups(backups, { latest, retention, nowMs: latest.takenAtMs })).toEqual([]);
+});
+
 describe('the retention lock', () => {
   const DAY_MS = 86_400_000;
   const keepLast = (newest: number) => ({ newest, hourly: 0, daily: 0, weekly: 0, monthly: 0 });

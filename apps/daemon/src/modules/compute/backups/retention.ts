@@ -25,11 +25,14 @@ type NewLock = {
   readonly ticks: Ticks | null;
   /** The time zone of the policy or schedule. Default: UTC. */
   readonly zone?: string | undefined;
+  /** When the backup's job was enqueued. Default: `takenAtMs`. */
+  readonly requestedAtMs?: number;
 };
 type Expiry = { readonly latest: VmBackupRecord; readonly retention: Retention; readonly nowMs: number };
 
 /** Returns the lock of a new backup. A scheduled backup is locked for as long as its rules could keep it. */
-export const planRetentionLock = ({ takenAtMs, minDays, retention, ticks, zone }: NewLock): RetentionLock => {
+export const planRetentionLock = (options: NewLock): RetentionLock => {
+  const { takenAtMs, minDays, retention, ticks, zone, requestedAtMs } = options;
   const minUntilMs = takenAtMs + minDays * DAY_MS;
   if (ticks === null) return { untilMs: minUntilMs };
   const { newest, hourly, daily, weekly, monthly } = retention;
@@ -37,7 +40,8 @@ export const planRetentionLock = ({ takenAtMs, minDays, retention, ticks, zone }
   const runs = nextTicks(ticks, takenAtMs, Math.max(newest, hourly, daily, weekly, monthly));
   const longestMs = Math.max(hourly * HOUR_MS, daily * DAY_MS, weekly * 7 * DAY_MS, monthly * 31 * DAY_MS);
   const untilMs = Math.max(minUntilMs, takenAtMs + longestMs, runs.at(-1) ?? 0);
-  return { untilMs, rotation: { retention, zone, fromMs: runs[newest - 1] ?? untilMs } };
+  const counts = { newest, hourly, daily, weekly, monthly };
+  return { untilMs, rotation: { retention: counts, zone, requestedAtMs, fromMs: runs[newest - 1] ?? untilMs } };
 };
 
 /** A backup of 0.3.2 has no stored lock, and gets the default period. */
@@ -66,8 +70,11 @@ const getGroup = (record: VmBackupRecord): string | null => {
   return `${record.takenBy.startsWith('schedule:') ? record.takenBy : 'manual'}/${record.place.kind}`;
 };
 
-const toSnapshotName = ({ takenAtMs }: VmBackupRecord): string =>
-  formatSnapshotName(takenAtMs, String(takenAtMs % 1_000).padStart(8, '0'));
+/** A scheduled backup counts for the period in which it was requested, even if it waited in a queue past midnight. */
+const toSnapshotName = (record: VmBackupRecord): string => {
+  const atMs = getLock(record).rotation?.requestedAtMs ?? record.takenAtMs;
+  return formatSnapshotName(atMs, String(atMs % 1_000).padStart(8, '0'));
+};
 
 /**
  * Returns the expired backups in the group of `latest`, newest first. A locked backup expires only under the rules that
@@ -78,9 +85,9 @@ const toSnapshotName = ({ takenAtMs }: VmBackupRecord): string =>
  */
 export const findExpiredBackups = (backups: readonly VmBackupRecord[], expiry: Expiry): VmBackupRecord[] => {
   const { latest, retention, nowMs } = expiry;
+  const { zone: _, ...counts } = retention;
   const withSameRules = backups.filter(
-    (record) =>
-      isDeepStrictEqual(getLock(record).rotation?.retention, retention) && getZone(record) === getZone(latest),
+    (record) => isDeepStrictEqual(getLock(record).rotation?.retention, counts) && getZone(record) === getZone(latest),
   );
   const rotated = new Set(findSurplusBackups(withSameRules, expiry));
   return findSurplusBackups(backups, expiry).filter((record) => {
@@ -100,8 +107,9 @@ const findSurplusBackups = (backups: readonly VmBackupRecord[], { latest, retent
   const hasFailed = (record: VmBackupRecord): boolean => getVerification(record)?.outcome === 'failed';
   const newestVerified = group.find((record) => getVerification(record)?.outcome === 'passed');
   const held = new Set([latest, newestVerified ?? latest].map(toSnapshotName));
+  const zone = getLock(latest).rotation?.zone ?? retention.zone;
   const plan = (records: readonly VmBackupRecord[]) =>
-    new Set(planPrune(records.map(toSnapshotName), retention, { nowMs, held, zone: getZone(latest) }));
+    new Set(planPrune(records.map(toSnapshotName), { ...retention, zone }, { nowMs, held }));
   const expiredAmongAll = plan(group);
   const expiredAmongUsable = plan(group.filter((record) => !hasFailed(record)));
   return group.filter((record) =>

@@ -88,6 +88,8 @@ const RetentionLockSchema = z.object({
       retention: z.record(z.string(), z.number()),
       /** The time zone in which the rules count periods. Absent for UTC. */
       zone: z.string().optional(),
+      /** When the backup's job was enqueued, which decides the period that the backup counts for. */
+      requestedAtMs: z.number().optional(),
       fromMs: z.number(),
     })
     .optional(),
