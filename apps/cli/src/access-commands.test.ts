@@ -1,7 +1,7 @@
 // Tests the user, token, session, account, certificate, settings and metrics commands against the daemon's API with
 // fake services.
 
-import { mkdir, mkdtemp, readdir, readFile, rm, stat } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
@@ -158,6 +158,16 @@ describe('a secret that is shown once', () => {
       expect((await quorate([...CREATE_TOKEN, '--to', to])).status, to).toBe(64);
     expect(firstInputTo('createApiToken')).toBeUndefined();
     expect(await readdir(directory)).toEqual(['s']);
+  });
+
+  it('replaces an existing file only with --force', async () => {
+    const to = path.join(directory, 'key');
+    await writeFile(to, 'mine');
+    const rejected = await quorate([...CREATE_TOKEN, '--to', to]);
+    expect(rejected).toMatchObject({ status: 64, err: expect.stringContaining('--force') });
+    expect([await readFile(to, 'utf8'), firstInputTo('createApiToken')]).toEqual(['mine', undefined]);
+    expect((await quorate([...CREATE_TOKEN, '--to', to, '--force'])).status).toBe(0);
+    expect(await readFile(to, 'utf8')).toBe('qrt_api_secret\n');
   });
 
   it('is revoked if its file becomes unwritable during the request', async () => {

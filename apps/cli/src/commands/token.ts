@@ -30,6 +30,7 @@ import {
   printResult,
   promptForSecret,
 } from './command';
+import { OVERWRITE_OPTION, requireWritableOutput } from './output-file';
 import { type ListOptions, printPages, withPagingAndSearch } from './paging';
 import { createProjectRoleOption, parseRoleOptions, type RoleOptions } from './role-options';
 import { revokeUndelivered, showSecret } from './show-secret';
@@ -40,6 +41,7 @@ type CreateOptions = RoleOptions & {
   readonly ttl?: string;
   readonly expiry: boolean;
   readonly to?: string;
+  readonly force?: boolean;
 };
 
 const tokenCreateCommand: CommandFactory = (run) =>
@@ -54,10 +56,8 @@ const tokenCreateCommand: CommandFactory = (run) =>
     .option('--scope <scopes>', `restrict the token to these comma-separated scopes: ${SCOPES.join(', ')}`)
     .option('--ttl <duration>', 'lifetime of the token, from 5m to 366d (default: 90d)')
     .option('--no-expiry', 'create a token that never expires (signed-in users must enter their password)')
-    .option(
-      '--to <file>',
-      'write the token to this file (mode 0600) instead of printing it; an existing file is overwritten',
-    )
+    .option('--to <file>', 'write the token to this file (mode 0600) instead of printing it')
+    .option(...OVERWRITE_OPTION)
     .addHelpText(
       'after',
       `
@@ -97,7 +97,8 @@ Examples:
             ...delivery,
             view: ({ token, plaintext }) => formatCreatedApiToken(token, plaintext, session.terminal.now()),
           });
-        const created = await deliverSecret(secretFile(to, 'replace'), {
+        await requireWritableOutput(to, options.force);
+        const created = await deliverSecret(secretFile(to, options.force === true ? 'replace' : 'reject'), {
           ...delivery,
           format: ({ plaintext }) => `${plaintext}\n`,
         });
