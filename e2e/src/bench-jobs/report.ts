@@ -66,16 +66,17 @@ export const renderTargets = (rows: readonly ResultRow[]): readonly string[] => 
 export const publishResults = (text: string, { section, isFullRun, out }: Destination): void => {
   const file = out ?? (isFullRun ? path.join(repoRoot(), 'docs/benchmarks/job-queue.md') : benchJobsDir('results.md'));
   mkdirSync(path.dirname(file), { recursive: true });
-  writeFileSync(file, insertResults(existsSync(file) ? readFileSync(file, 'utf8') : '', section, text));
+  const hasContent = existsSync(file) && (out !== undefined || isFullRun);
+  writeFileSync(file, insertResults(hasContent ? readFileSync(file, 'utf8') : '', section, text));
   rmSync(benchJobsDir('data'), { recursive: true, force: true });
   process.stdout.write(`\n${text}\nwritten to ${path.relative(process.cwd(), file)}\n`);
 };
 
-/** Returns `content` with `text` between the markers of the section, or only `text` if there are no such markers. */
+/** Returns `content` with `text` between the markers of the section, or followed by `text` if there are no such markers. */
 export const insertResults = (content: string, section: string, text: string): string => {
   const beginMarker = `<!-- ${section} results: begin -->`;
   const begin = content.indexOf(beginMarker);
   const end = content.indexOf(`<!-- ${section} results: end -->`);
-  if (begin < 0 || end < begin) return text;
+  if (begin < 0 || end < begin) return content === '' ? text : `${content}\n${text}`;
   return `${content.slice(0, begin + beginMarker.length)}\n\n${text}\n${content.slice(end)}`;
 };

@@ -21,7 +21,7 @@ const HELP = `npm run bench [-- OPTIONS]: Benchmark Quorate on this host.
   --beside COMMIT  Alternate between this build and a build of COMMIT. Supported by: ${COMPARABLE_BENCHMARKS.map((benchmark) => benchmark.name).join(', ')}
   --etcd DIR       Use the etcd in DIR for this build. Use --beside-etcd DIR for the baseline build.
   --share S        Run "years" or "vm-backups" with a fraction of its data, such as 0.1, during development.
-  --out FILE       Output file (default .quorate/test/figures.md)
+  --out FILE       File to append the results to (default .quorate/test/figures.md)
 `;
 
 const main = async (): Promise<number> => {
@@ -78,7 +78,8 @@ const main = async (): Promise<number> => {
   const table = renderResultsTable(rows, { rounds, at: new Date(), builds: baseline ? [build, baseline] : [build] });
   const out = values.out ?? testDir('figures.md');
   mkdirSync(path.dirname(out), { recursive: true });
-  writeFileSync(out, table);
+  // A file that the user named may have other content.
+  writeFileSync(out, `${table}\n`, { flag: values.out === undefined ? 'w' : 'a' });
   process.stdout.write(`\n${table}\nwritten to ${path.relative(process.cwd(), out)}\n`);
   return rows.some((row) => row.verdict === 'missed') ? 1 : 0;
 };
