@@ -257,12 +257,16 @@ const listBaseImages = async (deps: PoolsDeps, record: ImageRecord, signal: Abor
   );
 };
 
-/** Deletes the data of an image that never became ready, and that no VM can therefore use. Failures are logged. */
+/**
+ * Deletes the data of an image that never became ready. Failures are logged. A copy that has clones is kept, because a
+ * cluster restore can have removed the record of an earlier import with the same name and content.
+ */
 const discardImportedImage = async (deps: PoolsDeps, record: ImageRecord, { log, signal }: JobRun): Promise<void> => {
   const removals = (await listBaseImages(deps, record, signal)).map(({ directory, volume }) =>
-    queryDirectory(deps, directory, (node) =>
-      deps.links.call({ node, call: volumeCalls.remove }, { volume }, { signal }),
-    ).catch((error: unknown) => log(`failed to delete ${volume.name}: ${toAppError(error).message}`, 'err')),
+    queryDirectory(deps, directory, async (node) => {
+      const { names } = await deps.links.call({ node, call: volumeCalls.clones }, { volume }, { signal });
+      if (names.length === 0) await deps.links.call({ node, call: volumeCalls.remove }, { volume }, { signal });
+    }).catch((error: unknown) => log(`failed to delete ${volume.name}: ${toAppError(error).message}`, 'err')),
   );
   await Promise.all(removals);
 };
