@@ -171,12 +171,14 @@ describe('replicated files', () => {
     const bytes = randomBytes(100);
     await put('rots', bytes);
     const path = join(await getBlobDir(), sha256Hex(bytes));
-    await writeFile(path, randomBytes(100));
+    // The content must change without the modification time, or the replica would verify the file before the download.
     await utimes(path, 1, 1);
-    await writeFile(
-      `${path}.json`,
-      JSON.stringify({ ...JSON.parse(await readFile(`${path}.json`, 'utf8')), modifiedAtMs: 1_000 }),
-    );
+    const readVerifiedTime = () => findFile('rots').then(() => readFile(`${path}.json`, 'utf8'));
+    await expect.poll(readVerifiedTime).toContain('"modifiedAtMs":1000,');
+    const corrupt = join(await getBlobDir(), 'corrupt');
+    await writeFile(corrupt, randomBytes(100));
+    await utimes(corrupt, 1, 1);
+    await rename(corrupt, path);
     expect(await sendJson('GET', '/v1/files/rots/content')).toMatchObject({ code: 'FILE_CORRUPT' });
     expect(await findFile('rots')).toMatchObject({ copies: 0, isSafe: false });
     expect(await put('rots', bytes)).toMatchObject({ status: 201 });
