@@ -4,9 +4,12 @@
  * nodes load this code.
  */
 
+import { readFileSync } from 'node:fs';
 import type { NodeFacts } from '@quorate/core/compute/node';
+import { MAX_NFS_SERVERS } from '@quorate/core/compute/node';
 import type { Config } from '@quorate/core/config/schema';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
+import { findNfsServers } from '@quorate/qemu/disk-access';
 import { listUefiFirmware } from '@quorate/qemu/firmware/descriptors';
 import { isAwaitingKvm, watchQemuCapabilities } from '@quorate/qemu/hardware/emulators';
 import { probeQemu } from '@quorate/qemu/probe';
@@ -95,7 +98,14 @@ export const startServices = async (
     hasUnexpectedSharedUser,
     transferPorts: config.transfer_ports,
     lostPools: pools.watch.listLost(),
+    nfsServers: listNfsServers(),
     haUnsafePools: pools.watch.listUnsafeForHa(),
     watchdogFailure: hostWatchdog.getFailure(),
   });
 };
+
+/** The mount table is read without accessing any mounted file system, so a hung server cannot block this call. */
+const listNfsServers = (): string[] =>
+  process.platform === 'linux'
+    ? findNfsServers(readFileSync('/proc/self/mountinfo', 'utf8')).slice(0, MAX_NFS_SERVERS)
+    : [];

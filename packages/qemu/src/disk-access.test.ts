@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { findHaProblem, findMountProblem, rejectsFencedWrites } from '@quorate/core/compute/pool-file-system';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { allowGuestWrites, findMount, readMount } from './disk-access';
+import { allowGuestWrites, findMount, findNfsServers, readMount } from './disk-access';
 import { diskNodeOption, type HardwareInput } from './hardware/options';
 
 const getMount = (options: string, query: Partial<Parameters<typeof findMount>[1]> = {}) => {
@@ -14,6 +14,18 @@ const getMount = (options: string, query: Partial<Parameters<typeof findMount>[1
   ].join('\n');
   return findMount(mountInfo, { dir: '/mnt/my vms/a', device: '0:52', recoversLostLocks: false, ...query });
 };
+
+it('lists the IPv4 servers of all NFS mounts', () => {
+  const mountInfo = [
+    '22 1 0:21 / / rw - ext4 /dev/vda rw',
+    '41 22 0:52 / /a rw - nfs4 nas:/a rw,vers=4.2,clientaddr=192.0.2.9,addr=192.0.2.1',
+    '42 22 0:53 / /b rw - nfs4 nas:/b rw,vers=4.1,port=0,addr=192.0.2.1',
+    '43 22 0:54 / /c rw - nfs old:/c rw,vers=3,port=3049,mountaddr=192.0.2.7,mountport=635,addr=192.0.2.2',
+    '44 22 0:55 / /d rw - nfs4 v6:/d rw,vers=4.2,addr=2001:db8::1',
+    '',
+  ].join('\n');
+  expect(findNfsServers(mountInfo)).toEqual(['192.0.2.1:2049', '192.0.2.2:3049']);
+});
 
 describe('the mount of a pool', () => {
   it('is found behind an automount, behind a symbolic link, and for a Btrfs subvolume', async () => {

@@ -59,6 +59,20 @@ export const findMount = (mountInfo: string, { dir, device, recoversLostLocks }:
   return { source, mountPoint, fileSystem };
 };
 
+/** Returns the IPv4 servers of the NFS mounts in the text of /proc/self/mountinfo, as sorted ADDRESS:PORT strings. */
+export const findNfsServers = (mountInfo: string): string[] => {
+  const nfsMounts = mountInfo
+    .split('\n')
+    .map(parseMountLine)
+    .filter(({ type }) => type === 'nfs' || type === 'nfs4');
+  const servers = nfsMounts.flatMap(({ options }) => {
+    const address = /,addr=([\d.]+),/.exec(`,${options.join()},`)?.[1];
+    const port = /,port=([1-9]\d*),/.exec(`,${options.join()},`)?.[1] ?? '2049';
+    return address === undefined ? [] : [`${address}:${port}`];
+  });
+  return [...new Set(servers)].sort();
+};
+
 /** Returns the mount that contains a directory. Throws the system error of `stat`. */
 export const readMount = async (dir: string): Promise<Mount> => {
   const { dev } = await stat(dir);

@@ -98,6 +98,22 @@ describe.skipIf(installedQemu === null)('VM snapshots', () => {
     await vm.terminal.type('D', 'disk 1');
   });
 
+  it('leaves a partly reverted VM powered off, so that high availability does not boot it', async () => {
+    let launches = 0;
+    const updateSeed = async (): Promise<void> => {
+      launches += 1;
+      // The first two launches are the boot and the revert's trial start.
+      if (launches === 3) throw new Error('the pool failed');
+    };
+    const node = await openTestNode({ updateSeed });
+    const vm = await node.boot();
+    const saved = await node.call(vmCalls.snapshot, { ...vm, name: 'before' });
+    await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, snapshots: [saved] } });
+    await expect(node.call(vmCalls.revert, { ...vm, ...saved })).rejects.toThrow('partly reverted');
+    expect(await node.status(vm)).toMatchObject({ state: 'powered-off', detail: expect.stringContaining('repeat') });
+    expect(await node.call(vmCalls.revert, { ...vm, ...saved })).toMatchObject({ state: 'running' });
+  });
+
   it('reverts memory and disk, or only the disk, and does not shrink a disk that was resized since', async () => {
     const node = await openTestNode();
     const vm = await node.boot();

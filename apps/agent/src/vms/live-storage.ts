@@ -120,6 +120,7 @@ const applyDisks = async (target: Target): Promise<void> => {
     if (current === undefined && (getDiskBus(spec, disk) === 'sata' || !canOpen(target, disk.volume))) continue;
     signal.throwIfAborted();
     if (current === undefined) {
+      await vm.context.fencing.requireNotFull(vm.record.spec);
       const plugged = { ...disk, bus: 'virtio' } as const;
       const base = await resolveBacking(disk, target.getPath);
       const aroundOpen = async (open: () => Promise<void>): Promise<void> => {
@@ -192,6 +193,7 @@ const applyCd = async (target: Target, drive: 0 | 1): Promise<void> => {
   await record(null);
   await ejectCd(qmp, drive);
   if (wanted === null || !canOpen(target, wanted.volume)) return;
+  await vm.context.fencing.requireNotFull(vm.record.spec);
   await resolveBacking({ volume: wanted.volume, image: null }, target.getPath);
   await insertCd(target, drive, wanted.volume);
   await record(wanted);

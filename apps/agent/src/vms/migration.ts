@@ -21,6 +21,7 @@ import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error
 import { withTimeout } from '@quorate/kit/abort';
 import { announceGuest, cancelOutgoingMigration, EXPORT_DIR, mustPauseGuest } from '@quorate/qemu/migration';
 import { deleteMigrationKeyFile } from '@quorate/qemu/migration-tls';
+import { findKvmDeviceProblem } from '@quorate/qemu/probe';
 import type { Qmp } from '@quorate/qemu/qmp';
 import type { z } from 'zod';
 import type { AgentContext } from '../context';
@@ -61,6 +62,7 @@ export const registerMigrationCalls = (
       protocol: MIGRATION_PROTOCOL,
       networkBackend: context.networks.backend,
       networkProblem: problem && { message: problem.message, hint: problem.hint },
+      kvmProblem: (accel === 'kvm' ? await findKvmDeviceProblem() : null) ?? undefined,
     };
   });
   handle(migrationCalls.expect, (input, call) =>
@@ -97,6 +99,8 @@ const prepareSource = async (
   const isRunning = vm.activeRun !== null;
   if (isRunning && state !== 'running' && state !== 'paused' && !(isLive && isPausedByDisk(state)))
     vm.throwInvalidState('only a running, paused or stopped VM can be migrated');
+  // The last flush of a migration would wait until a full Ceph cluster has space.
+  if (isRunning) await vm.context.fencing.requireNotFull(vm.record.spec);
   const process =
     isRunning && isLive
       ? { board: await queryMachineType(requireMigrationMonitor(vm)), memoryBytes: vm.processMemoryBytes() }

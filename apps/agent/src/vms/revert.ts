@@ -51,9 +51,14 @@ export const revertToSnapshot = async (vm: ManagedVm, request: RevertRequest, si
   signal.throwIfAborted();
   await vm.terminate({ state: 'stopped' });
   await checkStoppedVm(vm, plan, signal).catch(rethrowWith(`VM ${name} is stopped and was not reverted`));
-  await applyRevert(vm, plan, signal).catch(
-    rethrowWith(`VM ${name} is stopped and may be partly reverted, so repeat the revert before you start the VM`),
-  );
+  try {
+    await applyRevert(vm, plan, signal);
+  } catch (error) {
+    const detail = `VM ${name} is stopped and may be partly reverted, so repeat the revert before you start the VM`;
+    // High availability restarts a stopped VM, but not one that is powered off.
+    if (vm.activeRun === null) await vm.setState({ state: 'powered-off', detail });
+    rethrowWith(detail)(error);
+  }
 };
 
 const rethrowWith =

@@ -56,6 +56,8 @@ const HostSchema = z.object({
   networkBackend: NetworkBackendSchema.optional(),
   /** Why the node cannot start a VM in an overlay network now. Absent if it can. */
   networkProblem: z.object({ message: z.string(), hint: z.string() }).optional(),
+  /** Why the node cannot open the KVM device although its VMs use KVM. Absent if it can. */
+  kvmProblem: z.string().optional(),
 });
 /** The properties of a node that determine whether live migration is possible. */
 export type MigrationHost = z.infer<typeof HostSchema>;

@@ -156,8 +156,8 @@ const NFS_SERVERS = { service: 'nfs', ports: [2_049], ranges: [{ first: 0, last:
 
 /**
  * Returns the destinations that are protected from a network's guests. NAT gives a guest its node's address, which the
- * NFS server of a shared pool trusts, so a guest could read the disks of all projects. The default project is exempt,
- * because its existing guests may use NFS.
+ * NFS server of a shared pool trusts, so a guest could read the disks of all projects. Guests of the default project
+ * can reach the NFS servers that no node has mounted.
  */
 export const listProtected = (blocked: GuestFilter['blocked'], network: string): GuestFilter['blocked'] =>
   getProjectOf(network) === DEFAULT_PROJECT ? blocked : [...blocked, NFS_SERVERS];

@@ -6,6 +6,7 @@ import { LABEL_FIELDS } from '../resources/metadata';
 
 /** The most lost pools that one heartbeat names. */
 export const MAX_LOST_POOLS = 64;
+export const MAX_NFS_SERVERS = 32;
 
 const ShortTextSchema = z.string().max(64);
 export const MAX_NODE_ADDRESSES = 256;
@@ -46,6 +47,8 @@ export const NodeFactsSchema = z.object({
   watchdogFailure: z.string().max(MAX_WATCHDOG_FAILURE_LENGTH).nullable().optional(),
   /** The names of the storage pools whose storage does not respond to this node. */
   lostPools: z.array(ShortTextSchema).max(MAX_LOST_POOLS).optional(),
+  /** The NFS servers that the host has mounted, as HOST:PORT. They trust the node's address, which guests share. */
+  nfsServers: z.array(ShortTextSchema).max(MAX_NFS_SERVERS).optional(),
   /** The names of the storage pools that could accept this node's delayed writes after a failover. */
   haUnsafePools: z.array(ShortTextSchema).max(MAX_LOST_POOLS).optional(),
 });

@@ -42,6 +42,16 @@ describe('the scheduler', () => {
     expect(placeVm(buildVm('web', 1, { capabilities }), cluster)).toBe('n2');
   });
 
+  it('does not move a VM to a node that has lost its pool', () => {
+    const vm = buildVm('web', 1, { pools: ['nas'] });
+    const cluster = {
+      ...buildCluster([buildNode('n1', { lostPools: ['nas'] }), n2], { n2: [buildVm('a', 4)] }),
+      poolNodes: new Map([['nas', new Set(['n1', 'n2'])]]),
+    };
+    expect(placeVm(vm, cluster)).toBe('n2');
+    expect(() => placeVm(vm, cluster, { node: 'n1' })).toThrow('is not responding on node n1');
+  });
+
   it('applies anti-affinity only within a project, and requires a node that supports projects', () => {
     const buildDb = (name: string) =>
       buildVm(name, 1, { labels: { app: 'db' }, rules: { requiredAntiAffinity: ['app'] } });

@@ -25,6 +25,7 @@ export type PlacementNode = CapableNode & {
   readonly qemuVersion: string | null;
   readonly accel?: NodeFacts['accel'];
   readonly kvmFailure?: NodeFacts['kvmFailure'];
+  readonly lostPools?: NodeFacts['lostPools'];
   readonly labels: Labels;
 };
 export type PlacementCluster = {
@@ -92,6 +93,15 @@ const findKvmProblem = (vm: PlacementVm, { accel, kvmFailure }: PlacementNode): 
   return kvmFailure ? 'failed' : null;
 };
 
+/** A lost pool keeps VMs from coming to a node. The node itself reports the error for a VM that it already has. */
+const checkPools = (vm: PlacementVm, { name, lostPools }: PlacementNode, cluster: PlacementCluster): Rejection[] =>
+  [...new Set(vm.pools)].flatMap((pool): Rejection[] => {
+    if (!cluster.poolNodes.get(pool)?.has(name))
+      return [{ code: 'NODE_UNSCHEDULABLE', message: `${name} does not have storage pool ${pool}` }];
+    if (!lostPools?.includes(pool) || cluster.load.on(name).vms.has(vm.name)) return [];
+    return [{ code: 'POOL_UNUSABLE', message: `storage pool ${pool} is not responding on node ${name}` }];
+  });
+
 /** Evaluates one node for a VM, and reports every reason against the node. */
 export const evaluateNode = (vm: PlacementVm, node: PlacementNode, cluster: PlacementCluster): NodeEvaluation => {
   const { name } = node;
@@ -112,8 +122,7 @@ export const evaluateNode = (vm: PlacementVm, node: PlacementNode, cluster: Plac
   if (getProjectOf(vm.name) !== DEFAULT_PROJECT) reject(findMissingCapabilities(node, ['projects']));
   // A stopped VM can stay on a node that cannot filter its traffic.
   if (vm.memoryBytes > 0 || existing === undefined) reject(findFirewallProblem(vm, node, cluster));
-  for (const pool of new Set(vm.pools))
-    if (!cluster.poolNodes.get(pool)?.has(name)) reject(`${name} does not have storage pool ${pool}`);
+  rejections.push(...checkPools(vm, node, cluster));
   reject(cluster.checkNode?.(vm, name) ?? null);
   if (vm.nics.some(({ forwards }) => forwards.length > 0)) {
     const neighbors = [...load.vms.values()].filter((other) => other !== existing);

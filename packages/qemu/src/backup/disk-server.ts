@@ -58,7 +58,17 @@ const runDiskServer = async <T>(
         if (isWritable) await disk.flush();
         return value;
       })
-      .finally(disk.close);
+      .finally(disk.close)
+      .catch(async (error: unknown) => {
+        // NBD reports only an error number. qemu-nbd prints the reason, and exits when its client has disconnected.
+        if (!isAppError(error, 'QEMU_FAILED')) throw error;
+        const output = await Promise.race([server.catch(() => null), delay(2_000, null, { ref: false })]);
+        if (!output?.stderr.trim()) throw error;
+        throw new AppError('QEMU_FAILED', {
+          message: `${error.message}: ${toToolError(output).message}`,
+          cause: error,
+        });
+      });
     if ((await server).code !== 0) throw await exited;
     return result;
   } finally {

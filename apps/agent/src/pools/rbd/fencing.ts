@@ -100,6 +100,8 @@ export const createRbdFencing = (
     /** Fetches the current keys of the VM's pools, and checks that Ceph responds and is not full. */
     connect: async (spec: VmSpec): Promise<void> =>
       void (await Promise.all([listClients(spec), requireWritablePools(spec)])),
+    /** Throws `POOL_FULL` if one of the VM's pools is full, because QEMU would then wait without a time limit. */
+    requireNotFull: requireWritablePools,
     /**
      * Blocklists all recorded clients of a VM that has no process on this node. For an HA VM, `confirm` must throw
      * unless this node may run the VM. For another VM, a client that is still connected causes `IN_USE`.

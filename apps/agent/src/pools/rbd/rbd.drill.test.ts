@@ -99,8 +99,11 @@ describe.runIf(hasCeph)('the capacity of an RBD pool', { timeout: 240_000 }, () 
     const ceph = await startTestCeph({ copies: 2 });
     onTestFinished(ceph.stop);
     const pool = { name: 'ceph', type: 'rbd', path: ceph.pool } as const;
-    const { call, createVm, driver, newVolume } = await openPoolNode(pool, () => ceph.connection);
+    const { call, createVm, createDisk, boot, driver, newVolume } = await openPoolNode(pool, () => ceph.connection);
     const vm = await createVm();
+    const running = await createVm();
+    const unusedDisk = { ...(await createDisk()), slot: 1 };
+    const terminal = await boot(running);
     await driver.create('data.raw', (path) => writeFile(path, Buffer.alloc(32 * MIB, 1)));
     const readStored = async (): Promise<number> => {
       const { pools } = JSON.parse(await ceph.run('ceph', 'df', '--format=json'));
@@ -125,9 +128,11 @@ describe.runIf(hasCeph)('the capacity of an RBD pool', { timeout: 240_000 }, () 
       () => call(vmCalls.snapshot, { ...vm, name: 'full' }),
       () => call(vmCalls.resizeDisk, { ...vm, disk: 0, sizeBytes: 8 * MIB }),
       () => call(volumeCalls.copy, { from: vm.volume, to: local }),
+      () => call(vmCalls.apply, { ...running, spec: { ...running.spec, disks: [...running.spec.disks, unusedDisk] } }),
       () => call(testRbdPoolCall, { pool, connection: ceph.connection }),
     ];
     for (const operation of operations) await expect(operation()).rejects.toMatchObject({ code: 'POOL_FULL' });
+    await terminal.type('C', 'count 1');
     await call(volumeCalls.remove, { volume: vm.volume });
   });
 });

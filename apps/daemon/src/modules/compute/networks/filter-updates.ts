@@ -14,7 +14,13 @@ import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import { poolResource } from '../pools/store';
-import { type ObjectStoreAddress, planCephEndpoints, planNodeEndpoints, planProtection } from './protected-endpoints';
+import {
+  type ObjectStoreAddress,
+  planCephEndpoints,
+  planNfsEndpoints,
+  planNodeEndpoints,
+  planProtection,
+} from './protected-endpoints';
 import type { NetworkRulesStore } from './rules-store';
 import type { ReportingNode } from './topology';
 
@@ -91,7 +97,7 @@ export const startFilterUpdates = (
     });
     const tunnels = new Map(listNodes().map(({ name, overlay }) => [name, overlay?.identity?.endpoint]));
     const pools = (await context.resources.of(poolResource).read(runSignal)).all().map(({ value }) => value);
-    endpoints.push(...planNodeEndpoints(allNodes, tunnels), ...planCephEndpoints(pools));
+    endpoints.push(...planNodeEndpoints(allNodes, tunnels), ...planCephEndpoints(pools), ...planNfsEndpoints(allNodes));
     const networks = [...byNetwork].map(([network, rules]) => ({ network, ...rules }));
     return {
       replica: selfName,

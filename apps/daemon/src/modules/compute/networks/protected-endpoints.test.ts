@@ -1,7 +1,7 @@
 import { checkDestination, compileFilter } from '@quorate/core/compute/network-rules';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { expect, it } from 'vitest';
-import { planCephEndpoints, planNodeEndpoints, planProtection } from './protected-endpoints';
+import { planCephEndpoints, planNfsEndpoints, planNodeEndpoints, planProtection } from './protected-endpoints';
 
 it('protects the management ports on all hosts, the advertised URLs and the object store', () => {
   const { endpoints } = planProtection({
@@ -62,4 +62,15 @@ it.each(['default', 'default.shop'])('protects the Ceph ports of a pool from the
     );
   for (const address of ['192.0.2.1', '192.0.2.2', '192.0.2.3']) expect(listOpen(address)).toEqual([443]);
   expect(listOpen('192.0.2.4')).toHaveLength(7);
+});
+
+it("protects the NFS servers that nodes have mounted from the default project's guests", () => {
+  const filter = compileFilter(planNfsEndpoints([{}, { nfsServers: ['192.0.2.1:2049'] }]), []);
+  const isOpen = (address: string, port: number) =>
+    checkDestination(filter, { network: 'default', address, port }).isAllowed;
+  expect([isOpen('192.0.2.1', 2_049), isOpen('192.0.2.1', 443), isOpen('192.0.2.2', 2_049)]).toEqual([
+    false,
+    true,
+    true,
+  ]);
 });

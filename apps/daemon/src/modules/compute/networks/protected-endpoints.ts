@@ -109,6 +109,13 @@ export const planCephEndpoints = (pools: readonly Pick<PoolRecord, 'ceph' | 'cep
     return [{ service: 'ceph', hosts: [...hosts], ports: [...ports] }];
   });
 
+/** Lists the NFS servers that nodes have mounted, where a guest with its node's address could read every VM's disk. */
+export const planNfsEndpoints = (nodes: readonly Pick<NodeInfo, 'nfsServers'>[]): Endpoints[] =>
+  [...new Set(nodes.flatMap(({ nfsServers }) => nfsServers ?? []))].sort().map((server) => {
+    const [host = '', port = ''] = server.split(':');
+    return { service: 'nfs', hosts: [host], ports: listPorts(port) };
+  });
+
 /** Expands PORT or FIRST-LAST. Any other text has no ports. */
 const listPorts = (range: string): number[] => {
   const { firstPort = 1, lastPort = 0 } = parseDestination(`0.0.0.0:${range}`) ?? {};

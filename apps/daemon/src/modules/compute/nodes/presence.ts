@@ -207,6 +207,7 @@ const areFactsUnchanged = (recorded: NodeFacts, reported: NodeFacts): boolean =>
 
 const getWriteIntervalMs = (recorded: NodeFacts, reported: NodeFacts): number =>
   isDeepStrictEqual(recorded.lostPools, reported.lostPools) &&
+  isDeepStrictEqual(recorded.nfsServers, reported.nfsServers) &&
   isDeepStrictEqual(recorded.haUnsafePools, reported.haUnsafePools)
     ? FACTS_WRITE_INTERVAL_MS
     : LOST_POOLS_WRITE_INTERVAL_MS;

@@ -47,7 +47,7 @@ import {
 const ROLLBACK_TIMEOUT_MS = 15_000;
 /** The timeout for the source to release the paused guest. */
 const RELEASE_TIMEOUT_MS = 5_000;
-const PLACEMENT_ERROR_CODES = ['NODE_UNSCHEDULABLE', 'NODE_UNREACHABLE', 'QEMU_MISSING', 'POOL_FULL'];
+const PLACEMENT_ERROR_CODES = ['NODE_UNSCHEDULABLE', 'NODE_UNREACHABLE', 'QEMU_MISSING', 'POOL_FULL', 'POOL_UNUSABLE'];
 
 const PAYLOAD_SHAPE = {
   from: z.string(),

@@ -32,6 +32,7 @@ import {
 } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { findDisk, getAllDisks } from '@quorate/core/compute/vm-disks';
+import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { VmsDeps } from './deps';
 import { provideIso, withInsertedIsos } from './isos';
@@ -263,6 +264,12 @@ const observeProcess = async (
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `the target node cannot run VM ${found.spec.name}: ${problem.message}`,
       hint: problem.hint,
+    });
+  const { kvmProblem } = hosts[1];
+  if (kvmProblem !== undefined && !getVmSettings(found.spec).emulate)
+    throw new AppError('NODE_UNSCHEDULABLE', {
+      message: `the target node cannot run VM ${found.spec.name}, because KVM is not available: ${kvmProblem}`,
+      hint: 'Repair KVM on the node, or migrate the VM to another node.',
     });
   // On a 0.3.2 node the process has the size in that node's spec, unless `isRestartNeeded` rules out a live migration
   // anyway.

@@ -41,7 +41,7 @@ const POLL_INTERVAL_MS = 5_000;
 
 const READY_REASONS = {
   stopped: ['Stopped', 'The VM is stopped.'],
-  'powered-off': ['PoweredOff', 'The guest has shut down.'],
+  'powered-off': ['PoweredOff', 'The VM is powered off.'],
   crashed: ['Crashed', 'The QEMU process exited unexpectedly.'],
   starting: ['Starting', 'The VM is starting.'],
   running: ['Running', 'The VM is running.'],
