@@ -36,6 +36,8 @@ export async function runStage(stage, { env, resultsFile, tree, logName = stage.
   const stageEnv = {
     ...env,
     ...stage.env,
+    // Tests start the CLI and the daemon thousands of times, and compiling the bundles is a third of each start.
+    NODE_COMPILE_CACHE: join(testDir, 'compile-cache'),
     TEST_EXTENDED: stage.isExtended ? '1' : '0',
     TEST_RESULT_TARGET: JSON.stringify(target),
     ...(stage.workers === undefined ? {} : { VITEST_MAX_WORKERS: String(stage.workers) }),

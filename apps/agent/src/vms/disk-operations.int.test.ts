@@ -3,6 +3,7 @@
 
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import type { VmSnapshot, VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
@@ -96,6 +97,21 @@ describe.skipIf(installedQemu === null)('VM snapshots', () => {
     await node.call(vmCalls.start, vm);
     await vm.terminal.waitFor(TINY_GREETING);
     await vm.terminal.type('D', 'disk 1');
+  });
+
+  it('resumes a guest that a killed agent had paused for a snapshot', async () => {
+    const node = await openTestNode();
+    const vm = await node.boot();
+    await node.call(vmCalls.pause, vm);
+    await node.restart(() => {
+      const file = join(vm.dir, 'machine.json');
+      const record = JSON.parse(readFileSync(file, 'utf8'));
+      const run = { ...record.run, isPausedForSnapshot: true };
+      writeFileSync(file, JSON.stringify({ ...record, run, state: 'running' }));
+    });
+    await (await node.serial(vm)).type('C', 'count 1');
+    expect(await node.status(vm)).toMatchObject({ state: 'running', pid: vm.pid });
+    expect(await node.call(vmCalls.pause, vm)).toMatchObject({ state: 'paused' });
   });
 
   it('leaves a partly reverted VM powered off, so that high availability does not boot it', async () => {

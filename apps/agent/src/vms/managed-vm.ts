@@ -310,6 +310,7 @@ export class ManagedVm {
     const observed = status === 'io-error' ? await describeDiskError(qmp, activeRun) : QEMU_STATES[status];
     if (activeRun === null || this.activeRun !== activeRun || activeRun.exitHandled !== null) return status;
     if (this.transientState === 'unresponsive') this.setTransientState(null);
+    if (status === 'paused' && this.record.run?.isPausedForSnapshot) return status;
     if (status === 'shutdown') await this.terminate(activeRun.requestedExit ?? { state: 'powered-off', isNews: true });
     else if (observed !== undefined && observed.state !== this.record.state) await this.setState(observed);
     if (observed?.state === 'panicked') this.context.onPanic(this.record.spec.id);

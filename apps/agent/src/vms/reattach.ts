@@ -10,6 +10,7 @@ import { watchStorage } from './live-storage';
 import type { ManagedVm } from './managed-vm';
 import { startSampling } from './periodic-tasks';
 import { launch } from './power';
+import { resumeAfterSnapshot } from './snapshot-memory';
 
 /**
  * How long a starting agent waits for an existing process to respond. A process that does not respond is still tracked.
@@ -47,9 +48,14 @@ export const reattach = async (vm: ManagedVm): Promise<boolean> => {
     if (qmp === null) return;
     startSampling(vm);
     const status = await vm.refreshState();
-    void vm
-      .withLock(null, context.signal, () => removePointInTime({ qmp, dir }))
-      .catch((err: unknown) => context.logger.warn({ vm: run.spec.name, err }, 'failed to clean up after a backup'));
+    const cleanUp = (work: () => Promise<void>): void =>
+      void vm
+        .withLock(null, context.signal, work)
+        .catch((err: unknown) =>
+          context.logger.warn({ vm: run.spec.name, err }, 'failed to clean up after an operation'),
+        );
+    cleanUp(() => resumeAfterSnapshot(vm));
+    cleanUp(() => removePointInTime({ qmp, dir }));
     watchStorage(vm, qmp, { isReattached: true });
     if (status !== 'prelaunch' || vm.record.move !== null) return;
     // The previous agent died during a start. It is unknown whether that agent had acquired the claim, and

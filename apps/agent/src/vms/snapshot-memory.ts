@@ -10,7 +10,7 @@ import { findDisk, getAttachedDisks } from '@quorate/core/compute/vm-disks';
 import { truncate } from '@quorate/kit/isolated-fs';
 import { diskNode } from '@quorate/qemu/arguments';
 import { createDiskTool } from '@quorate/qemu/disk-tool';
-import { onlineDisks } from '@quorate/qemu/disks';
+import { finishJob, onlineDisks } from '@quorate/qemu/disks';
 import { closeNode, openRbdNode } from '@quorate/qemu/live-storage';
 import { toMemoryVolumeName } from '../pools/rbd/images';
 import type { ManagedVm } from './managed-vm';
@@ -54,7 +54,27 @@ export const saveSnapshotWithMemory = async (vm: ManagedVm, name: string, signal
       // Otherwise, QEMU would resize the RBD image for every write. The unused part takes no space.
       await truncate(path, 2 * vm.processMemoryBytes());
     });
-  await runSnapshotJob(vm, 'snapshot', name);
+  const qmp = vm.requireMonitor('the QEMU process has exited');
+  const { run, state } = vm.record;
+  if (run === null || state !== 'running') return runSnapshotJob(vm, 'snapshot', name);
+  // QEMU would pause the guest itself, but it can crash if a vCPU is active when the job starts (QEMU issue 2111).
+  await vm.save({ run: { ...run, isPausedForSnapshot: true } });
+  try {
+    await qmp.run('stop', {}, { timeoutMs: null });
+    await runSnapshotJob(vm, 'snapshot', name);
+  } finally {
+    await resumeAfterSnapshot(vm);
+  }
+};
+
+/** Resumes a guest that `saveSnapshotWithMemory` has paused, even if an earlier agent did. The caller holds the lock. */
+export const resumeAfterSnapshot = async (vm: ManagedVm): Promise<void> => {
+  const qmp = vm.activeRun?.qmp;
+  if (!qmp || !vm.record.run?.isPausedForSnapshot) return;
+  await finishJob(qmp, 'snapshot');
+  if ((await vm.refreshState()) === 'paused') await qmp.run('cont', {}, { timeoutMs: null });
+  const { run } = vm.record;
+  if (run !== null) await vm.trySave({ run: { ...run, isPausedForSnapshot: undefined } });
 };
 
 /** Loads a snapshot into the VM's new process. Its RBD disks must have been reverted before the process started. */
