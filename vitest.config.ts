@@ -53,7 +53,9 @@ const LONGEST = [
   /\/daemon\/src\/(?:main|cli)\/.*\.int\.test\.ts$/,
   /\/model\.int\.test\.ts$/,
   /\/story\//,
-  /\/drills\/(?:join-concurrent|lab|quorum-lost|real-guests|restore|restore-crash|upgrade)\.e2e\.ts$/,
+  /\/drills\/(?:ceph|lab|lost-pool|manifests|opentofu|standbys|storage|vm-backup-crash-\w+|vm-migration)\.e2e\.ts$/,
+  /\/failure-scenarios\//,
+  /\/(?:debian-kernel|rbd|vlans)\.drill\.test\.ts$/,
 ];
 
 /**

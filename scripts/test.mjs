@@ -12,7 +12,7 @@ import { root, testDir } from './lib/paths.mjs';
 import { SetupProblem } from './lib/problem.mjs';
 import { printProblem, setup } from './lib/setup.mjs';
 import { recordPassedTree, snapshotTree } from './lib/suites/changes.mjs';
-import { checks, collectNeeds, planStages, suites, testClasses } from './lib/suites/plan.mjs';
+import { checks, collectNeeds, groupStages, planStages, suites, testClasses } from './lib/suites/plan.mjs';
 import { failUnexpectedSkips, formatTotals, readResults } from './lib/suites/results.mjs';
 import { runStage } from './lib/suites/run-stage.mjs';
 import { selectChanged, selectRemaining } from './lib/suites/select.mjs';
@@ -140,11 +140,12 @@ async function runStages(stages, context) {
   const isConcurrent = (stage) => hasChecks && stage.name === 'story';
   const groups = [
     ...(hasChecks ? [[{ name: 'checks', run: runChecks }, ...stages.filter(isConcurrent).map(toStep)]] : []),
-    ...stages.filter((stage) => !isConcurrent(stage)).map((stage) => [toStep(stage)]),
+    ...groupStages(stages.filter((stage) => !isConcurrent(stage))).map((group) => group.map(toStep)),
   ];
   const results = [];
   for (const group of groups) {
-    if (isInterrupted || (!isStrict && results.some(hasFailed))) notes.push(`Not run: ${group[0].name}`);
+    if (isInterrupted || (!isStrict && results.some(hasFailed)))
+      notes.push(`Not run: ${group.map(({ name }) => name).join(', ')}`);
     else results.push(...(await Promise.all(group.map(runStep))).flat());
   }
   return isInterrupted ? [...results, toFailure('run', 'a signal interrupted the run')] : results;

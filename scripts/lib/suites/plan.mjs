@@ -19,8 +19,9 @@ import { qemu10BinDir } from '../qemu-10.mjs';
  *   clusters never set this, because a retry would hide a race that breaks a guarantee only now and then.
  * @property {number} [workers] The number of files that run concurrently, instead of the project's default.
  * @property {Record<string, string>} [env]
+ * @property {string} [runsWith] Another class that runs at the same time, with the lowest CPU priority.
  *
- * @typedef {TestClass & { files: string[], isExtended: boolean }} Stage Paths are relative to the repository.
+ * @typedef {TestClass & { files: string[], isExtended: boolean, isBackground?: boolean }} Stage Paths are relative to the repository.
  */
 
 /** The static checks, as tasks of turbo.json. */
@@ -49,9 +50,9 @@ export const testClasses = [
   },
   { name: 'story', suite: 'test', pattern: /^e2e\/src\/story\//, project: 'story', needs: cluster },
   { ...drill, name: 'drills', pattern: /^(?!e2e\/src\/story\/).*\.(e2e|drill\.test)\.ts$/ },
-  { ...browserDrill, name: 'ui-drills', pattern: /^e2e\/src\/ui\/.*\.e2e\.ts$/ },
-  // These drills limit the CPU time of replicas, so other tests must not compete for the CPU.
-  { ...drill, name: 'exclusive-drills', pattern: /drills\/slow-hosts\.e2e/, workers: 1 },
+  { ...browserDrill, name: 'ui-drills', pattern: /^e2e\/src\/ui\/.*\.e2e\.ts$/, workers: 3 },
+  // This drill limits the CPU time of its replicas, so it leaves the CPUs idle but must not wait for them.
+  { ...drill, name: 'slow-hosts', pattern: /drills\/slow-hosts\.e2e/, workers: 1, runsWith: 'pages' },
   { ...releaseDrill, name: 'real-hosts', pattern: /^e2e\/src\/release\//, needs: [...cluster, 'realHosts'] },
   {
     ...releaseDrill,
@@ -59,7 +60,7 @@ export const testClasses = [
     pattern: /^e2e\/src\/installation\/.*\.e2e\.ts$/,
     needs: [...cluster, 'podman'],
   },
-  { ...releaseDrill, name: 'long-drills', pattern: /drills\/(real-guests|upgrade)\.e2e/ },
+  { ...releaseDrill, name: 'long-drills', pattern: /drills\/(guest-access|real-guests|upgrade)\.e2e/ },
   { ...drill, ...repeated, name: 'repetitions', pattern: /\/drills\/|\.drill\./ },
   { ...browserDrill, ...repeated, name: 'ui-repetitions', pattern: /^e2e\/src\/ui\/.*\.e2e\.ts$/ },
   ...['3.5', '3.7'].map((minor) => ({
@@ -152,6 +153,17 @@ export function planStages({ suite, only, filters = [] }) {
     });
   if (suite === 'ci') stages.push({ ...drill, name: 'ci-drills', isExtended: false, workers: 2, files: ciDrills });
   return stages.filter(({ files }) => files.length > 0);
+}
+
+/** Returns the stages in the order in which they run. The stages of one group run concurrently. */
+export function groupStages(stages) {
+  const isPartner = (stage) => stages.some(({ name }) => name === stage.runsWith);
+  return stages
+    .filter((stage) => !isPartner(stage))
+    .map((stage) => {
+      const partners = stages.filter(({ runsWith }) => runsWith === stage.name);
+      return [{ ...stage, isBackground: partners.length > 0 }, ...partners];
+    });
 }
 
 /** Returns the argument of `setup` for these stages. */

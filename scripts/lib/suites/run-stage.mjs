@@ -29,6 +29,7 @@ export async function runStage(stage, { env, resultsFile, tree, logName = stage.
   const output = openSync(logFile, 'w');
   const [program, ...args] = [
     ...((await needsOwnTunDevice(stage)) ? withOwnTunDevice : []),
+    ...(stage.isBackground ? ['nice', '-n', '19'] : []),
     process.execPath,
     ...(stage.isBrowser ? playwrightArguments(stage, logName) : vitestArguments(stage)),
     ...stage.files,
