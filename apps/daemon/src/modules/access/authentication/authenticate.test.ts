@@ -78,6 +78,13 @@ describe('authenticating an access token whose session is not in the view', () =
     );
   });
 
+  it('asks for a retry if the view is still from the cache and the token predates its restore', () => {
+    const token = { issuedAtMs: NOW - 2_000, revision: 9n };
+    expect(prepareRequest(token, { revision: 0n, dataSinceMs: NOW - 1_000 })).toThrow(
+      expect.objectContaining({ code: 'STARTING' }),
+    );
+  });
+
   it('rejects a token that was issued before the last restore, regardless of its revision', () => {
     const tokenFromOtherData = { issuedAtMs: NOW - 60_000, revision: 1_000_000_041n };
     expect(prepareRequest(tokenFromOtherData, { revision: 60n, dataSinceMs: NOW - 30_000 })).toThrow(

@@ -43,7 +43,7 @@ export type AuthenticatorDeps = {
 /**
  * Creates the authenticator that the API layer calls for every request. `byBearer` and `byCookie` return null for
  * unknown credentials. `byBearer` throws `SESSION_EXPIRED` for a correctly signed access token that has expired or
- * whose session is no longer valid.
+ * whose session is no longer valid, and `STARTING` if only etcd can decide that.
  */
 export const createAuthenticator = (deps: AuthenticatorDeps) => {
   const { view, clock, lastUsed, accessTokenMs = ACCESS_TOKEN_MS, dataSinceMs = 0 } = deps;
@@ -67,6 +67,9 @@ export const createAuthenticator = (deps: AuthenticatorDeps) => {
     const isIssuedSinceRestore = payload.expiresAtMs - accessTokenMs >= dataSinceMs;
     if (!session && isIssuedSinceRestore && payload.revision > view.revision())
       return toSessionActor(deps, { id: payload.sessionId, userId: payload.userId }, origin);
+    // A replica that switches to restored data late must not end a session that began on another replica in the meantime.
+    if (!session && view.revision() === 0n)
+      throw new AppError('STARTING', { message: 'this replica is still starting' });
     const actor = session ? bySession(session, origin) : null;
     if (actor === null) throw sessionExpiredError('the session has expired or was signed out', 'session-ended');
     return actor;
