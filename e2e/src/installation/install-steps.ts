@@ -73,6 +73,9 @@ export const testJoinRollback = async (from: SystemdHost, to: SystemdHost): Prom
   const hasStarted = async () =>
     (await to.run('journalctl --unit quorated | grep -q "etcd started as a learner"')).code === 0;
   await waitFor(hasStarted, { timeoutMs: WAIT_MS, everyMs: 500, description: 'the learner to start' });
+  // The member list is the result of the replica's last poll, which can be two seconds old.
+  const isListed = async () => (await from.run('quorate cluster member list')).stdout.includes(to.name);
+  await waitFor(isListed, { timeoutMs: WAIT_MS, everyMs: 200, description: 'the learner to be listed' });
   await from.runOrThrow(`quorate cluster member remove ${to.name} --yes`);
   const { code, stdout, stderr } = await installation;
   if (code === 0 || !stderr.includes('JOIN_ROLLED_BACK') || !stdout.includes('etcd started as a learner'))
