@@ -116,6 +116,31 @@ it('waits for a manual start if the failed node had reported an unsafe mount', a
   await expect.poll(() => readClaimHolder(spec), POLL_OPTIONS).toBe('n2');
 });
 
+describe('a snapshot revert without a result', () => {
+  /** Cancels a revert, and lets the node fail that many milliseconds later. */
+  const failAfterRevert = async (delayMs: number): Promise<VmSpec> => {
+    const spec = await recordVm({}, { snapshots: [{ name: 'before', createdAt: '', hasMemory: false }] });
+    const replica = startReplica(server.client, { nodes });
+    await replica.hold('n1', firstRun(spec));
+    const { jobId } = await replica.vms.revert({ name: spec.name, snapshot: 'before' }, REQUEST_CONTEXT);
+    await replica.jobs.cancel(jobId, signal);
+    await expect.poll(async () => (await replica.jobs.show(jobId, signal)).phase, POLL_OPTIONS).toBe('cancelled');
+    Object.assign(n1, { isAlive: false, since: new Date(Date.now() + delayMs).toISOString() });
+    await expireLease(spec);
+    return spec;
+  };
+
+  it('keeps the VM stopped if the node failed during the revert', async () => {
+    const spec = await failAfterRevert(0);
+    await expect.poll(() => readRecord(spec), POLL_OPTIONS).toMatchObject({ node: 'n1', wanted: 'stopped' });
+    expect(await readEvents('vm.failed')).toEqual([expect.stringContaining('failed during a snapshot revert')]);
+  });
+
+  it('does not prevent a failover if the node outlived the revert', async () => {
+    await untilRestartedOn('n2', await failAfterRevert(2 * LEASE_SECONDS * 1000));
+  });
+});
+
 describe('the lease of a VM', () => {
   it('is renewed for its holder through any replica, and denied to other nodes and processes', async () => {
     const { spec } = await runVm();

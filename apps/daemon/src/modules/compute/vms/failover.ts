@@ -3,7 +3,9 @@
  * the loop, woken by an etcd watch, and a transaction ensures that only one replica restarts a VM. Safety depends only
  * on the claims: this file just decides when and where to restart.
  */
+import type { Job } from '@quorate/core/api/jobs';
 import { decideRestart, RESTART_LIMIT, type UnclaimedVm } from '@quorate/core/compute/claims';
+import type { NodeInfo } from '@quorate/core/compute/node';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { runLoop } from '@quorate/kit/loop';
 import type { Txn } from '../../../platform/store/txn';
@@ -23,6 +25,12 @@ const LONG_DELAY_MS = 3_000;
 /** The interval when there is nothing to do. The watch wakes the loop earlier. */
 const IDLE_DELAY_MS = 3_600_000;
 const MAX_CONCURRENT_CHECKS = 50;
+/** The event text for each decision that leaves a VM stopped. A start is refused only after an interrupted revert. */
+const FAILURES = {
+  drop: null,
+  'give-up': GIVEN_UP_TEXT,
+  start: 'was not restarted, because its node failed during a snapshot revert; start the VM and repeat the revert',
+};
 
 /**
  * The result of checking one VM. `blocksLaterVms` means that VMs with a higher start order must wait for this VM.
@@ -38,6 +46,8 @@ type Failover = {
 /** What one iteration knows about the nodes. Each node is queried at most once. */
 type NodeView = {
   readonly isAlive: (node: string) => boolean;
+  /** Returns when the node's lease expired, in Unix milliseconds, or undefined if the node is alive or unknown. */
+  readonly getLostAtMs: (node: string) => number | undefined;
   readonly fetchState: (record: VmRecord) => Promise<UnclaimedVm['state']>;
 };
 
@@ -74,7 +84,7 @@ const checkUnclaimedVms = async (
   if (!(await deps.claims.havePreviousClaimsExpired(signal))) return SHORT_DELAY_MS;
   const nodes = await deps.nodes(signal);
   const cache = await deps.store.read(signal);
-  const view = createNodeView(deps, new Set(nodes.filter((node) => node.isAlive).map(({ name }) => name)), signal);
+  const view = createNodeView(deps, nodes, signal);
   // The claim of a VM on a lost node is about to expire, so later VMs wait for that VM.
   const maxStartOrder = nodes
     .flatMap(({ name, isAlive }) => (isAlive ? [] : cache.find('node', name)))
@@ -111,10 +121,13 @@ const groupByStartOrder = (vms: readonly VmResource[]): [number, VmResource[]][]
   return [...groups].sort(([a], [b]) => a - b);
 };
 
-const createNodeView = (deps: VmsDeps, aliveNodes: ReadonlySet<string>, signal: AbortSignal): NodeView => {
+const createNodeView = (deps: VmsDeps, nodes: readonly NodeInfo[], signal: AbortSignal): NodeView => {
+  const aliveNodes = new Set(nodes.filter(({ isAlive }) => isAlive).map(({ name }) => name));
+  const lostAtMs = new Map(nodes.filter(({ isAlive }) => !isAlive).map(({ name, since }) => [name, Date.parse(since)]));
   const queries = new Map<string, ReturnType<typeof fetchVmStatuses>>();
   return {
     isAlive: (node) => aliveNodes.has(node),
+    getLostAtMs: (node) => lostAtMs.get(node),
     fetchState: async ({ node, spec }) => {
       if (!aliveNodes.has(node)) return 'lost';
       const query = queries.get(node) ?? fetchVmStatuses(deps, [node], signal);
@@ -157,12 +170,21 @@ const checkVm = async (
   if (decision === 'start' && mayBeDeleted && (await isBootDiskMissing(deps, record, signal)))
     return { nextCheckMs: LONG_DELAY_MS };
   if (decision === 'start' && !isConfirmed(deps, record)) return confirmBeforeRestart(deps, stored, signal);
-  if (decision === 'start')
+  if (decision === 'start' && !isInterruptedRevert(deps, job, view.getLostAtMs(record.node)))
     return { nextCheckMs: LONG_DELAY_MS, restart: { stored, state, restartsMs: [...restartsMs, nowMs] } };
-  const isGivenUp = decision === 'give-up';
-  const failure = isGivenUp ? GIVEN_UP_TEXT : null;
-  await updateUnclaimedVm(deps, { stored, change: { wanted: 'stopped', isGivenUp }, failure }, signal);
+  const change = { wanted: 'stopped', isGivenUp: decision === 'give-up' } as const;
+  await updateUnclaimedVm(deps, { stored, change, failure: FAILURES[decision] }, signal);
   return { nextCheckMs: SHORT_DELAY_MS };
+};
+
+/**
+ * Returns true if the job is a snapshot revert whose result the lost node never reported, so that only some of the disks
+ * may be reverted. A node that outlived the job has reported such a VM as powered off.
+ */
+const isInterruptedRevert = ({ config }: VmsDeps, job: Job | null, lostAtMs: number | undefined): boolean => {
+  if (job?.kind !== 'vm.revert' || job.endedAt === null || lostAtMs === undefined) return false;
+  const hasNoResult = job.phase === 'cancelled' || ['NODE_UNREACHABLE', 'TIMEOUT'].includes(job.error?.code ?? '');
+  return hasNoResult && Date.parse(job.endedAt) >= lostAtMs - config.node.lease;
 };
 
 /** Confirms a restored record with the nodes. The next iteration restarts the VM. */

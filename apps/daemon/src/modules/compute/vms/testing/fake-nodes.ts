@@ -42,6 +42,8 @@ type FakeVm = { readonly spec: VmSpec; readonly fence: string; state: ProcessSta
 export type FakeNode = {
   readonly name: string;
   isAlive: boolean;
+  /** When `isAlive` last changed, in ISO 8601 format. */
+  since?: string;
   memoryBytes: number;
   labels?: Record<string, string>;
   /** Reports the free space of the shared pool. Without it, the free space is unknown. */
@@ -156,6 +158,7 @@ export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOpt
   };
   return {
     vms: service.vms,
+    jobs,
     projects: createProjectsService(context as unknown as VmsContext),
     drain: service.drain,
     /** Connects a node again, as after an outage. */
@@ -182,13 +185,14 @@ export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOpt
 /** Fakes the node, pool and network services. Every node has the shared pool. */
 const createFakeServices = (nodes: readonly FakeNode[]) => ({
   nodes: async () =>
-    nodes.map(({ name, isAlive, memoryBytes, haProblem, labels = {}, version = '0.4.0' }) => ({
+    nodes.map(({ name, isAlive, since, memoryBytes, haProblem, labels = {}, version = '0.4.0' }) => ({
       haUnsafePools: haProblem === undefined ? [] : [SHARED_POOL.name],
       quorateVersion: version,
       labels,
       cpus: 4,
       name,
       isAlive,
+      since,
       memoryBytes,
       state: isAlive ? 'ready' : 'not-ready',
       qemuVersion: '7.2.0',
@@ -260,6 +264,9 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
   handle(vmCalls.resizeDisk, async ({ id, fence }) => {
     await node.beforeResize?.(fence);
     return toStatus(node.vms.get(id) as FakeVm);
+  });
+  handle(vmCalls.revert, async () => {
+    throw new AppError('NODE_UNREACHABLE', { message: `${node.name} did not finish the revert` });
   });
   handle(vmCalls.undefine, async ({ id }) => {
     node.vms.delete(id);
