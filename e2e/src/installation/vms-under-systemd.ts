@@ -174,6 +174,9 @@ export const checkVmsUnderSystemd = async ([replica, agent]: readonly [SystemdHo
     await replica.runOrThrow('mkdir /srv/shared');
     await quorate(`pool create shared --path /srv/shared --shared --node ${REPLICA_NODE}`);
     await quorate(`vm create critical --image tiny --memory 16M --node ${REPLICA_NODE} --pool shared --ha`);
+    await replica.runOrThrow('systemctl daemon-reload');
+    const loadStates = await replica.runOrThrow("systemctl show --value --property LoadState 'quorate-helper-*'");
+    assertTrue(/^(loaded\s*)+$/.test(loadStates), `after a daemon-reload, the helper units are: ${loadStates}`);
     for (const host of [agent, replica])
       await host.runOrThrow("dpkg --purge quorate quorate-runtime && ! pgrep -a 'qemu-system|^node$'", WAIT);
     await expectCleanStop(replica, 'quorate*');

@@ -109,6 +109,7 @@ type Host = {
 };
 type Unit = {
   readonly name: string;
+  readonly description: string;
   readonly dir: string;
   readonly log: string;
   readonly properties: readonly string[];
@@ -126,7 +127,7 @@ const createUnits = ({ searchPath, agentDir, signal: agentSignal }: Host) => {
    * abort.
    */
   const request = (file: string, args: readonly string[]) => exec(file, args, { timeoutMs: REQUEST_TIMEOUT_MS, env });
-  const systemdRunArguments = ({ name, dir, log, properties, command }: Unit): string[] => {
+  const systemdRunArguments = ({ name, description, dir, log, properties, command }: Unit): string[] => {
     const hidden = listSecretPaths(agentDir).map((path) => `InaccessiblePaths=${JSON.stringify(`-${path}`)}`);
     const allProperties = [
       ...SANDBOX,
@@ -143,6 +144,8 @@ const createUnits = ({ searchPath, agentDir, signal: agentSignal }: Host) => {
       '--quiet',
       '--collect',
       `--unit=${name}`,
+      // The default is the command. If that has several lines, systemd cannot load the unit again after a daemon-reload.
+      `--description=${description}`,
       ...allProperties.map((property) => `--property=${property}`),
       '--',
       ...escapedCommand,
@@ -224,11 +227,11 @@ const buildHelperUnit = (
   host: Host,
 ): Unit => ({
   name: `quorate-helper-${name}-${randomBytes(3).toString('hex')}`,
+  description: `Quorate: ${name}`,
   dir: cwd,
   log: logPath,
   command: [file, ...args],
   properties: [
-    `Description=Quorate: ${name}`,
     // With this order, the helper stops after the agent, which stops after the VMs.
     `Before=${host.unit}`,
     `CapabilityBoundingSet=${[...(mayKill ? ['CAP_KILL'] : []), ...(changesUser ? ['CAP_SETUID', 'CAP_SETGID'] : [])].join(' ')}`,
@@ -270,6 +273,7 @@ const buildVmUnit = (launch: LaunchOptions, { version, unit, users }: Host): Uni
   const ordered = others.filter(({ startOrder }) => startOrder !== spec.startOrder);
   return {
     name,
+    description: `Quorate VM ${spec.name}`,
     dir,
     log: join(dir, FILES.log),
     command: [
@@ -282,7 +286,6 @@ const buildVmUnit = (launch: LaunchOptions, { version, unit, users }: Host): Uni
     ],
     properties: [
       ...[
-        `Description=Quorate VM ${spec.name}`,
         'Slice=machine.slice',
         ...readWritePaths(disks),
         'DeviceAllow=/dev/kvm rw',
