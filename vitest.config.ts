@@ -27,9 +27,9 @@ const tags = [{ name: 'extended', description: 'A slow variant of behavior that 
 
 /**
  * Tests make no external connections. If the host sets extra CA certificates, every Node.js process that a test starts
- * would spend 60 ms loading them.
+ * would spend 60 ms loading them. An installation test that downloads a package finds them in the second variable.
  */
-const env = { NODE_EXTRA_CA_CERTS: '' };
+const env = { NODE_EXTRA_CA_CERTS: '', TEST_HOST_CA_CERTS: process.env['NODE_EXTRA_CA_CERTS'] ?? '' };
 
 /** The options for tests that run whole clusters. The timeouts are generous because each step has its own timeout. */
 const clusterTestOptions = {

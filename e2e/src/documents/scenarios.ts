@@ -120,7 +120,7 @@ const members: readonly Step[] = [
   // This test needs a stalled learner, because a learner that has caught up is promoted automatically before the
   // command could run.
   run(0, 'quorate cluster member promote quorate-3', {
-    before: 'soon "member quorate-3; [ -n \\$ID ]"',
+    before: `soon 'member quorate-3; [ -n "$ID" ]'`,
     outcome: 'refused',
     expectedOutput: /MEMBER_NOT_READY/,
   }),
@@ -168,7 +168,7 @@ const automation: readonly Step[] = [
   }),
   run(0, 'curl -fsS --cacert cluster-ca.crt -o openapi.json'),
   run('checkout', 'npx openapi-typescript', {
-    before: 'export npm_config_yes=true',
+    before: 'export npm_config_yes=true NODE_EXTRA_CA_CERTS="$TEST_HOST_CA_CERTS"',
     after: 'grep -q /v1/jobs quorate.ts',
   }),
   runUntilOutput(0, 'q -N -H', /^data: |^: /m),
@@ -253,6 +253,7 @@ const disasterRecovery: readonly Step[] = [
 ];
 
 const DATABASE = '/var/lib/quorate/etcd/member/snap/db';
+const CHANGE_MARKER = `for at in $(grep -abo the-mark ${DATABASE} | cut -d: -f1); do printf T | dd of=${DATABASE} bs=1 seek=$at conv=notrunc; done`;
 const changeAddress = (host: number) => `ip addr flush dev eth0; ip addr add 10.78.0.${11 + host}/24 dev eth0`;
 
 /** Covers defragmentation, a corrupt etcd database, a corrupt identity file and changed IP addresses. */
@@ -260,10 +261,8 @@ const corruption: readonly Step[] = [
   ...[0, 1, 2].map((host) => setUp(host, 'systemctl set-environment QUORATE_MAINTENANCE__HASH_INTERVAL=2s')),
   ...threeReplicas,
   run(0, 'quorate cluster defrag', { after: 'voters 3; quorate cluster join-token create --name the-mark' }),
-  setUp(
-    2,
-    `${STOP}; LC_ALL=C sed s/the-mark/The-mark/g ${DATABASE} > changed; cat changed > ${DATABASE}; ${START}; soon "ls /var/lib/quorate/fenced.json"`,
-  ),
+  // The member keeps running, because etcd's own check at startup would find the change before Quorate does.
+  setUp(2, `soon '${CHANGE_MARKER}; ls /var/lib/quorate/fenced.json'`),
   run(0, 'quorate cluster member rebuild', { before: `soon '${STATUS} | grep MEMBER_CORRUPT'`, after: 'voters 3' }),
   setUp(
     2,
