@@ -12,11 +12,10 @@ import { root, testDir } from './lib/paths.mjs';
 import { SetupProblem } from './lib/problem.mjs';
 import { printProblem, setup } from './lib/setup.mjs';
 import { recordPassedTree, snapshotTree } from './lib/suites/changes.mjs';
-import { checks, collectNeeds, groupStages, planStages, suites, testClasses } from './lib/suites/plan.mjs';
+import { collectNeeds, groupStages, planStages, suites, testClasses } from './lib/suites/plan.mjs';
 import { failUnexpectedSkips, formatTotals, readResults } from './lib/suites/results.mjs';
-import { runStage } from './lib/suites/run-stage.mjs';
+import { runChecks, runStage } from './lib/suites/run-stage.mjs';
 import { selectChanged, selectRemaining } from './lib/suites/select.mjs';
-import { runTasks } from './lib/turbo.mjs';
 
 /** EX_USAGE from sysexits(3): the command line is invalid. */
 const exitUsage = 64;
@@ -136,18 +135,15 @@ async function runStages(stages, context) {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => (isInterrupted = true));
   const toStep = (stage) => ({ name: stage.name, run: () => runTests(stage, context, () => isInterrupted) });
   const hasChecks = options.only === 'checks' || (isWholeSuite && options.suite !== 'release');
-  // The story mostly waits for elections and leases, so the static checks use the CPU in the meantime.
-  const isConcurrent = (stage) => hasChecks && stage.name === 'story';
-  const groups = [
-    ...(hasChecks ? [[{ name: 'checks', run: runChecks }, ...stages.filter(isConcurrent).map(toStep)]] : []),
-    ...groupStages(stages.filter((stage) => !isConcurrent(stage))).map((group) => group.map(toStep)),
-  ];
   const results = [];
-  for (const group of groups) {
+  const collect = async (step) => results.push(...(await runStep(step)));
+  const checking = hasChecks && collect({ name: 'checks', run: () => runChecks(context) });
+  for (const group of groupStages(stages)) {
     if (isInterrupted || (!isStrict && results.some(hasFailed)))
       notes.push(`Not run: ${group.map(({ name }) => name).join(', ')}`);
-    else results.push(...(await Promise.all(group.map(runStep))).flat());
+    else await Promise.all(group.map(toStep).map(collect));
   }
+  await checking;
   return isInterrupted ? [...results, toFailure('run', 'a signal interrupted the run')] : results;
 }
 
@@ -157,14 +153,6 @@ async function runStep({ name, run }) {
   const seconds = ((performance.now() - startedAt) / 1000).toFixed(1).padStart(6);
   print(`${name.padEnd(16)} ${results.some(hasFailed) ? 'FAILED' : 'ok    '} ${seconds} s  ${formatTotals(results)}`);
   return results;
-}
-
-async function runChecks() {
-  // More tasks would only compete with each other and with the story.
-  const { status, stdout, stderr } = await runTasks([...checks, '--concurrency=100%']);
-  if (status === 0) return [{ file: 'checks', passed: 1, failed: [], skipped: [] }];
-  print(`${`${stdout}${stderr}`.trim()}\n`);
-  return [toFailure('checks', 'a static check failed')];
 }
 
 async function runTests(stage, context, isInterrupted) {

@@ -31,6 +31,12 @@ export function capture(file, args, { cwd = root, env = process.env, timeoutMs }
   });
 }
 
+/**
+ * A command prefix for `runInTerminal` that gives a program only idle CPU time. Linux can share the CPUs equally between
+ * sessions, whatever their nice values (sched(7), "The autogroup feature"), so the new session's value is set too.
+ */
+export const withLowestPriority = ['sh', '-c', 'echo 19 2>/dev/null >/proc/self/autogroup; exec nice -n 19 "$@"', 'sh'];
+
 const forwardedSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 
 /** npm forwards a signal that the terminal has already delivered. Signals within this interval count as one. */

@@ -10,15 +10,23 @@ export function quietEnv() {
 }
 
 /**
- * Runs tasks to the end, even if one of them fails. Only the output of failed tasks is collected.
+ * Returns the command that runs tasks to the end, even if one of them fails. It prints only the output of failed tasks.
  *
  * @param {string[]} args Task names and options for `turbo run`.
+ */
+export function turboCommand(args) {
+  const turbo = join(root, 'node_modules', 'turbo', 'bin', 'turbo');
+  return [process.execPath, turbo, 'run', ...args, '--continue', '--output-logs=errors-only', '--log-order=grouped'];
+}
+
+/**
+ * Runs `turboCommand` and collects its output.
+ *
  * @returns {Promise<{ status: number, stdout: string, stderr: string }>}
  */
 export function runTasks(args) {
-  const turbo = join(root, 'node_modules', 'turbo', 'bin', 'turbo');
-  const options = ['--continue', '--output-logs=errors-only', '--log-order=grouped'];
-  return capture(process.execPath, [turbo, 'run', ...args, ...options], { env: quietEnv() });
+  const [program, ...rest] = turboCommand(args);
+  return capture(program, rest, { env: quietEnv() });
 }
 
 /**

@@ -19,7 +19,8 @@ import { qemu10BinDir } from '../qemu-10.mjs';
  *   clusters never set this, because a retry would hide a race that breaks a guarantee only now and then.
  * @property {number} [workers] The number of files that run concurrently, instead of the project's default.
  * @property {Record<string, string>} [env]
- * @property {string} [runsWith] Another class that runs at the same time, with the lowest CPU priority.
+ * @property {string} [runsWith] Another class that runs at the same time.
+ * @property {boolean} [needsPriority] That other class gets the lowest CPU priority.
  *
  * @typedef {TestClass & { files: string[], isExtended: boolean, isBackground?: boolean }} Stage Paths are relative to the repository.
  */
@@ -38,6 +39,8 @@ const repeated = { suite: 'release', isVariant: true, contains: /\brepetitions\(
 /** @type {TestClass[]} The classes, in the order in which they run. */
 export const testClasses = [
   { name: 'unit', suite: 'test', pattern: /\.test\.(tsx?|mjs)$/, project: 'unit', needs: [] },
+  // The story mostly waits for elections and leases.
+  { name: 'story', suite: 'test', pattern: /^e2e\/src\/story\//, project: 'story', needs: cluster, runsWith: 'unit' },
   { name: 'int', suite: 'test', pattern: /\.int\.test\.ts$/, project: 'int', needs: cluster, mayRetry: true },
   {
     name: 'pages',
@@ -48,11 +51,17 @@ export const testClasses = [
     needs: ['build', 'chromium'],
     mayRetry: true,
   },
-  { name: 'story', suite: 'test', pattern: /^e2e\/src\/story\//, project: 'story', needs: cluster },
   { ...drill, name: 'drills', pattern: /^(?!e2e\/src\/story\/).*\.(e2e|drill\.test)\.ts$/ },
   { ...browserDrill, name: 'ui-drills', pattern: /^e2e\/src\/ui\/.*\.e2e\.ts$/, workers: 3 },
   // This drill limits the CPU time of its replicas, so it leaves the CPUs idle but must not wait for them.
-  { ...drill, name: 'slow-hosts', pattern: /drills\/slow-hosts\.e2e/, workers: 1, runsWith: 'pages' },
+  {
+    ...drill,
+    name: 'slow-hosts',
+    pattern: /drills\/slow-hosts\.e2e/,
+    workers: 1,
+    runsWith: 'pages',
+    needsPriority: true,
+  },
   { ...releaseDrill, name: 'real-hosts', pattern: /^e2e\/src\/release\//, needs: [...cluster, 'realHosts'] },
   {
     ...releaseDrill,
@@ -162,7 +171,7 @@ export function groupStages(stages) {
     .filter((stage) => !isPartner(stage))
     .map((stage) => {
       const partners = stages.filter(({ runsWith }) => runsWith === stage.name);
-      return [{ ...stage, isBackground: partners.length > 0 }, ...partners];
+      return [{ ...stage, isBackground: partners.some(({ needsPriority }) => needsPriority) }, ...partners];
     });
 }
 

@@ -1,8 +1,10 @@
-// Runs the files of one stage with Vitest or Playwright.
+// Runs the static checks, and the files of one stage with Vitest or Playwright.
 import { closeSync, openSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { capture, runInTerminal } from '../exec.mjs';
+import { capture, runInTerminal, withLowestPriority } from '../exec.mjs';
 import { root, testDir } from '../paths.mjs';
+import { turboCommand } from '../turbo.mjs';
+import { checks } from './plan.mjs';
 import { appendResult, readResults } from './results.mjs';
 
 /**
@@ -29,7 +31,7 @@ export async function runStage(stage, { env, resultsFile, tree, logName = stage.
   const output = openSync(logFile, 'w');
   const [program, ...args] = [
     ...((await needsOwnTunDevice(stage)) ? withOwnTunDevice : []),
-    ...(stage.isBackground ? ['nice', '-n', '19'] : []),
+    ...(stage.isBackground ? withLowestPriority : []),
     process.execPath,
     ...(stage.isBrowser ? playwrightArguments(stage, logName) : vitestArguments(stage)),
     ...stage.files,
@@ -55,6 +57,23 @@ export async function runStage(stage, { env, resultsFile, tree, logName = stage.
     appendResult({ file: join(root, file), passed: 0, failed, skipped: [], seconds: 0 }, target);
   }
   return [...new Map(readNew().map((result) => [result.file, result])).values()];
+}
+
+/**
+ * Runs the static checks in the CPU time that the tests leave idle, and prints their output if one fails.
+ *
+ * @returns {Promise<import('./results.mjs').FileResult[]>} One result for all checks.
+ */
+export async function runChecks({ env }) {
+  const logFile = join(testDir, 'checks.log');
+  const output = openSync(logFile, 'w');
+  // More tasks than CPUs would only compete with each other.
+  const [program, ...args] = [...withLowestPriority, ...turboCommand([...checks, '--concurrency=100%'])];
+  const status = await runInTerminal(program, args, { env, output });
+  closeSync(output);
+  if (status === 0) return [{ file: 'checks', passed: 1, failed: [], skipped: [] }];
+  process.stdout.write(readFileSync(logFile));
+  return [{ file: 'checks', passed: 0, failed: ['a static check failed'], skipped: [] }];
 }
 
 /**
