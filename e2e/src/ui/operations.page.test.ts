@@ -156,6 +156,8 @@ test.describe('cluster operations in the dashboard', { tag: '@extended' }, () =>
     await upload('my notes.txt');
     await expect(page.getByRole('row', { name: /my-notes.txt/ })).toContainText('3 of 3, stored');
     await page.getByLabel('Name or SHA-256').fill('notes');
+    // The filter applies after a delay, and moves the row.
+    await expect(page.getByRole('button', { name: /^Download / })).toHaveCount(1);
     const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download my-notes.txt')]);
     expect([download.suggestedFilename(), await download.failure()]).toEqual(['my-notes.txt', null]);
     await selectAction(page, 'my-notes.txt', 'Delete…');
