@@ -69,7 +69,7 @@ export const testClasses = [
     pattern: /^e2e\/src\/installation\/.*\.e2e\.ts$/,
     needs: [...cluster, 'podman'],
   },
-  { ...releaseDrill, name: 'long-drills', pattern: /drills\/(guest-access|real-guests|upgrade)\.e2e/ },
+  { ...releaseDrill, name: 'long-drills', pattern: /drills\/(guest-access|lab|opentofu|real-guests|upgrade)\.e2e/ },
   { ...drill, ...repeated, name: 'repetitions', pattern: /\/drills\/|\.drill\./ },
   { ...browserDrill, ...repeated, name: 'ui-repetitions', pattern: /^e2e\/src\/ui\/.*\.e2e\.ts$/ },
   ...['3.5', '3.7'].map((minor) => ({
