@@ -253,6 +253,7 @@ const disasterRecovery: readonly Step[] = [
 ];
 
 const DATABASE = '/var/lib/quorate/etcd/member/snap/db';
+const signalEtcd = (signal: string) => `kill -${signal} $(jq .pid /var/lib/quorate/etcd.pid)`;
 const CHANGE_MARKER = `for at in $(grep -abo the-mark ${DATABASE} | cut -d: -f1); do printf T | dd of=${DATABASE} bs=1 seek=$at conv=notrunc; done`;
 const changeAddress = (host: number) => `ip addr flush dev eth0; ip addr add 10.78.0.${11 + host}/24 dev eth0`;
 
@@ -262,7 +263,7 @@ const corruption: readonly Step[] = [
   ...threeReplicas,
   run(0, 'quorate cluster defrag', { after: 'voters 3; quorate cluster join-token create --name the-mark' }),
   // The member keeps running, because etcd's own check at startup would find the change before Quorate does.
-  setUp(2, `soon '${CHANGE_MARKER}; ls /var/lib/quorate/fenced.json'`),
+  setUp(2, `soon '${signalEtcd('STOP')}; ${CHANGE_MARKER}; ${signalEtcd('CONT')}; ls /var/lib/quorate/fenced.json'`),
   run(0, 'quorate cluster member rebuild', { before: `soon '${STATUS} | grep MEMBER_CORRUPT'`, after: 'voters 3' }),
   setUp(
     2,

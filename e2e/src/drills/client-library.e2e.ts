@@ -311,10 +311,16 @@ describe('after all faults', () => {
     await stopGracefully(running('producer'));
     const readCounts = async () =>
       ListQueuesOutputSchema.parse(await get('/v1/queues')).queues.find(({ name }) => name === JOB_QUEUE)?.counts;
-    await until('the queue to become idle', async () => {
-      const counts = await readCounts();
-      return counts?.queued === 0 && counts.running === 0;
-    });
+    // The backlog depends on how long the faults lasted, so the timeout applies to each increase of the count.
+    let counts = await readCounts();
+    const isIdle = () => counts?.queued === 0 && counts.running === 0;
+    while (!isIdle()) {
+      const succeeded = counts?.succeeded ?? 0;
+      await until('a job to succeed or the queue to become idle', async () => {
+        counts = await readCounts();
+        return isIdle() || (counts?.succeeded ?? 0) > succeeded;
+      });
+    }
     await stopGracefully(running('worker'));
     const jobs = (await listAllJobs(cluster.replica(0), cluster.adminToken())).filter(({ kind }) => kind === JOB_KIND);
     expect(jobs.length).toBeGreaterThan(FLOOD_CALLS);

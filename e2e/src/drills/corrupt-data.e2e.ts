@@ -16,6 +16,7 @@ import {
 import path from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { expectStatus } from '../harness/operator';
+import { sendSignal } from '../harness/processes';
 import type { Replica } from '../harness/replica';
 import { useCluster } from '../harness/test-cluster';
 import { waitFor } from '../harness/wait-for';
@@ -35,6 +36,18 @@ const changeMarker = (replica: Replica): number => {
   for (const { index } of matches) writeSync(file, 'T', index);
   closeSync(file);
   return matches.length;
+};
+
+/** Freezes etcd during the change, because etcd could otherwise reuse a page between the search and the write. */
+const changeMarkerWhileRunning = (replica: Replica): number => {
+  const pid = replica.etcdPid();
+  if (pid === null) return 0;
+  sendSignal(pid, 'SIGSTOP');
+  try {
+    return changeMarker(replica);
+  } finally {
+    sendSignal(pid, 'SIGCONT');
+  }
 };
 
 /**
@@ -105,9 +118,9 @@ describe('a replica with corrupt data', () => {
 
   it('is reported and rejoins if a value changes while etcd runs', async () => {
     const events = await expectRejoin(async (victim) => {
-      await expect.poll(() => changeMarker(victim)).toBeGreaterThan(0);
+      await expect.poll(() => changeMarkerWhileRunning(victim)).toBeGreaterThan(0);
       // A concurrent commit can have copied the original value to another page.
-      await expect.poll(() => changeMarker(victim)).toBe(0);
+      await expect.poll(() => changeMarkerWhileRunning(victim)).toBe(0);
     });
     expect(events).toBe(1);
   });

@@ -92,6 +92,8 @@ describe.runIf(canHangMounts && hasQemu())('hung storage', { timeout: 180_000 },
     await replica().stop();
     replica().start();
     await replica().waitReady({ timeoutMs: POLL.timeout });
+    // The node must reconnect and renew its leases. Otherwise, the two restarts would count as one long outage.
+    await create('between-restarts', { pool: 'local' });
     // This stop finds file operations pending, because the new process has not detected the hang yet.
     await replica().stop();
     replica().start();
