@@ -1,6 +1,6 @@
 // Keeps the commands that download to a local file from replacing the user's files.
 
-import { stat } from 'node:fs/promises';
+import { lstat } from 'node:fs/promises';
 import { AppError } from '@quorate/core/errors/app-error';
 import { randomHex } from '@quorate/kit/ids';
 
@@ -8,7 +8,7 @@ export const OVERWRITE_OPTION = ['--force', 'overwrite the output file if it exi
 
 /** Throws `INVALID_INPUT` if the path exists, unless `force` is set and the path is a regular file. */
 export const requireWritableOutput = async (path: string, force = false): Promise<void> => {
-  const existing = await stat(path).catch(() => null);
+  const existing = await lstat(path).catch(() => null);
   if (existing === null || (force && existing.isFile())) return;
   throw new AppError('INVALID_INPUT', {
     message: `${path} already exists`,
