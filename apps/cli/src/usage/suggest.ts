@@ -28,7 +28,7 @@ const impactRank = (impact: Impact | undefined): number => IMPACTS.indexOf(impac
  * @param words - The remaining words of the command line, starting with the unknown one.
  */
 export const suggest = (parent: Command, words: readonly string[]): readonly Suggestion[] => {
-  const found = correct(parent, words).map(listInsteadOfShow);
+  const found = correct(parent, words).map(withoutNeedlessVerb).map(listInsteadOfShow);
   if (found.length > 0)
     return found
       .toSorted((a, b) => impactRank(getImpact(a.command)) - impactRank(getImpact(b.command)))
@@ -41,6 +41,12 @@ export const suggest = (parent: Command, words: readonly string[]): readonly Sug
     ? [{ command: create, args: words }]
     : [];
 };
+
+/** Removes "list" after a command that takes no arguments, as in "event list" for "cluster events". */
+const withoutNeedlessVerb = ({ command, args }: Suggestion): Suggestion => ({
+  command,
+  args: args[0] === 'list' && command.registeredArguments.length === 0 ? args.slice(1) : args,
+});
 
 /** Replaces a `show` command that lacks its required argument with the `list` command of the same noun. */
 const listInsteadOfShow = ({ command, args }: Suggestion): Suggestion => {

@@ -92,6 +92,7 @@ describe('suggestions', () => {
     ['delete web', '"quorate vm delete web"'],
     ['remove web', '"quorate vm delete web"'],
     ['aply -f shop.yaml', '"quorate apply"'],
+    ['event list', '"quorate cluster events"'],
     ['delete vm web', '"quorate vm delete web"'],
     ['delete snapshot web first', '"quorate vm snapshot delete web first"'],
     ['start web', '"quorate vm start web"'],
