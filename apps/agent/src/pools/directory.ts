@@ -99,8 +99,9 @@ export const createDirectoryDriver = (
     ...createDiskAccess({ getPath, create }, tool),
     mark: () =>
       withPoolErrors(async () => {
-        if (!(await unlessMissing(stat(root)))?.isDirectory())
-          throw new AppError('POOL_UNUSABLE', { message: `directory ${root} does not exist` });
+        const stats = await unlessMissing(stat(root));
+        if (stats === null) throw new AppError('POOL_UNUSABLE', { message: `directory ${root} does not exist` });
+        if (!stats.isDirectory()) throw new AppError('POOL_UNUSABLE', { message: `${root} is not a directory` });
         const owner = await readMarker();
         if (owner !== null && owner !== pool.name)
           throw new AppError('CONFLICT', {
