@@ -118,7 +118,7 @@ it('waits for a manual start if the failed node had reported an unsafe mount', a
 
 describe('a snapshot revert without a result', () => {
   /** Cancels a revert, and lets the node fail that many milliseconds later. */
-  const failAfterRevert = async (delayMs: number): Promise<VmSpec> => {
+  const failAfterRevert = async (delayMs: number) => {
     const spec = await recordVm({}, { snapshots: [{ name: 'before', createdAt: '', hasMemory: false }] });
     const replica = startReplica(server.client, { nodes });
     await replica.hold('n1', firstRun(spec));
@@ -127,17 +127,22 @@ describe('a snapshot revert without a result', () => {
     await expect.poll(async () => (await replica.jobs.show(jobId, signal)).phase, POLL_OPTIONS).toBe('cancelled');
     Object.assign(n1, { isAlive: false, since: new Date(Date.now() + delayMs).toISOString() });
     await expireLease(spec);
-    return spec;
+    return { spec, replica };
   };
 
-  it('keeps the VM stopped if the node failed during the revert', async () => {
-    const spec = await failAfterRevert(0);
+  it('keeps the VM stopped and says why if the node failed during the revert', async () => {
+    const { spec, replica } = await failAfterRevert(0);
     await expect.poll(() => readRecord(spec), POLL_OPTIONS).toMatchObject({ node: 'n1', wanted: 'stopped' });
     expect(await readEvents('vm.failed')).toEqual([expect.stringContaining('failed during a snapshot revert')]);
+    await expect.poll(() => readScheduled(spec)).toMatchObject({ status: 'false', reason: 'RevertInterrupted' });
+    expect(await replica.vms.get(spec.name, signal)).toMatchObject({ state: 'stopped', pid: null });
+    await replica.vms.start({ name: spec.name }, REQUEST_CONTEXT);
+    await expect.poll(() => readClaimHolder(spec), POLL_OPTIONS).toBe('n2');
+    await expect.poll(() => readScheduled(spec)).toBeUndefined();
   });
 
   it('does not prevent a failover if the node outlived the revert', async () => {
-    await untilRestartedOn('n2', await failAfterRevert(2 * LEASE_SECONDS * 1000));
+    await untilRestartedOn('n2', (await failAfterRevert(2 * LEASE_SECONDS * 1000)).spec);
   });
 });
 

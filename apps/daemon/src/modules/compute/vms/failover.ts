@@ -18,19 +18,15 @@ import { fetchVmStatuses } from './queries';
 import { type Restart, restartVms, updateUnclaimedVm } from './restart-vms';
 import type { VmRecord, VmResource } from './store';
 import { getPendingJob, isJobActive } from './tasks';
-import { GIVEN_UP_TEXT, needsClaim, startUnclaimedVmTracker, type UnclaimedVms } from './unclaimed-vms';
+import { GIVEN_UP_TEXTS, needsClaim, startUnclaimedVmTracker, type UnclaimedVms } from './unclaimed-vms';
 
 const SHORT_DELAY_MS = 300;
 const LONG_DELAY_MS = 3_000;
 /** The interval when there is nothing to do. The watch wakes the loop earlier. */
 const IDLE_DELAY_MS = 3_600_000;
 const MAX_CONCURRENT_CHECKS = 50;
-/** The event text for each decision that leaves a VM stopped. A start is refused only after an interrupted revert. */
-const FAILURES = {
-  drop: null,
-  'give-up': GIVEN_UP_TEXT,
-  start: 'was not restarted, because its node failed during a snapshot revert; start the VM and repeat the revert',
-};
+/** The reason for each decision that leaves a VM stopped. A start is refused only after an interrupted revert. */
+const GIVEN_UP_REASONS = { drop: undefined, 'give-up': 'RestartLimitReached', start: 'RevertInterrupted' } as const;
 
 /**
  * The result of checking one VM. `blocksLaterVms` means that VMs with a higher start order must wait for this VM.
@@ -172,8 +168,16 @@ const checkVm = async (
   if (decision === 'start' && !isConfirmed(deps, record)) return confirmBeforeRestart(deps, stored, signal);
   if (decision === 'start' && !isInterruptedRevert(deps, job, view.getLostAtMs(record.node)))
     return { nextCheckMs: LONG_DELAY_MS, restart: { stored, state, restartsMs: [...restartsMs, nowMs] } };
-  const change = { wanted: 'stopped', isGivenUp: decision === 'give-up' } as const;
-  await updateUnclaimedVm(deps, { stored, change, failure: FAILURES[decision] }, signal);
+  return leaveStopped(deps, { stored, givenUpReason: GIVEN_UP_REASONS[decision] }, signal);
+};
+
+const leaveStopped = async (
+  deps: VmsDeps,
+  { stored, givenUpReason }: { readonly stored: VmResource } & Pick<VmRecord, 'givenUpReason'>,
+  signal: AbortSignal,
+): Promise<CheckResult> => {
+  const failure = givenUpReason === undefined ? null : GIVEN_UP_TEXTS[givenUpReason];
+  await updateUnclaimedVm(deps, { stored, change: { wanted: 'stopped', givenUpReason }, failure }, signal);
   return { nextCheckMs: SHORT_DELAY_MS };
 };
 

@@ -27,7 +27,7 @@ const planStop = (record: VmRecord, { wait, force }: StopVmInput): ChangePlan =>
   return {
     // During a graceful shutdown the guest keeps running, so its memory stays allocated.
     // Stopping a VM that failover has given up on clears its health check.
-    record: { ...record, wanted: force ? 'stopped' : record.wanted, isGivenUp: undefined },
+    record: { ...record, wanted: force ? 'stopped' : record.wanted, givenUpReason: undefined },
     power: { state: 'stopped', ...options },
     payload: options,
   };
@@ -63,7 +63,7 @@ export const createPowerOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
       const starting: VmRecord = {
         ...record,
         wanted: 'running',
-        ...(record.spec.ha ? { restartsMs: [], isStranded: false, isGivenUp: undefined } : {}),
+        ...(record.spec.ha ? { restartsMs: [], isStranded: false, givenUpReason: undefined } : {}),
       };
       const power = { state: 'running' } as const;
       const { memoryBytes } = record.spec;

@@ -55,7 +55,7 @@ export const createLostVmOperations = (deps: VmsDeps) => ({
     if (found?.value.spec.id !== id || found.value.node !== node) return;
     const record = found.value;
     if (record.task?.generation === generation && isJobActive(await getPendingJob(deps, record, signal))) return;
-    const lost = record.lost ?? { wasRunning: record.wanted === 'running' || record.isGivenUp === true };
+    const lost = record.lost ?? { wasRunning: record.wanted === 'running' || record.givenUpReason !== undefined };
     const marked: VmRecord = { ...record, ...WITHOUT_PENDING_WORK, wanted: 'stopped', generation, lost };
     const compares = [store.unchanged(name, found.modRevision), claims.unclaimed(id)];
     await commit(deps, { compares, then: [store.put(marked)] }, { signal });
@@ -89,7 +89,7 @@ const WITHOUT_PENDING_WORK = {
   restoreVolumes: undefined,
   restartsMs: undefined,
   isStranded: undefined,
-  isGivenUp: undefined,
+  givenUpReason: undefined,
 } satisfies Partial<VmRecord>;
 
 const planRecovery = async (deps: VmsDeps, { value: record, modRevision }: StoredVm, planning: Planning) => {

@@ -122,7 +122,14 @@ const planRestarts = async (cluster: PlacementState, restarts: readonly Restart[
     const preference = restartsMs.length === 1 ? { node: previousNode } : { excludedNodes: [previousNode] };
     try {
       const node = await cluster.place({ ...request, ...preference }).catch(() => cluster.place(request));
-      const record = { ...stored.value, node, restartsMs, isStranded: false, isGivenUp: undefined, move: undefined };
+      const record = {
+        ...stored.value,
+        node,
+        restartsMs,
+        isStranded: false,
+        givenUpReason: undefined,
+        move: undefined,
+      };
       cluster.reserve(request, node);
       placed.push({ ...restart, record });
     } catch (error) {

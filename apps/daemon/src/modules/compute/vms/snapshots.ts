@@ -82,6 +82,7 @@ export const createSnapshotHandlers = (deps: VmsDeps): readonly TaskHandler[] =>
           ...record,
           spec: withSnapshotDisks(spec, requireSnapshot(spec, name)),
           wanted: toDesiredState(status),
+          givenUpReason: undefined,
         });
       },
     }),

@@ -117,8 +117,8 @@ const VmRecordSchema = z.object({
   runningSize: VmSpecSchema.pick({ cpus: true, memoryBytes: true }).optional(),
   /** Set during a site restore, until the VM's volumes exist again. */
   lost: z.object({ wasRunning: z.boolean() }).optional(),
-  /** True if failover stopped the VM because it reached the restart limit. */
-  isGivenUp: z.boolean().optional(),
+  /** Set if failover has left the VM stopped. The value is the reason of the condition `Scheduled`. */
+  givenUpReason: z.enum(['RestartLimitReached', 'RevertInterrupted']).optional(),
   /**
    * The VM's latest job, which is the only job that may change the VM. `isDone` means that the job has done its work.
    * `asked` is derived from the idempotency key and identifies a retry of the same request.

@@ -12,10 +12,17 @@ import type { VmRecord, VmResource } from './store';
 const WATCH_BACKOFF = { baseMs: 300, maxMs: 3_000 };
 const SCHEDULED = 'Scheduled';
 const NO_SUITABLE_NODE = 'NoSuitableNode';
-const RESTART_LIMIT_REACHED = 'RestartLimitReached';
 
-/** Completes the sentence "VM NAME ..." for a VM that has reached the restart limit. */
-export const GIVEN_UP_TEXT = `was restarted ${RESTART_LIMIT.maxRestarts} times within 10 minutes and will not be restarted again automatically`;
+/** Completes the sentence "VM NAME ..." for each reason why failover leaves a VM stopped. */
+export const GIVEN_UP_TEXTS = {
+  RestartLimitReached: `was restarted ${RESTART_LIMIT.maxRestarts} times within 10 minutes and will not be restarted again automatically`,
+  RevertInterrupted:
+    'was not restarted, because its node failed during a snapshot revert; start the VM and repeat the revert',
+};
+
+/** Returns why failover has left the VM stopped, or undefined if it has not, or if the VM was started since. */
+export const getGivenUpReason = ({ spec, wanted, givenUpReason }: VmRecord): VmRecord['givenUpReason'] =>
+  spec.ha && wanted === 'stopped' ? givenUpReason : undefined;
 
 /** Returns true if the failover loop is responsible for keeping the VM running. */
 export const needsClaim = ({ spec, wanted, lost }: VmRecord): boolean =>
@@ -103,17 +110,13 @@ const planConditions = (
   conditions: readonly Condition[],
   { vm, isUnclaimed, nowMs }: { readonly vm: VmResource; readonly isUnclaimed: boolean; readonly nowMs: number },
 ): readonly Condition[] => {
-  const { spec, wanted, isGivenUp, isStranded } = vm.value;
   const reason = conditions.find(({ type }) => type === SCHEDULED)?.reason;
-  if (spec.ha && wanted === 'stopped' && isGivenUp) {
-    if (reason === RESTART_LIMIT_REACHED) return conditions;
-    const message = `VM ${vm.name} ${GIVEN_UP_TEXT}`;
-    return withCondition(
-      conditions,
-      { type: SCHEDULED, status: 'false', reason: RESTART_LIMIT_REACHED, message },
-      nowMs,
-    );
+  const givenUpReason = getGivenUpReason(vm.value);
+  if (givenUpReason !== undefined) {
+    if (reason === givenUpReason) return conditions;
+    const message = `VM ${vm.name} ${GIVEN_UP_TEXTS[givenUpReason]}`;
+    return withCondition(conditions, { type: SCHEDULED, status: 'false', reason: givenUpReason, message }, nowMs);
   }
-  const isOutdated = reason === RESTART_LIMIT_REACHED || (reason === NO_SUITABLE_NODE && !(isStranded && isUnclaimed));
+  const isOutdated = reason !== undefined && !(reason === NO_SUITABLE_NODE && vm.value.isStranded && isUnclaimed);
   return isOutdated ? conditions.filter(({ type }) => type !== SCHEDULED) : conditions;
 };
