@@ -14,6 +14,8 @@ import type { z } from 'zod';
 export type AgentContext = {
   /** The agent's directory, with mode 0700. Each service keeps a subdirectory in it. */
   readonly dir: string;
+  /** The data directory that contains `dir`. It is absent if the agent's services run on their own, as in tests. */
+  readonly dataDir?: string;
   /** The PATH in which to find QEMU and its tools. */
   readonly searchPath: string;
   readonly logger: Logger;

@@ -2,8 +2,9 @@
 // the project "shop" and its VM "web".
 // @module-tag extended
 
+import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
@@ -38,7 +39,7 @@ const expectRejected = async (message: string, lines: readonly string[]): Promis
   for (const line of lines) expect.soft((await quorate(line)).err.replace(/\s+/g, ' '), line).toContain(message);
 };
 const backUp = async (): Promise<string> => (await readJson('vm backup create web.shop --node n1 --no-verify')).id;
-const listPoolFiles = () => readdirSync(join(replica.dataDir, 'team'));
+const listPoolFiles = () => readdirSync(join(replica.poolsDir, 'team'));
 const writeFile = (name: string, content: string | Buffer): string => {
   writeFileSync(join(replica.dataDir, name), content);
   return join(replica.dataDir, name);
@@ -53,8 +54,8 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
       await mutate('access.tokens.create', { name: 'ci', role: 'operator' }),
     );
     headers = { authorization: `Bearer ${token.plaintext}` };
-    mkdirSync(join(replica.dataDir, 'team'));
-    await run(`pool create team --node n1 --path ${join(replica.dataDir, 'team')}`);
+    mkdirSync(join(replica.poolsDir, 'team'));
+    await run(`pool create team --node n1 --path ${join(replica.poolsDir, 'team')}`);
   }, 100_000);
   afterAll(async () => {
     if (replica) killQemusUnder(replica.dataDir);
@@ -150,6 +151,27 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
     await run(`image create base@shop --file ${image} --format raw`);
     expect((await readUsed()).diskBytes).toBe(8 * MIB + (await readJson('image show base@shop')).sizeBytes);
     await run('image delete base@shop --yes');
+  }, 120_000);
+
+  it('keeps a base image that has clones when an import exceeds the quota', async () => {
+    const create = `image create base@shop --file ${writeFile('base.raw', randomBytes(2 * MIB))} --format raw`;
+    const files = listPoolFiles();
+    await run(create);
+    const name = listPoolFiles().find((file) => !files.includes(file)) ?? '';
+    const base = join(replica.poolsDir, 'team', name);
+    const clone = join(replica.poolsDir, 'team', 'clone.qcow2');
+    // A cluster restore leaves such files: a base image and its clone, without a record of either.
+    const content = readFileSync(base);
+    await run('image delete base@shop --yes');
+    writeFileSync(base, content);
+    execFileSync('qemu-img', ['create', '-q', '-f', 'qcow2', '-b', name, '-F', 'raw', clone]);
+    await run('project set shop --disk 9M');
+    await expectRejected('project shop would exceed its disk space quota', [create]);
+    expect(listPoolFiles()).toContain(name);
+    rmSync(clone);
+    await expectRejected('project shop would exceed its disk space quota', [create]);
+    expect(listPoolFiles()).toEqual(files);
+    await run('project set shop --disk 16M');
   }, 120_000);
 
   it('counts the former memory of a downsized VM until the VM restarts', async () => {

@@ -24,6 +24,7 @@ import {
   nullUnlessHung,
   open,
   readdir,
+  realpath,
   rename,
   rm,
   stat,
@@ -56,7 +57,7 @@ const HEADER_BYTES = 1_024;
 /** Creates the driver for a directory pool. */
 export const createDirectoryDriver = (
   pool: PoolLocation,
-  { dir, nowMs, agentStartMs, pendingBytes, tool }: DriverContext,
+  { dir, dataDir, nowMs, agentStartMs, pendingBytes, tool }: DriverContext,
 ): PoolDriver => {
   const root = isolatePool(pool, dir);
   const getPath = (name: string): string => join(root, name);
@@ -99,9 +100,7 @@ export const createDirectoryDriver = (
     ...createDiskAccess({ getPath, create }, tool),
     mark: () =>
       withPoolErrors(async () => {
-        const stats = await unlessMissing(stat(root));
-        if (stats === null) throw new AppError('POOL_UNUSABLE', { message: `directory ${root} does not exist` });
-        if (!stats.isDirectory()) throw new AppError('POOL_UNUSABLE', { message: `${root} is not a directory` });
+        await requirePoolDirectory(root, dataDir);
         const owner = await readMarker();
         if (owner !== null && owner !== pool.name)
           throw new AppError('CONFLICT', {
@@ -149,6 +148,18 @@ export const createDirectoryDriver = (
     remove: (name) => (name.startsWith('.quorate-trial-') ? withPoolErrors : withPool)(() => removeFile(getPath(name))),
     sweep: () => withPool(sweep),
   };
+};
+
+/** Throws `POOL_UNUSABLE` unless `root` is a directory outside the data directory, whose content Quorate replaces. */
+const requirePoolDirectory = async (root: string, dataDir: string | undefined): Promise<void> => {
+  const stats = await unlessMissing(stat(root));
+  if (stats === null) throw new AppError('POOL_UNUSABLE', { message: `directory ${root} does not exist` });
+  if (!stats.isDirectory()) throw new AppError('POOL_UNUSABLE', { message: `${root} is not a directory` });
+  if (dataDir !== undefined && join(await realpath(root), '/').startsWith(join(await realpath(dataDir), '/')))
+    throw new AppError('POOL_UNUSABLE', {
+      message: `${root} is in the data directory ${dataDir}, where a join or a restore moves and deletes files`,
+      hint: 'Choose a directory outside the data directory, such as one below /srv or /mnt.',
+    });
 };
 
 const createDiskAccess = (

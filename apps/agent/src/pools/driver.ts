@@ -107,6 +107,8 @@ export type Workspace = {
 export type DriverContext = {
   /** The agent's directory, which holds the pools that have no path. */
   readonly dir: string;
+  /** The data directory of the replica or node, in which no other pool may be created. */
+  readonly dataDir?: string | undefined;
   readonly tool: DiskTool;
   readonly nowMs: () => number;
   /** When this agent started, in Unix milliseconds. */

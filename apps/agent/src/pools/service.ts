@@ -34,7 +34,7 @@ import { createPoolWatch, type PoolWatch } from './watch';
 
 type PoolContext = Pick<
   AgentContext,
-  'callReplica' | 'logger' | 'signal' | 'channels' | 'clock' | 'dir' | 'handle' | 'searchPath' | 'serve'
+  'callReplica' | 'logger' | 'signal' | 'channels' | 'clock' | 'dataDir' | 'dir' | 'handle' | 'searchPath' | 'serve'
 >;
 type Fill = (path: string) => Promise<void>;
 type PoolDeps = { readonly getDriver: (pool: PoolLocation) => PoolDriver; readonly tool: DiskTool };
@@ -47,6 +47,7 @@ export const createPoolService = (agent: PoolContext, proxySettings: ProxySettin
   // The start time is moved back because file timestamps lag slightly behind the clock.
   const driverContext = {
     dir: context.dir,
+    dataDir: context.dataDir,
     tool,
     nowMs: context.clock.now,
     agentStartMs: context.clock.now() - 100,

@@ -63,7 +63,7 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
   const closer = createCloser();
   const lifetime = new AbortController();
   const stop = (): void => lifetime.abort(new AppError('STOPPING', { message: 'the node agent is stopping' }));
-  const context = { dir, searchPath: env.PATH ?? '', logger, clock, closer, signal: lifetime.signal };
+  const context = { dir, dataDir, searchPath: env.PATH ?? '', logger, clock, closer, signal: lifetime.signal };
   setMaxListeners(0, lifetime.signal);
   try {
     await withInterruptSignal(async (signal) => {

@@ -69,6 +69,7 @@ export const startLocalAgent = (
     try {
       const agentContext = {
         dir: getAgentDir(paths.dataDir),
+        dataDir: paths.dataDir,
         searchPath,
         logger,
         clock,

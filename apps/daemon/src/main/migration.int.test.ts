@@ -66,6 +66,7 @@ const failpointActions = new Map<string, () => void>();
 
 const { expectChangeApplied } = createApiHelpers(() => replica);
 const getDir = (node: string): string => (node === 'r0' ? getAgentDir(replica.dataDir) : join(replica.dataDir, node));
+const getPoolDir = (pool: string): string => join(replica.poolsDir, pool);
 const getVm = async () => VmSchema.parse(await replica.call('query', 'vms.get', { name: 'web' }));
 /** Waits for a job to finish, and returns "succeeded" or the job's phase and error message. */
 const waitForJob = (id: string) =>
@@ -110,7 +111,7 @@ const listVmFiles = (): string[] => {
       ...labelMatches(join(getDir(node), 'machines'), /^[0-9a-f-]{36}$/, `kept by ${node}`),
       ...labelMatches(join(getDir(node), 'pools/local'), /^web-|part/, `volume on ${node}`),
     ]),
-    ...labelMatches(getDir('shared'), /^web-|part/, 'shared volume'),
+    ...labelMatches(getPoolDir('shared'), /^web-|part/, 'shared volume'),
   ];
 };
 
@@ -186,7 +187,7 @@ beforeAll(async () => {
     trap?.();
   };
   await replica.serve({ node: NODE }, { failpoint });
-  for (const name of ['h1', 'shared']) mkdirSync(getDir(name));
+  for (const dir of [getDir('h1'), getPoolDir('shared')]) mkdirSync(dir);
   if (CAN_MOUNT) execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=100m', 'tmpfs', getDir('h1')]);
   const { invitation } = CreateJoinTokenOutputSchema.parse(
     await replica.call('mutation', 'joinTokens.create', { kind: 'node' }),
@@ -201,7 +202,7 @@ beforeAll(async () => {
   await vi.waitFor(async () => expect(await states()).toEqual(['ready', 'ready']), POLL_OPTIONS);
   await replica.call('mutation', 'pools.create', {
     name: 'shared',
-    path: getDir('shared'),
+    path: getPoolDir('shared'),
     nodes: ['r0', 'h1'],
     shared: true,
   });
@@ -468,7 +469,7 @@ describe.skipIf(installedQemu === null)('a migrated VM', { tags: ['extended'], t
   const bootMemoryWriter = async (node: string): Promise<void> => {
     await recreate({ node, pool: 'shared', memoryBytes: WRITER_BYTES, start: false });
     installMemoryWriter(
-      join(getDir('shared'), readdirSync(getDir('shared')).find((name) => name.startsWith('web-')) ?? ''),
+      join(getPoolDir('shared'), readdirSync(getPoolDir('shared')).find((name) => name.startsWith('web-')) ?? ''),
       replica.dataDir,
     );
     await expectChangeApplied('vms.start', { name: 'web' });
@@ -592,7 +593,7 @@ describe.skipIf(installedQemu === null || !CAN_MOUNT)(
     });
 
     it("migrates out of a pool with a separate file system if the VM's first disk write failed", async () => {
-      const path = getDir('small');
+      const path = getPoolDir('small');
       mkdirSync(path);
       execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=40m', 'tmpfs', path]);
       onTestFinished(() => void execFileSync('umount', ['--lazy', path]));

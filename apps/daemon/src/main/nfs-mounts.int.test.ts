@@ -20,7 +20,7 @@ const { expectJobSucceeds, mutate, query, waitForReadyNodes } = createApiHelpers
 
 /** Creates a directory that appears to be an NFS mount, and returns the input that creates its pool. */
 const simulateMount = (name: string, version: string) => {
-  const path = join(replica.dataDir, name);
+  const path = join(replica.poolsDir, name);
   mkdirSync(path);
   chmodSync(path, 0o755);
   const mounts = readFileSync(MOUNT_TABLE, 'utf8');

@@ -3,7 +3,16 @@
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -86,6 +95,17 @@ describe.skipIf(installedQemu === null)('storage pools and images', () => {
     await expect(mutate('pools.create', { ...input, name: 'other' })).rejects.toThrow(
       /is already used by storage pool fast/,
     );
+  });
+
+  it('rejects a file, and a directory inside the data directory, as the path of a pool', async () => {
+    const create = (poolPath: string) => mutate('pools.create', { name: 'bad', nodes: ['n1'], path: poolPath });
+    writeFileSync(join(dir, 'file'), '');
+    await expect(create(join(dir, 'file'))).rejects.toThrow(/file is not a directory/);
+    symlinkSync(join(replica.dataDir, 'etcd'), join(dir, 'link'));
+    for (const inside of [replica.dataDir, join(replica.dataDir, 'etcd', 'member'), join(dir, 'link')]) {
+      await expect(create(inside)).rejects.toThrow(/is in the data directory/);
+      expect(readdirSync(inside)).not.toContain('.quorate-pool');
+    }
   });
 
   it('detects manually added and deleted volumes in a scan, and reports each once', async () => {

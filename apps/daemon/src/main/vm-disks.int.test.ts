@@ -43,7 +43,7 @@ const listStates = async (name = 'web') =>
   listVmDisks(await getVm(name)).map((disk) => `${disk.slot} ${describeDiskState(disk)}`);
 const getPoolDir = (node: string, pool: string): string =>
   pool === 'shared'
-    ? join(replica.dataDir, pool)
+    ? join(replica.poolsDir, pool)
     : join(node === 'r0' ? getAgentDir(replica.dataDir) : join(replica.dataDir, node), 'pools/local');
 const getDiskPath = async (slot: number, name = 'web'): Promise<string> => {
   const vm = await getVm(name);

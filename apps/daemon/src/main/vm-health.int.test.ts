@@ -105,7 +105,7 @@ it('reports an HA VM of a lost node that no other node can run', async () => {
 });
 
 it.runIf(installedQemu)('reports an HA VM without failover capacity or a watchdog device', SLOW_TEST, async () => {
-  const path = join(replica.dataDir, 'shared');
+  const path = join(replica.poolsDir, 'shared');
   mkdirSync(path);
   await mutate('pools.create', { name: 'shared', shared: true, path, nodes: ['r0'] });
   await expectJobSucceeds('vms.create', { name: 'lone', ha: true, image: 'tiny', memoryBytes: 2 ** 24, nics: [] });
@@ -120,7 +120,7 @@ it.runIf(installedQemu)('reports an HA VM without failover capacity or a watchdo
 });
 
 it('reports a nearly full pool, until space is freed', SLOW_TEST, async ({ skip }) => {
-  const path = join(replica.dataDir, 'small');
+  const path = join(replica.poolsDir, 'small');
   mkdirSync(path);
   if (spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=64m', 'tmpfs', path]).status !== 0)
     skip('this test cannot mount a tmpfs');

@@ -62,6 +62,8 @@ type StartOptions = Partial<Pick<RunOptions, 'failpoint' | 'accessTokenMs' | 'pr
 export type LocalReplica = {
   readonly address: string;
   readonly dataDir: string;
+  /** An empty directory for storage pools, which cannot be inside the data directory. */
+  readonly poolsDir: string;
   readonly config: (overrides?: ConfigOverrides) => Config;
   readonly start: (overrides?: ConfigOverrides, options?: StartOptions) => Run;
   /** Starts a run and waits until the replica is serving. */
@@ -76,12 +78,17 @@ export type LocalReplica = {
   readonly remove: () => Promise<void>;
 };
 
+const createDirectories = async () => {
+  const dataDir = await mkdtemp(join(tmpdir(), 'quorate-run-'));
+  return { dataDir, poolsDir: await mkdtemp(`${dataDir}-pools-`) };
+};
+
 /**
  * Creates an in-process replica with a temporary data directory, without starting it. The replica uses the default
  * ports, so `address` must be a loopback address that no other test uses.
  */
 export const createLocalReplica = async (address: string, name: string): Promise<LocalReplica> => {
-  const dataDir = await mkdtemp(join(tmpdir(), 'quorate-run-'));
+  const { dataDir, poolsDir } = await createDirectories();
   const runs = new Set<Run>();
 
   const config = ({ etcd, replica, workers, ...overrides }: ConfigOverrides = {}): Config =>
@@ -150,6 +157,7 @@ export const createLocalReplica = async (address: string, name: string): Promise
   return {
     address,
     dataDir,
+    poolsDir,
     config,
     start,
     state,
@@ -182,7 +190,7 @@ export const createLocalReplica = async (address: string, name: string): Promise
     },
     remove: async () => {
       for (const run of [...runs]) await run.stop();
-      await rm(dataDir, { recursive: true, force: true });
+      for (const dir of [dataDir, poolsDir]) await rm(dir, { recursive: true, force: true });
     },
   };
 };
