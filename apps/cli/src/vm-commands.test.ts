@@ -37,6 +37,18 @@ describe('a VM on a silent node', () => {
     expect(await outputOf('vm show web1')).toMatch(/running \(last known, .+ ago; node \S+ is not responding\)/);
     expect(await outputOf('status')).toMatch(/VMs +4 \(4 stale\)/);
   });
+
+  it('is shown with the reason why high availability has not restarted it', async () => {
+    const vms = fakeVms(true);
+    const since = '2020-01-01T00:00:00.000Z';
+    const strand = (vm: Vm): Vm => ({
+      ...vm,
+      ...{ state: 'stopped', isStale: true, detail: 'the lease has expired' },
+      conditions: [{ type: 'Scheduled', status: 'false', reason: 'NoSuitableNode', message: 'n2 is full', since }],
+    });
+    const { outputOf } = await connect({ ...vms, get: (name, signal) => vms.get(name, signal).then(strand) });
+    expect(await outputOf('vm show web1')).toMatch(/responding; the lease has expired\)\nNot restarted +n2 is full/);
+  });
 });
 
 describe('output formats', () => {

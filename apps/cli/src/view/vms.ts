@@ -5,7 +5,7 @@ import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
 import { describeMigration } from '@quorate/core/compute/migration-report';
 import { listPlacementRules } from '@quorate/core/compute/placement-rules';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
-import { findUnmetSpec } from '@quorate/core/compute/unmet-spec';
+import { findRestartProblem, findUnmetSpec } from '@quorate/core/compute/unmet-spec';
 import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
 import { formatTime } from '@quorate/core/text/format';
 import type { Terminal } from '../terminal';
@@ -161,7 +161,7 @@ const formatNicLine = ({
 const formatStateLine = (vm: Vm, nowMs: number): string => {
   const { state, since, detail, node } = vm;
   if (vm.isStale && state !== 'unknown')
-    return `${state} (${formatStaleness(vm, nowMs)}; node ${node} is not responding)`;
+    return `${state} (${formatStaleness(vm, nowMs)}; node ${node} is not responding${detail ? `; ${detail}` : ''})`;
   const duration = since ? ` for ${formatSeconds((nowMs - Date.parse(since)) / 1_000)}` : '';
   return `${state}${duration}${detail ? ` (${detail})` : ''}`;
 };
@@ -184,6 +184,7 @@ export const formatVm = (vm: Vm, nowMs: number): string =>
     ...getLabelLines(vm),
     ['State', formatStateLine(vm, nowMs)],
     ...getUnmetSpecLines(vm),
+    ['Not restarted', findRestartProblem(vm)],
     ['Usage', vm.usage && formatUsage(vm.usage)],
     ['Pending changes', vm.isRestartNeeded ? `yes (to apply them, run "quorate vm reboot ${vm.name}")` : null],
     ['Current job', vm.task && `${vm.task.kind} ${vm.task.jobId}`],

@@ -1,4 +1,4 @@
-/** Reads a VM's `Converged` condition, so that the CLI and the dashboard describe an unmet spec in the same words. */
+/** Reads a VM's conditions, so that the CLI and the dashboard describe an unmet spec in the same words. */
 import type { Condition } from '../resources/metadata';
 
 /** A requested start, stop or edit that the VM's node has not applied. */
@@ -33,3 +33,7 @@ export const findUnmetSpec = ({ conditions }: { readonly conditions: readonly Co
     summary: SUMMARIES[reason] ?? (isFailed ? 'change failed' : 'applying a change'),
   };
 };
+
+/** Returns why high availability has not restarted the VM, or null if no restart is blocked. */
+export const findRestartProblem = ({ conditions }: { readonly conditions: readonly Condition[] }): string | null =>
+  conditions.find(({ type, status }) => type === 'Scheduled' && status === 'false')?.message ?? null;

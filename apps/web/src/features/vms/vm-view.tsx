@@ -1,7 +1,8 @@
 'use client';
 
 import type { Vm } from '@quorate/core/api/vms';
-import { findUnmetSpec } from '@quorate/core/compute/unmet-spec';
+import { findRestartProblem, findUnmetSpec } from '@quorate/core/compute/unmet-spec';
+import { hasProcess } from '@quorate/core/compute/vm';
 import { ArrowLeft, LoaderCircle, Lock, Monitor, Play } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { JobFailure, JobNotice, vmPagePath } from '../../components/compute-components';
@@ -195,15 +196,26 @@ const UnmetSpecNotice = ({ vm, actions }: ActionProps) => {
   );
 };
 
+const describeSilence = ({ state, detail }: Vm): string | undefined => {
+  if (state === 'unknown' || (state !== 'missing' && hasProcess(state))) return VM_STATE_DISPLAY.unknown.meaning;
+  return detail ? `${capitalizeSentence(detail).replace(/\.$/, '')}.` : undefined;
+};
+
 const Notices = ({ vm, actions }: ActionProps) => {
   const { name, task, failure, detail } = vm;
   const { label, tone, meaning } = VM_STATE_DISPLAY[vm.state];
+  const restartProblem = findRestartProblem(vm);
   if (task) return <JobNotice key={task.jobId} jobId={task.jobId} title={describeRunningJob(task.kind)} hideFailure />;
   return (
     <>
       {vm.isStale && (
         <Notice tone="warning" role="status" title={`Node ${vm.node} is not responding`}>
-          <p>This page shows the last known state of the VM. {VM_STATE_DISPLAY.unknown.meaning}</p>
+          <p>This page shows the last known state of the VM. {describeSilence(vm)}</p>
+        </Notice>
+      )}
+      {restartProblem && (
+        <Notice tone="critical" title="High availability has not restarted this VM">
+          <p className="wrap-anywhere">{capitalizeSentence(restartProblem)}</p>
         </Notice>
       )}
       {meaning && !vm.isStale && (

@@ -76,6 +76,7 @@ const recordVm = async (overrides: Partial<VmRecord> = {}, specOverrides: Partia
   await server.client.txn({ compares: [], then: [vms().put(record)] }, { signal });
   return spec;
 };
+const FENCED = { state: 'stopped', pid: null, detail: "the VM's HA lease has expired" };
 const firstRun = ({ id }: VmSpec, isHeld = false) => ({ id, run: 'first', isHeld });
 
 /** Revokes a VM's lease, which has the same effect in etcd as an expiry. */
@@ -122,6 +123,7 @@ describe('a snapshot revert without a result', () => {
     const spec = await recordVm({}, { snapshots: [{ name: 'before', createdAt: '', hasMemory: false }] });
     const replica = startReplica(server.client, { nodes });
     await replica.hold('n1', firstRun(spec));
+    expect(await replica.vms.get(spec.name, signal)).toMatchObject({ state: 'running' });
     const { jobId } = await replica.vms.revert({ name: spec.name, snapshot: 'before' }, REQUEST_CONTEXT);
     await replica.jobs.cancel(jobId, signal);
     await expect.poll(async () => (await replica.jobs.show(jobId, signal)).phase, POLL_OPTIONS).toBe('cancelled');
@@ -135,10 +137,23 @@ describe('a snapshot revert without a result', () => {
     await expect.poll(() => readRecord(spec), POLL_OPTIONS).toMatchObject({ node: 'n1', wanted: 'stopped' });
     expect(await readEvents('vm.failed')).toEqual([expect.stringContaining('failed during a snapshot revert')]);
     await expect.poll(() => readScheduled(spec)).toMatchObject({ status: 'false', reason: 'RevertInterrupted' });
-    expect(await replica.vms.get(spec.name, signal)).toMatchObject({ state: 'stopped', pid: null });
+    expect(await replica.vms.get(spec.name, signal)).toMatchObject(FENCED);
     await replica.vms.start({ name: spec.name }, REQUEST_CONTEXT);
     await expect.poll(() => readClaimHolder(spec), POLL_OPTIONS).toBe('n2');
     await expect.poll(() => readScheduled(spec)).toBeUndefined();
+  });
+
+  it('shows the VM as stopped while the revert waits for the lost node', async () => {
+    const spec = await recordVm({}, { snapshots: [{ name: 'before', createdAt: '', hasMemory: false }] });
+    const replica = startReplica(server.client, { nodes });
+    await replica.hold('n1', firstRun(spec));
+    expect(await replica.vms.get(spec.name, signal)).toMatchObject({ state: 'running' });
+    await replica.vms.revert({ name: spec.name, snapshot: 'before' }, REQUEST_CONTEXT);
+    n1.isAlive = false;
+    await expireLease(spec);
+    await expect
+      .poll(() => replica.vms.get(spec.name, signal), POLL_OPTIONS)
+      .toMatchObject({ ...FENCED, task: { kind: 'vm.revert' } });
   });
 
   it('does not prevent a failover if the node outlived the revert', async () => {
@@ -384,8 +399,9 @@ describe('failover', () => {
   });
 
   it('reports once that no node can take the VM, and restarts it when one can', async () => {
-    const { spec } = await runVm();
+    const { spec, replica } = await runVm();
     startReplica(server.client, { nodes });
+    expect(await replica.vms.get(spec.name, signal)).toMatchObject({ state: 'running' });
     n2.memoryBytes = 2 ** 29;
     n1.isAlive = false;
     await expireLease(spec);
@@ -399,6 +415,7 @@ describe('failover', () => {
         reason: 'NoSuitableNode',
         message: expect.stringContaining('n1 is not ready'),
       });
+    expect(await replica.vms.get(spec.name, signal)).toMatchObject({ ...FENCED, node: 'n1' });
     n2.memoryBytes = 2 ** 32;
     await untilRestartedOn('n2', spec);
     await expect.poll(() => readScheduled(spec), POLL_OPTIONS).toBeUndefined();

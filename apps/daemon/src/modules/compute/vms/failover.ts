@@ -18,7 +18,13 @@ import { fetchVmStatuses } from './queries';
 import { type Restart, restartVms, updateUnclaimedVm } from './restart-vms';
 import type { VmRecord, VmResource } from './store';
 import { getPendingJob, isJobActive } from './tasks';
-import { GIVEN_UP_TEXTS, needsClaim, startUnclaimedVmTracker, type UnclaimedVms } from './unclaimed-vms';
+import {
+  GIVEN_UP_TEXTS,
+  needsClaim,
+  reportFencedVms,
+  startUnclaimedVmTracker,
+  type UnclaimedVms,
+} from './unclaimed-vms';
 
 const SHORT_DELAY_MS = 300;
 const LONG_DELAY_MS = 3_000;
@@ -81,6 +87,11 @@ const checkUnclaimedVms = async (
   const nodes = await deps.nodes(signal);
   const cache = await deps.store.read(signal);
   const view = createNodeView(deps, nodes, signal);
+  await reportFencedVms(
+    deps,
+    unclaimed.list().filter(({ value }) => !view.isAlive(value.node)),
+    signal,
+  );
   // The claim of a VM on a lost node is about to expire, so later VMs wait for that VM.
   const maxStartOrder = nodes
     .flatMap(({ name, isAlive }) => (isAlive ? [] : cache.find('node', name)))

@@ -19,6 +19,8 @@ type Scenario = {
   readonly pausedByJobId?: string;
   readonly liveOnly?: boolean;
   readonly isRestartNeeded?: boolean;
+  /** Why the target cannot open the KVM device. */
+  readonly kvmProblem?: string;
 };
 
 /**
@@ -32,6 +34,7 @@ const mark = async ({
   pausedByJobId,
   liveOnly,
   isRestartNeeded = false,
+  kvmProblem,
 }: Scenario) => {
   const spec = { id: 'id', name: 'web', memoryBytes: SIZE, snapshots: [] };
   const inputs: Record<string, unknown> = {};
@@ -47,8 +50,9 @@ const mark = async ({
             : { spec, status, processMemoryBytes: size },
         ],
       };
+    const host = { accel: 'tcg', version: '7.2.22', processor: '' };
     if (name === 'move.host')
-      return { accel: 'tcg', version: '7.2.22', processor: '', protocol: protocols[node === 'a' ? 0 : 1] };
+      return node === 'a' ? { ...host, protocol: protocols[0] } : { ...host, protocol: protocols[1], kvmProblem };
     return { isRunning: true, isPaused: state === 'paused', board: 'pc', pausesGuest: false };
   };
   const call = async ({ node, call: { name } }: { node: string; call: { name: string } }, input: unknown) => {
@@ -73,6 +77,13 @@ const mark = async ({
   );
   return { ...result, inputs, record };
 };
+
+it('rejects a target that has lost its KVM device', async () => {
+  await expect(mark({ protocols: [NEW, NEW], size: SIZE, kvmProblem: 'no /dev/kvm' })).rejects.toMatchObject({
+    code: 'NODE_UNSCHEDULABLE',
+    message: 'the target node cannot run VM web, because KVM is not available: no /dev/kvm',
+  });
+});
 
 describe('a migration with a 0.3.2 node', () => {
   it('pauses a VM on a 0.3.2 source, records that, and has the target resume it', async () => {

@@ -25,7 +25,6 @@ import { isMissing, MISSING_CONDITION, toReadyCondition } from './status';
 import { toStorageFields } from './storage-fields';
 import type { VmRecord, VmReport, VmResource } from './store';
 import { findVm, getPendingJob, isJobActive, throwVmNotFound } from './tasks';
-import { GIVEN_UP_TEXTS, getGivenUpReason } from './unclaimed-vms';
 
 /** How long a request waits for new usage samples. A node that responds later is shown with its previous samples. */
 export const USAGE_WAIT_MS = 100;
@@ -99,9 +98,6 @@ export const getSilence = (
  */
 const getReport = ({ store }: StatusSources, { name, value }: VmResource): VmReport | null => {
   const { report } = store.cache.status(name);
-  // The VM's lease has expired, so the last report of its failed node is out of date.
-  if (report !== null && getGivenUpReason(value) === 'RevertInterrupted')
-    return { ...report, state: 'stopped', pid: null, detail: `The VM ${GIVEN_UP_TEXTS.RevertInterrupted}.` };
   if (report === null || report.node === value.node) return report;
   const isMigrating = value.task?.kind === 'vm.move' && !value.task.isDone;
   return isMigrating ? { ...report, state: 'migrating', pid: null, detail: null } : null;

@@ -73,6 +73,16 @@ export const MISSING_CONDITION = {
 export const isMissing = ({ conditions }: Pick<StoredStatus, 'conditions'>): boolean =>
   conditions.some(({ type, reason }) => type === MISSING_CONDITION.type && reason === MISSING_CONDITION.reason);
 
+/** Returns the status of an HA VM whose lost node has killed its process. The node's next report replaces it. */
+export const toStoppedStatus = (
+  status: StoredStatus,
+  { node, detail, nowMs }: Pick<VmReport, 'node' | 'detail'> & { readonly nowMs: number },
+): StoredStatus => {
+  const since = new Date(nowMs).toISOString();
+  const report = { node, state: 'stopped', since, pid: null, detail, isRestartNeeded: false } as const;
+  return { ...status, report, conditions: withCondition(status.conditions, toReadyCondition(report), nowMs) };
+};
+
 /** Starts storing the statuses that connected nodes report. */
 export const startVmStatuses = (deps: StatusDeps) => {
   const { clock, links, logger, signal, store } = deps;
@@ -137,13 +147,8 @@ export const startVmStatuses = (deps: StatusDeps) => {
     isSynchronized,
     /** Stores the state `stopped` for an HA VM that was fenced on a lost node. Throws the errors of etcd. */
     storeStopped: ({ spec, node }: VmRecord, callSignal: AbortSignal): Promise<void> => {
-      const since = new Date(clock.now()).toISOString();
-      const report = { node, state: 'stopped', since, pid: null, detail: null, isRestartNeeded: false } as const;
-      const update: StatusUpdate<VmResource, VmReport> = (status) => ({
-        ...status,
-        report,
-        conditions: withCondition(status.conditions, toReadyCondition(report), clock.now()),
-      });
+      const update: StatusUpdate<VmResource, VmReport> = (status) =>
+        toStoppedStatus(status, { node, detail: null, nowMs: clock.now() });
       return store.updateStatuses(new Map([[spec.name, update]]), callSignal);
     },
     /** Reads statuses from a node and stores them, unless the node does not respond. Throws the errors of etcd. */

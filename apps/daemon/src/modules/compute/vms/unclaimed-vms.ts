@@ -1,17 +1,20 @@
 /**
  * Tracks the HA VMs that should be running but have no claim, so that the failover loop never scans all VMs. This file
- * also maintains their `Scheduled` condition.
+ * also maintains their `Scheduled` condition, and their state while their node is lost.
  */
 import { RESTART_LIMIT } from '@quorate/core/compute/claims';
+import { hasProcess } from '@quorate/core/compute/vm';
 import { type Condition, withCondition } from '@quorate/core/resources/metadata';
 import { runLoop } from '@quorate/kit/loop';
 import { startReconciler } from '../../../platform/resources/reconciler';
 import type { VmsDeps } from './deps';
+import { toStoppedStatus } from './status';
 import type { VmRecord, VmResource } from './store';
 
 const WATCH_BACKOFF = { baseMs: 300, maxMs: 3_000 };
 const SCHEDULED = 'Scheduled';
 const NO_SUITABLE_NODE = 'NoSuitableNode';
+const FENCED_DETAIL = "the VM's HA lease has expired";
 
 /** Completes the sentence "VM NAME ..." for each reason why failover leaves a VM stopped. */
 export const GIVEN_UP_TEXTS = {
@@ -21,7 +24,7 @@ export const GIVEN_UP_TEXTS = {
 };
 
 /** Returns why failover has left the VM stopped, or undefined if it has not, or if the VM was started since. */
-export const getGivenUpReason = ({ spec, wanted, givenUpReason }: VmRecord): VmRecord['givenUpReason'] =>
+const getGivenUpReason = ({ spec, wanted, givenUpReason }: VmRecord): VmRecord['givenUpReason'] =>
   spec.ha && wanted === 'stopped' ? givenUpReason : undefined;
 
 /** Returns true if the failover loop is responsible for keeping the VM running. */
@@ -87,6 +90,37 @@ export const reportStrandedVms = (deps: VmsDeps, messages: ReadonlyMap<string, s
     ];
   });
   return updateConditions(deps, new Map(updates), signal);
+};
+
+/**
+ * Stores the state `stopped` for those of the VMs that have no claim although their last report shows a process. The
+ * caller must know that the nodes of these VMs are lost. Throws the errors of etcd.
+ */
+export const reportFencedVms = async (
+  { claims, clock, store }: VmsDeps,
+  vms: readonly VmResource[],
+  signal: AbortSignal,
+): Promise<void> => {
+  const outdated = vms.flatMap((vm) => {
+    const { report } = store.cache.status(vm.name);
+    return report?.node === vm.value.node && hasProcess(report.state) ? [{ vm, report }] : [];
+  });
+  if (outdated.length === 0) return;
+  // The tracker can lag behind etcd.
+  const { ids: claimedIds } = await claims.list(signal);
+  const updates: Parameters<typeof store.updateStatuses>[0] = new Map(
+    outdated
+      .filter(({ vm }) => !claimedIds.has(vm.value.spec.id))
+      .map(({ vm, report: { node, since } }) => [
+        vm.name,
+        (status) =>
+          // A newer report comes from a node that responds.
+          status.report?.node === node && status.report.since === since
+            ? toStoppedStatus(status, { node, detail: FENCED_DETAIL, nowMs: clock.now() })
+            : status,
+      ]),
+  );
+  await store.updateStatuses(updates, signal);
 };
 
 type ConditionsUpdate = (conditions: readonly Condition[], vm: VmResource) => readonly Condition[];
