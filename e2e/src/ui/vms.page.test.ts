@@ -207,6 +207,19 @@ test.describe('the VM and node pages', () => {
       await expectAccessibleAndResponsive(page, 'machine-broken');
     });
 
+    test('says why an HA VM of a lost node is not restarted', { tag: '@extended' }, async ({ page }) => {
+      const message = 'no node can run VM web1: quorate-0 is not ready; quorate-1 has 384 MiB of unallocated memory';
+      const since = new Date().toISOString();
+      const vm: Partial<Vm> = {
+        ...{ ha: true, state: 'stopped', isStale: true, pid: null, detail: "the VM's HA lease has expired" },
+        conditions: [{ type: 'Scheduled', status: 'false', reason: 'NoSuitableNode', message, since }],
+      };
+      await showPage(page, '/vms?name=web1', { vm });
+      await expectText(page, /last known state of the VM. The VM's HA lease has expired/);
+      await expectText(page, /No node can run VM web1/);
+      await expectAccessibleAndResponsive(page, 'vm-not-restarted');
+    });
+
     test('creates a VM from a catalog image with its default size, and shows the ssh command', {
       tag: '@extended',
     }, async ({ page, vmsPage }) => {
