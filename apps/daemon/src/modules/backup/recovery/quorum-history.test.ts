@@ -35,6 +35,21 @@ it('remembers periods with quorum across restarts, and ignores a short election 
   expect(later.hasQuorum()).toBe(false);
 });
 
+it('counts the time since the last observation of a quorum, unless the quorum is lost or was not observed', async () => {
+  const history = await open();
+  history.note(true);
+  const restored = advance(2_000);
+  advance(2_000);
+  expect(history.hadQuorumAt(restored)).toBe(true);
+  advance(60_000);
+  expect(history.hadQuorumAt(restored)).toBe(false);
+
+  history.note(true);
+  const recovered = advance(2_000);
+  history.note(false);
+  expect(history.hadQuorumAt(recovered)).toBe(false);
+});
+
 it('keeps outlived generations only within the same generation, and discards the history of another cluster', async () => {
   const history = await open();
   history.note(true);

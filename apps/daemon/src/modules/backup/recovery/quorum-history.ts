@@ -73,8 +73,15 @@ export const openQuorumHistory = async (
       isSaved = false;
     },
     hasQuorum: () => hasQuorumNow,
-    hadQuorumAt: (atMs) =>
-      (hasQuorumNow && atMs >= clock.now()) || spans.some(({ fromMs, toMs }) => fromMs <= atMs && atMs <= toMs),
+    hadQuorumAt: (atMs) => {
+      const nowMs = clock.now();
+      const lastSeenMs = spans.at(-1)?.toMs ?? nowMs;
+      // An unchanged quorum is observed only every few seconds, so the current period extends to the present. After a
+      // longer gap, such as in a process that was frozen, the last observation says nothing about that time.
+      const currentSinceMs = nowMs - lastSeenMs <= MAX_GAP_MS ? Math.min(lastSeenMs, nowMs) : nowMs;
+      if (hasQuorumNow && atMs >= currentSinceMs) return true;
+      return spans.some(({ fromMs, toMs }) => fromMs <= atMs && atMs <= toMs);
+    },
     outlived: () => outlived,
     addOutlived: async ({ generation, sinceMs }) => {
       if (outlived.some((mark) => isSameGeneration(mark, { generation, sinceMs }))) return;
