@@ -99,11 +99,12 @@ describe.runIf(isInstalled && (await hasNamespaces()))('replicas behind load bal
       { ...WAIT, description: 'one host to hold the virtual IP' },
     );
     const to = (await cluster.status(holder)).servedBy.memberId;
-    await waitFor(() => holder.mutate('cluster.transferLeadership', { to }), {
-      ...WAIT,
-      description: `${holder.name} to become the leader`,
-    });
-    await expect.poll(leadersInHaproxy, { timeout: WAIT.timeoutMs }).toEqual([holder.name]);
+    // On a busy host, the cluster can move the leadership away from a slow leader, so the transfer is repeated.
+    const transferLeadership = async (): Promise<boolean> => {
+      if ((await cluster.status(holder)).leaderId !== to) await holder.mutate('cluster.transferLeadership', { to });
+      return (await cluster.status(holder)).leaderId === to && leadersInHaproxy().join() === holder.name;
+    };
+    await waitFor(transferLeadership, { ...WAIT, description: `HAProxy to select only ${holder.name} as the leader` });
     await expectServed();
     return holder;
   };
