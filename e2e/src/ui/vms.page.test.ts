@@ -430,20 +430,6 @@ test.describe('the VM and node pages', () => {
       await expect(row).not.toContainText('cordoned');
     });
 
-    test('lists an unauthenticated backup separately, and asks for confirmation to restore it', async ({
-      page,
-      vmsPage,
-    }) => {
-      await showPage(page, '/vm-backups');
-      const table = page.getByRole('table', { name: 'Unauthenticated backups' });
-      await table.getByRole('button', { name: /^Restore backup of unsigned/ }).click();
-      await page.getByRole('checkbox', { name: /no valid signature/ }).check();
-      await vmsPage.press('Restore');
-      await expect
-        .poll(() => recordedInputs.at(-1))
-        .toMatchObject({ as: 'unsigned-restored', allowUnauthenticated: true });
-    });
-
     test('uploads an image as a replicated file', async ({ page, vmsPage }) => {
       await showPage(page, '/images?new=1');
       await page

@@ -10,7 +10,7 @@ import type { AgentContext, CallContext } from '../context';
 import { createBackup } from './create';
 import { type BackupContext, type BackupDeps, LOCAL_POOL_LOCATION } from './deps';
 import { restoreBackup } from './restore';
-import { removeBootTests, verifyBackup, verifyQcow2Backup } from './verify';
+import { removeBootTests, verifyBackup } from './verify';
 
 /** Drops repeated progress reports, because there is a report for every chunk of a disk. */
 const limitProgress = ({ signal, progress }: CallContext): CallContext => {
@@ -49,8 +49,4 @@ export const startBackupService = async (
   handle(backupCalls.verify, (input, call) =>
     withBootTestLock(() => verifyBackup(context, input, limitProgress(call)), call.signal),
   );
-  handle(backupCalls.prove, async (input, call) => {
-    const { message, ...result } = await withBootTestLock(() => verifyQcow2Backup(context, input, call), call.signal);
-    return { ...result, isGood: result.outcome === 'passed', words: message };
-  });
 };

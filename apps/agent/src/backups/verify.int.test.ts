@@ -1,8 +1,8 @@
 // Tests the verification of backups on one node, with real QEMU processes and the real restic.
 // @module-tag extended
 import { execFileSync } from 'node:child_process';
-import { createHash, randomBytes } from 'node:crypto';
-import { readdirSync, readFileSync, renameSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { randomBytes } from 'node:crypto';
+import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { BACKUP_FILES, backupCalls } from '@quorate/core/compute/backup-calls';
 import { firmwareCalls } from '@quorate/core/compute/firmware';
@@ -89,20 +89,4 @@ describe.skipIf(installedQemu === null || installedRestic === null)('backup veri
       expect(result.outcome).toBe('passed');
     },
   );
-
-  it('boots the qcow2 file of a 0.3.2 backup without changing it, and fails a truncated file', async () => {
-    const node = await openBackupNode();
-    const volume = testVolume('backup.qcow2');
-    const path = node.getPath(volume);
-    execFileSync('qemu-img', ['convert', '-O', 'qcow2', node.createVm().disk, path]);
-    const hashFile = () => createHash('sha256').update(readFileSync(path)).digest('hex');
-    const verify = (sha256: string) => node.call(backupCalls.prove, { ...TEST_VM, disks: [{ volume, sha256 }] });
-    const original = hashFile();
-
-    expect(await verify(original)).toMatchObject({ isGood: true, outcome: 'passed' });
-    expect(hashFile()).toBe(original);
-    truncateSync(path, 200_000);
-    for (const sha256 of [original, hashFile()])
-      expect(await verify(sha256)).toMatchObject({ isGood: false, words: expect.stringContaining('disk 0') });
-  });
 });

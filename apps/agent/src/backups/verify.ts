@@ -1,6 +1,6 @@
 /** Verifies a VM backup: checks all of its data, and then boots a temporary VM without a network from it. */
 
-import { createHash, randomUUID } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 import { freemem } from 'node:os';
 import { join } from 'node:path';
 import {
@@ -13,7 +13,7 @@ import type { VmDisk, VmSpec, Volume } from '@quorate/core/compute/vm';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
-import { copyFile, createReadStream, mkdir, readdir } from '@quorate/kit/isolated-fs';
+import { copyFile, mkdir, readdir } from '@quorate/kit/isolated-fs';
 import { type BootTestResult, bootTestRunName, runBootTest } from '@quorate/qemu/boot-test';
 import { stopSwtpm } from '@quorate/qemu/firmware/swtpm';
 import type { Qemu } from '@quorate/qemu/probe';
@@ -21,12 +21,10 @@ import { findQemu } from '@quorate/qemu/process';
 import { removeRunDirectory } from '@quorate/qemu/remove-run-directory';
 import type { z } from 'zod';
 import type { CallContext } from '../context';
-import { findStandaloneProblem } from '../pools/streams';
 import type { BackupContext } from './deps';
 import { restoreFile } from './restore';
 
 type Input = z.output<typeof backupCalls.verify.input>;
-type Qcow2Input = z.output<typeof backupCalls.prove.input>;
 /** `getSourcePath` returns the standalone qcow2 file of a volume, which the test does not change. */
 type TestVm = Pick<Input, 'cpus' | 'memoryBytes' | 'settings'> &
   Pick<VmSpec, 'disks' | 'firmwareVars' | 'tpmState'> & { readonly getSourcePath: (volume: Volume) => string };
@@ -87,46 +85,6 @@ export const verifyBackup = async (
     const tpmState = findVolume(BACKUP_FILES.tpmState)?.volume;
     return bootTestVm(context, { ...input, disks, firmwareVars, tpmState, getSourcePath }, call);
   });
-};
-
-/** Implements `backupCalls.prove`, for a backup of 0.3.2. */
-export const verifyQcow2Backup = async (
-  context: BackupContext,
-  input: Qcow2Input,
-  call: CallContext,
-): Promise<BootTestResult> => {
-  const { pools } = context;
-  call.progress({ percent: null, words: 'verifying disk checksums and integrity' });
-  const disks: VmDisk[] = [];
-  for (const [index, disk] of input.disks.entries()) {
-    const problem = await findVolumeProblem(context, disk, call.signal);
-    if (problem !== null) return failed(`disk ${index} ${problem}`);
-    const found = await pools.getDriver(disk.volume.pool).describe(disk.volume.name);
-    disks.push({ ...disk, sizeBytes: found?.virtualBytes ?? 0, image: null });
-  }
-  const { seed, firmwareVars, tpmState } = input;
-  const others = { 'cloud-init seed': seed, 'UEFI variable store': firmwareVars, 'TPM state': tpmState };
-  for (const [what, entry] of Object.entries(others)) {
-    const problem = entry === undefined ? null : await findVolumeProblem(context, entry, call.signal);
-    if (problem !== null) return failed(`the ${what} ${problem}`);
-  }
-  const firmware = { firmwareVars: firmwareVars?.volume, tpmState: tpmState?.volume };
-  return bootTestVm(context, { ...input, ...firmware, disks, getSourcePath: pools.getPath }, call);
-};
-
-/** Returns what is wrong with a backup volume, such as "is missing", or null if the volume is intact. */
-const findVolumeProblem = async (
-  { pools }: BackupContext,
-  { volume, sha256 }: Qcow2Input['disks'][number],
-  signal: AbortSignal,
-): Promise<string | null> => {
-  if ((await pools.getDriver(volume.pool).fileSize(volume.name)) === null) return 'is missing';
-  const hash = createHash('sha256');
-  for await (const chunk of createReadStream(pools.getPath(volume), { highWaterMark: 2 ** 20, signal }))
-    hash.update(chunk);
-  return hash.digest('hex') === sha256
-    ? findStandaloneProblem(pools.tool, pools.getPath(volume), signal)
-    : 'does not match its SHA-256 checksum';
 };
 
 const requireResources = ({ qemu }: BackupContext, { memoryBytes }: Pick<TestVm, 'memoryBytes'>): Qemu => {

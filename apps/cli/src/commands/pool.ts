@@ -39,7 +39,7 @@ type CreateOptions = CephOptions & {
 
 const NAME_ARGUMENT = ['<pool>', 'name of the storage pool'] as const;
 
-const OWNER_KINDS = { vm: 'VM', image: 'image', backup: 'backup' } as const;
+const OWNER_KINDS = { vm: 'VM', image: 'image' } as const;
 
 const collect = (value: string, before: string[] | undefined): string[] => [...(before ?? []), value];
 const NODE_OPTION = ['--node <node>', 'node that uses the pool; repeat the option for each node', collect] as const;

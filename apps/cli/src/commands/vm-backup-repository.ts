@@ -20,7 +20,7 @@ const PruneResultSchema = z.object({ id: z.string(), freedBytes: z.number(), siz
 export const formatLocation = ({ place }: Pick<BackupRepository, 'place'>): string =>
   place.kind === 'node'
     ? `node ${place.node}, pool ${place.pool}`
-    : `object store${place.isEncrypted ? ', encrypted' : ''}`;
+    : 'object store';
 
 const listCommand: CommandFactory = (run) =>
   defineCommand('list', 'List the backup repositories with their size and last check.', [

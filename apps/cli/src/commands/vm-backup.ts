@@ -2,6 +2,7 @@
 
 import {
   CopyVmBackupInputSchema,
+  describeUnsupportedBackups,
   ListVmBackupsInputSchema,
   ListVmBackupsOutputSchema,
   OneVmBackupSchema,
@@ -31,8 +32,6 @@ type PlacementOptions = TaskOptions & { readonly node?: string; readonly pool?: 
 const ID_ARGUMENT = ['<id>', 'ID of the VM backup (see "quorate vm backup list")'] as const;
 const DeleteResultSchema = z.object({ isDataKept: z.boolean() });
 const OUTCOME_LABELS = { passed: 'passed', failed: 'FAILED', inconclusive: 'inconclusive' } as const;
-const UNAUTHENTICATED_HEADING =
-  'Unauthenticated backups (these have no valid signature, are ignored by retention, and can be restored only by an administrator):';
 
 const withNoWaitOption = (command: Command): Command => command.option(...NO_WAIT_OPTION);
 const withDestinationOptions = (command: Command): Command =>
@@ -64,11 +63,10 @@ const formatBackup = (backup: VmBackup, { terminal }: Session): string => {
     ['Created', `${formatTimeAgo(takenAt, terminal.now())} by ${sanitizeLine(takenBy)}`],
     ['Retained until', backup.retainedUntil && formatTimestamp(backup.retainedUntil, terminal.now())],
     ['Location', formatLocation(backup)],
-    ['Authenticated', backup.isAuthenticated ? 'yes' : 'NO (the manifest has no valid signature from this cluster)'],
     ['Copy of', backup.copyOf],
     ['Repository', backup.repository],
-    ['restic snapshot', backup.snapshotId?.slice(0, 8) ?? null],
-    ['Read', backup.readBytes === null ? null : `${formatBytes(backup.readBytes)} (${formatMode(backup)})`],
+    ['restic snapshot', backup.snapshotId.slice(0, 8)],
+    ['Read', `${formatBytes(backup.readBytes)} (${formatMode(backup)})`],
     ['Stored', formatBytes(sizeBytes)],
     [
       'Verification',
@@ -159,15 +157,11 @@ const listCommand: CommandFactory = (run) =>
             backups,
             session.terminal,
           );
-        const authenticated = () =>
+        printResult(session, list, () =>
           list.backups.length === 0
             ? 'No VM backups found. To create a backup, run "quorate vm backup create VM".\n'
-            : formatBackupTable(list.backups);
-        const unauthenticated = () =>
-          list.unauthenticated.length === 0
-            ? ''
-            : `\n${UNAUTHENTICATED_HEADING}\n${formatBackupTable(list.unauthenticated)}`;
-        printResult(session, list, () => authenticated() + unauthenticated());
+            : formatBackupTable(list.backups),
+        );
       }),
     );
 
@@ -213,7 +207,6 @@ type RestoreOptions = PlacementOptions &
     readonly start?: boolean;
     /** False for `--no-network`. */
     readonly network?: false | readonly string[];
-    readonly allowUnauthenticated?: boolean;
   };
 
 const parseNicOption = (text: string) => {
@@ -252,20 +245,16 @@ const restoreCommand: CommandFactory = (run) =>
     .option('--no-network', 'create the VM without NICs')
     .option('--no-ha', 'restore the VM without high availability')
     .option('--start', 'start the VM after the restore')
-    .option(
-      '--allow-unauthenticated',
-      'restore the backup even if its manifest has no valid signature (requires the admin role)',
-    )
     .action(
       run(async (session, options: RestoreOptions, [id = '']) => {
         validateInput(OneVmBackupSchema, { id }, 'vm backup restore');
         if (options.inPlace || options.deleteSnapshots) return restoreInPlace(session, id, options);
-        const { wait, name, node, pool, network, newIdentity, ha, start = false, allowUnauthenticated } = options;
+        const { wait, name, node, pool, network, newIdentity, ha, start = false } = options;
         const newName = name ?? (await getBackup(await session.connect(), id)).vm;
         const nics = network === false ? [] : network?.map(parseNicOption);
         const input = validateInput(
           RestoreVmBackupInputSchema,
-          { id, as: newName, node, pool, start, allowUnauthenticated, nics, newIdentity, ha: ha ? undefined : false },
+          { id, as: newName, node, pool, start, nics, newIdentity, ha: ha ? undefined : false },
           'vm backup restore',
         );
         const formatSuccess = (task: { readonly node: string }) =>
@@ -291,8 +280,7 @@ const scanCommand: CommandFactory = (run) =>
       );
       const result = VmBackupScanResultSchema.parse((await followTask(session, client, jobId)).result);
       const lines = [`VM backups: ${result.found} found, ${result.gone} missing`];
-      if (result.unauthenticated > 0)
-        lines.push(`Backups without a valid signature: ${result.unauthenticated} (see "quorate vm backup list")`);
+      if (result.unsupported > 0) lines.push(describeUnsupportedBackups(result.unsupported));
       if (result.ignored > 0) lines.push(`Ignored restic snapshots without a valid manifest: ${result.ignored}`);
       lines.push(...result.unanswered.map((reason) => `Not scanned: ${sanitizeLine(reason)}`));
       printResult(session, result, () => `${lines.join('\n')}\n`);

@@ -14,7 +14,6 @@ export type InPlaceOptions = TaskOptions & {
   readonly deleteSnapshots?: boolean;
   readonly yes?: boolean;
   readonly start?: boolean;
-  readonly allowUnauthenticated?: boolean;
 };
 
 /** Creates the option `--in-place`, which excludes the options that describe a new VM. */
@@ -26,7 +25,7 @@ export const createInPlaceOption = (): Option =>
 
 /** Shows what the restore changes, asks for confirmation, and runs the restore. */
 export const restoreInPlace = async (session: Session, id: string, options: InPlaceOptions): Promise<void> => {
-  const { inPlace, wait, yes, start, deleteSnapshots, allowUnauthenticated } = options;
+  const { inPlace, wait, yes, start, deleteSnapshots } = options;
   if (!inPlace)
     throw new AppError('INVALID_INPUT', {
       message: '--delete-snapshots requires --in-place',
@@ -62,7 +61,7 @@ export const restoreInPlace = async (session: Session, id: string, options: InPl
       pastParticiple: 'restored',
     });
   }
-  const input = { id, confirm: yes || shouldPrompt ? vm : undefined, start, deleteSnapshots, allowUnauthenticated };
+  const input = { id, confirm: yes || shouldPrompt ? vm : undefined, start, deleteSnapshots };
   await runTask(session, {
     wait,
     request: (api, callOptions) => api.vmBackups.restoreInPlace.mutate(input, callOptions),

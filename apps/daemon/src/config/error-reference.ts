@@ -77,7 +77,6 @@ const DETAIL_LINKS: readonly { readonly page: string; readonly codes: readonly E
   { page: 'guides/projects.md#backup-retention', codes: ['BACKUP_RETAINED'] },
   { page: 'guides/import-vms.md#rejected-exports', codes: ['OVA_INVALID'] },
   { page: 'guides/vm-backups.md#verification', codes: ['BACKUP_VERIFICATION_FAILED'] },
-  { page: 'guides/vm-backups.md#encryption-and-authentication', codes: ['BACKUP_UNAUTHENTICATED'] },
   { page: 'guides/virtual-machines.md#states', codes: ['VM_STATE', 'VM_BUSY', 'VM_SHUTDOWN_TIMEOUT'] },
   { page: 'guides/replace-a-replica.md', codes: ['MEMBER_REMOVE_UNSAFE', 'MEMBER_REMOVE_REFUSED'] },
   { page: 'troubleshooting/full-or-corrupt-database.md#recover-from-a-full-database', codes: ['NO_SPACE'] },

@@ -284,7 +284,6 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
         ['vms.edit', { name, setNic: { slot: 1, antiSpoofing: false } }],
         ['vms.edit', { name, addNic: { network: 'lan.default', address: '192.0.2.5' } }],
         ['vmBackups.restore', { id, as: 'b', nics: [{ network: 'lan', antiSpoofing: false }] }],
-        ['vmBackups.restore', { id, as: 'b', allowUnauthenticated: true }],
         ['images.add', { name: 'b', url: `http://${ADDRESS}:8080/`, sha256: TEXTS.sha256 }],
         ['images.add', { name: 'b', file: 'cluster.iso' }],
         ['images.add', { name: 'b', vm: name, isPublic: true }],

@@ -3,15 +3,13 @@
 // counter to disk, and D prints the value on disk.
 
 import { execFile } from 'node:child_process';
-import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
 import { promisify } from 'node:util';
 import { attachConsole, killQemusUnder, signal } from '@quorate/agent/testing/test-node';
-import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import { EnqueuedSchema, JobSchema } from '@quorate/core/api/jobs';
 import { KeyRotationOutputSchema } from '@quorate/core/api/key-rotation';
 import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/api/projects';
@@ -25,11 +23,9 @@ import { VmSchema } from '@quorate/core/api/vms';
 import { ORIGINAL_CLUSTER } from '@quorate/core/suspension/lineage';
 import { type ObjectStore, openObjectStore } from '@quorate/host/object-store';
 import { startTestStore, type TestStore } from '@quorate/host/testing/test-store';
-import { encryptChunks } from '@quorate/kit/chunk-encryption';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { parseClusterKey } from '@quorate/pki/cluster-key';
-import { createFileKey } from '@quorate/pki/snapshot-keys';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
 import { installedRestic } from '@quorate/restic/testing/installed';
@@ -79,8 +75,6 @@ const putObject = (key: string, bytes: Buffer) =>
     { sizeBytes: bytes.length, content: Readable.from([bytes]) },
     { pace: async () => undefined, signal: createTestPass(signal) },
   );
-const unauthenticatedIds = async () =>
-  (await query(ListVmBackupsOutputSchema, 'vmBackups.list')).unauthenticated.map(({ id }) => id);
 const getBackup = (id: string) => query(VmBackupSchema, 'vmBackups.get', { id });
 const listRepositories = async () =>
   (await query(ListBackupRepositoriesOutputSchema, 'vmBackupRepositories.list')).repositories;
@@ -112,27 +106,15 @@ const runWithRestic = async (kind: 'node' | 'object-store', script: string): Pro
   return (await promisify(execFile)('sh', ['-ec', script], { env, cwd: env.HOME })).stdout;
 };
 
-/** Stores the disk of the stopped VM web1 in the object store, in the format of 0.3.2. */
-const putLegacyBackup = async (id: string): Promise<void> => {
-  const clusterKey = parseClusterKey(readFileSync(join(replica.dataDir, 'ca', 'cluster.key'), 'utf8'), 'a test');
-  const { fileKey, ...key } = createFileKey(clusterKey.key);
-  const disk = readFileSync(getDiskPath('web1'));
-  const vm = await query(VmSchema, 'vms.get', { name: 'web1' });
-  const sha256 = createHash('sha256').update(disk).digest('hex');
-  const manifest = {
-    v: 1,
-    id,
-    fence: '1',
-    vm: { id: vm.id, name: vm.name, cpus: 1, memoryBytes: vm.memoryBytes, networks: [], hasSeed: false },
-    takenAtMs: Date.now(),
-    takenBy: 'ada',
-    wasRunning: false,
-    disks: [{ sizeBytes: disk.length, virtualBytes: vm.disks[0]?.sizeBytes, sha256, key }],
-  };
-  const prefix = `${(await listBucketKeys())[0]?.split('/')[0]}/backup-${id}-1`;
-  const encrypted = await Readable.from(encryptChunks(fileKey, Readable.from([disk]))).toArray();
-  await putObject(`${prefix}-disk0.qcow2`, Buffer.concat(encrypted));
-  await putObject(`${prefix}-manifest.json`, Buffer.from(JSON.stringify(manifest)));
+/** Rewrites the manifest of a backup in the pool, so that it has the format version of Quorate 0.4. */
+const downgradeManifest = async (snapshotId: string): Promise<string> => {
+  const { cipher } = parseClusterKey(readFileSync(join(replica.dataDir, 'ca', 'cluster.key'), 'utf8'), 'a test').key;
+  const path = join(getPoolDir(), (await getRepository('node')).url, 'quorate', `manifest-${snapshotId}`);
+  const context = 'vm-backup-manifest/default';
+  const manifest = JSON.parse(cipher.decrypt(readFileSync(path, 'utf8'), context).toString());
+  rmSync(path);
+  writeFileSync(path, cipher.encrypt(JSON.stringify({ ...manifest, v: 2 }), context));
+  return path;
 };
 
 describe.skipIf(installedQemu === null || installedRestic === null)('VM backups', () => {
@@ -185,7 +167,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
         id,
         wasRunning: true,
         isIncremental: true,
-        place: { kind: 'object-store', isEncrypted: true },
+        place: { kind: 'object-store' },
         verification: { outcome: 'passed' },
       },
     ]);
@@ -341,7 +323,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     await mutate('schedules.put', {
       name: 'often',
       timing: { every: '24h' },
-      job: { kind: 'vm.backup', payload: { vm: 'web1', node: 'n1', prove: false } },
+      job: { kind: 'vm.backup', payload: { vm: 'web1', node: 'n1', verify: false } },
     });
     const runSchedule = async (): Promise<string> => {
       const { id } = EnqueuedSchema.parse(await mutate('schedules.run', { name: 'often' })).job;
@@ -394,7 +376,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     const before = await listBackups();
     const key = keysForKind('compute/vm-backups').getKey(before[1]?.id ?? '');
     const record = JSON.parse((await runEtcdctl(replica, 'get', '--print-value-only', key)).stdout);
-    const outdated = { ...record, phase: 'taking', content: null, work: { jobId: record.id, scratch: null } };
+    const outdated = { ...record, phase: 'taking', content: null, work: { jobId: record.id } };
     await runEtcdctl(replica, 'put', key, JSON.stringify(outdated));
     await expectJobSucceeds('vmBackupRepositories.prune', { id: record.repository });
     await expectJobSucceeds('vmBackups.scan', {});
@@ -420,7 +402,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     await deleteRecords();
     expect(await expectJobSucceeds('vmBackups.scan', {})).toEqual({
       found: 3,
-      unauthenticated: 0,
+      unsupported: 0,
       ignored: 1,
       gone: 0,
       unanswered: [],
@@ -444,24 +426,22 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     expect(jobs).toHaveLength(2);
   });
 
-  it('of 0.3.2 that a scan finds are unauthenticated, hide no other backup, and are restored only on request', {
-    tags: ['extended'],
-  }, async () => {
-    const id = 'unsigned0001';
-    const real = await createBackup({ verify: false });
-    await putLegacyBackup(id);
-    await putLegacyBackup(real);
+  it('of Quorate 0.4 are skipped by a scan, and survive retention and a prune', { tags: ['extended'] }, async () => {
+    const { snapshotId, repository } = await getBackup(await createBackup({ node: 'n1', verify: false }));
+    const manifestPath = await downgradeManifest(snapshotId);
     await deleteRecords();
-    expect(await expectJobSucceeds('vmBackups.scan', {})).toMatchObject({ found: 1, unauthenticated: 1 });
-    const newer = await createBackup({ verify: false });
-    expect([await listBackups(), await unauthenticatedIds()]).toMatchObject([[{ id: newer }], [id]]);
+    expect(await expectJobSucceeds('vmBackups.scan', {})).toMatchObject({ found: 0, unsupported: 1, ignored: 1 });
+    expect(await listBackups()).toEqual([]);
 
-    await expectJobSucceeds('vmBackups.verify', { id });
-    await expect(mutate('vmBackups.restore', { id, as: 'old' })).rejects.toThrow(/BACKUP_UNAUTHENTICATED/);
-    await expectJobSucceeds('vmBackups.restore', { id, as: 'old', start: true, allowUnauthenticated: true });
-    await (await openConsole('old')).type('D', 'disk 2');
-    await expectJobSucceeds('vmBackups.delete', { id, confirm: 'web1' });
-    expect([...(await listBucketKeys()), ...listPoolBackupFiles()].filter((name) => name.includes(id))).toEqual([]);
+    const newer = await createBackup({ node: 'n1', verify: false });
+    await expectJobSucceeds('vmBackups.delete', { id: newer, confirm: 'web1' });
+    await expectJobSucceeds('vmBackupRepositories.prune', { id: repository });
+    expect(statSync(manifestPath).isFile()).toBe(true);
+    await runWithRestic(
+      'node',
+      `restic dump --no-lock ${snapshotId} /disk0.raw > skipped.raw
+       qemu-img compare -f raw skipped.raw ${getDiskPath('web1')}`,
+    );
   });
 
   it('have a password whose export is audited, and that is not stored in plain text', async () => {
@@ -470,18 +450,6 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     expect(database.includes('vmBackupRepositories.exportPassword')).toBe(true);
     expect(database.includes(password)).toBe(false);
     expect((await getRepository('node')).password).toBe(password);
-  });
-
-  it('that are unauthenticated cannot be restored by an operator', async () => {
-    const { plaintext } = CreateApiTokenOutputSchema.parse(
-      await mutate('access.tokens.create', { name: 'ci', role: 'operator', scopes: ['vms'] }),
-    );
-    const response = await fetch(`http://${ADDRESS}:8080/v1/vm-backups/unsigned0001/restore`, {
-      method: 'POST',
-      headers: { authorization: `Bearer ${plaintext}`, 'content-type': 'application/json' },
-      body: JSON.stringify({ as: 'refused', allowUnauthenticated: true }),
-    });
-    expect([response.status, await response.text()]).toEqual([403, expect.stringContaining('requires the admin role')]);
   });
 
   it('include the cloud-init seed, so that restored and cloned VMs keep the user and get their own NICs', {

@@ -36,8 +36,6 @@ const DASHBOARD_HINTS: Readonly<Record<string, string>> = {
   VM_BUSY: 'Wait for the running job on this VM to finish, or cancel the job.',
   VM_SHUTDOWN_TIMEOUT: 'Shut down the guest from its console, retry with a longer timeout, or power off the VM.',
   POOL_FULL: 'Free up space in the storage pool, choose another pool, or migrate a VM to another pool.',
-  BACKUP_UNAUTHENTICATED:
-    'Choose another backup. If you trust this backup, an administrator can override the signature check in the restore dialog.',
   POOL_UNUSABLE:
     'Check that the directory of the storage pool exists on the node, is mounted, and is writable by Quorate.',
   IMAGE_INVALID: 'Use a qcow2, raw or ISO file that does not refer to a backing file or any other external file.',

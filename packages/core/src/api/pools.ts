@@ -63,7 +63,7 @@ export const PoolVolumeSchema = z.object({
    */
   state: z.enum(['present', 'appeared', 'missing']),
   /** Null if the volume belongs to nothing that the cluster knows. */
-  owner: z.object({ kind: z.enum(['vm', 'image', 'backup']), name: z.string() }).nullable(),
+  owner: z.object({ kind: z.enum(['vm', 'image']), name: z.string() }).nullable(),
   format: z.enum(['qcow2', 'raw']).nullable(),
   /** The space that the volume uses in the pool. `virtualBytes` is the size that a guest sees. */
   sizeBytes: z.number().nullable(),

@@ -9,7 +9,7 @@ import { WarningsSchema } from './warnings';
 
 /** The entry in a list of pools or bridge networks that allows all of them. */
 export const ALLOW_ALL = '*';
-export const DEFAULT_BACKUP_RETENTION_DAYS = 7;
+const DEFAULT_BACKUP_RETENTION_DAYS = 7;
 
 const limit = (description: string) =>
   z.number().int().min(0).nullable().default(null).describe(`${description} Null means unlimited.`);

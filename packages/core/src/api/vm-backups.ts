@@ -6,6 +6,7 @@ import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { VerificationOutcomeSchema } from '../compute/backup-calls';
 import { ComputeNameSchema, FullNameSchema } from '../compute/vm';
+import { pluralize } from '../text/format';
 import { JobIdSchema } from './jobs';
 import { NicRequestSchema } from './vms';
 
@@ -35,7 +36,7 @@ const VerificationSchema = z.object({
 /** A storage pool on a node, or the object store for cluster backups. Every node of a shared pool has access. */
 const LocationSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('node'), node: z.string(), pool: z.string() }),
-  z.object({ kind: z.literal('object-store'), isEncrypted: z.boolean() }),
+  z.object({ kind: z.literal('object-store') }),
 ]);
 
 export const VmBackupSchema = z.object({
@@ -44,28 +45,21 @@ export const VmBackupSchema = z.object({
   vm: z.string(),
   takenAt: z.string(),
   takenBy: z.string(),
-  policy: z.string().nullable().default(null).describe('The backup policy that created the backup.'),
-  copyOf: z.string().nullable().default(null).describe('The ID of the backup from which this backup was copied.'),
+  policy: z.string().nullable().describe('The backup policy that created the backup.'),
+  copyOf: z.string().nullable().describe('The ID of the backup from which this backup was copied.'),
   retainedUntil: z
     .string()
     .nullable()
-    .default(null)
     .describe('Until this time, only an administrator can delete the backup. Null if its retention has ended.'),
   /** True if the VM was running. The disks are then only crash-consistent, unless `wasFrozen` is true. */
   wasRunning: z.boolean(),
   /** True if the QEMU guest agent froze the guest's file systems for the backup. */
-  wasFrozen: z.boolean().default(false),
+  wasFrozen: z.boolean(),
   place: LocationSchema,
-  repository: z.string().nullable().default(null).describe('The ID of the repository. Null for a backup of 0.3.2.'),
-  snapshotId: z
-    .string()
-    .nullable()
-    .default(null)
-    .describe('The ID of the restic snapshot. Null for a backup of 0.3.2.'),
-  isIncremental: z.boolean().default(false).describe('True if only the changed blocks were read.'),
-  readBytes: z.number().nullable().default(null).describe('Bytes read from the disks. Null for a backup of 0.3.2.'),
-  /** False for a backup of 0.3.2 that a scan found. Its manifest has no signature, so it could be forged. */
-  isAuthenticated: z.boolean().default(true),
+  repository: z.string().describe('The ID of the repository.'),
+  snapshotId: z.string().describe('The ID of the restic snapshot.'),
+  isIncremental: z.boolean().describe('True if only the changed blocks were read.'),
+  readBytes: z.number().describe('Bytes read from the disks.'),
   sizeBytes: z
     .number()
     .describe('Bytes that the backup added to its destination, after deduplication and compression.'),
@@ -80,11 +74,7 @@ export type VmBackup = z.infer<typeof VmBackupSchema>;
 export const ListVmBackupsInputSchema = z.object({ vm: FullNameSchema.optional().describe('Filter by VM name.') });
 export type ListVmBackupsInput = z.output<typeof ListVmBackupsInputSchema>;
 /** The VM backups, newest first. */
-export const ListVmBackupsOutputSchema = z.object({
-  backups: z.array(VmBackupSchema),
-  /** Backups whose `isAuthenticated` is false. Retention ignores them, and only an administrator can restore them. */
-  unauthenticated: z.array(VmBackupSchema).default([]),
-});
+export const ListVmBackupsOutputSchema = z.object({ backups: z.array(VmBackupSchema) });
 export type ListVmBackupsOutput = z.infer<typeof ListVmBackupsOutputSchema>;
 
 /**
@@ -132,10 +122,8 @@ export const TakeVmBackupInputSchema = z.object({
 });
 export type TakeVmBackupInput = z.output<typeof TakeVmBackupInputSchema>;
 
-/** The payload of a `vm.backup` job. `prove` is the name that `verify` had in 0.3.2, and `verify` takes precedence. */
+/** The payload of a `vm.backup` job. */
 export const VmBackupPayloadSchema = TakeVmBackupInputSchema.extend({
-  verify: z.boolean().optional(),
-  prove: z.boolean().default(true),
   /** Accepted only in a job that was created by `policy:NAME`. */
   policy: FullNameSchema.optional(),
   /** Accepted only in a job of a policy or a schedule. The default is the retention of cluster backups. */
@@ -172,14 +160,8 @@ export const RestoreVmBackupInputSchema = OneVmBackupSchema.extend({
       'NICs of the new VM. Default: the networks of the original VM, with new addresses and no port forwarding unless the VM replaces the original.',
     ),
   start: z.boolean().default(false),
-  allowUnauthenticated: z
-    .boolean()
-    .optional()
-    .describe('Restore the backup even if its manifest has no valid signature. Requires the admin role.'),
 });
 export type RestoreVmBackupInput = z.output<typeof RestoreVmBackupInputSchema>;
-/** The backup that a restore reads from. */
-export type RestoreSource = Pick<RestoreVmBackupInput, 'allowUnauthenticated' | 'id'>;
 
 export const DeleteVmBackupInputSchema = OneVmBackupSchema.extend({
   confirm: z.string().max(64).optional().describe('The name of the backed-up VM, as confirmation.'),
@@ -193,18 +175,23 @@ export type CopyVmBackupInput = z.output<typeof CopyVmBackupInputSchema>;
 export const ScanVmBackupsOutputSchema = z.object({ jobId: JobIdSchema });
 export const VmBackupScanResultSchema = z.object({
   found: z.number(),
-  /** The number of backups of 0.3.2 that were added, in addition to `found`. */
-  unauthenticated: z.number().default(0),
+  /** The number of backups that were skipped, because a version before 0.5.0 created them. */
+  unsupported: z.number(),
   /** The number of restic snapshots without a valid manifest. They are not listed as backups. */
-  ignored: z.number().default(0),
+  ignored: z.number(),
   /** The number of listed backups that no longer exist. */
   gone: z.number(),
   /** One message for each location that could not be scanned. */
   unanswered: z.array(z.string()),
   /** The reason if the object store is among those locations. */
-  objectStoreError: z.string().nullable().default(null),
+  objectStoreError: z.string().nullable(),
 });
 export type VmBackupScanResult = z.output<typeof VmBackupScanResultSchema>;
+
+/** Explains the field `unsupported` of a scan's result, for the job's log and the CLI. */
+export const describeUnsupportedBackups = (count: number): string =>
+  `Skipped ${pluralize(count, 'VM backup')} in the unsupported format of Quorate 0.4. Nothing was changed or deleted. ` +
+  'To extract a disk with restic, see the changelog of Quorate 0.5.0.';
 
 /** A restic repository, which holds the backups of one project at one destination. */
 export const BackupRepositorySchema = z.object({
@@ -238,9 +225,9 @@ export const BackupRepositoryPasswordSchema = z.object({ id: z.string(), url: z.
  */
 export const findBackupsOnlyOnNode = (
   node: string,
-  { backups, unauthenticated }: ListVmBackupsOutput,
+  { backups }: ListVmBackupsOutput,
   sharedPools: readonly string[],
 ): VmBackup[] =>
-  [...backups, ...unauthenticated].filter(
+  backups.filter(
     ({ place }) => place.kind === 'node' && place.node === node && !sharedPools.includes(place.pool),
   );

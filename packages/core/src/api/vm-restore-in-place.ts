@@ -10,10 +10,6 @@ export const RestoreInPlaceInputSchema = OneVmBackupSchema.extend({
     .default(false)
     .describe("Delete the VM's snapshots, which are stored in the replaced disks. Required if the VM has snapshots."),
   start: z.boolean().default(false).describe('Start the VM after the restore.'),
-  allowUnauthenticated: z
-    .boolean()
-    .optional()
-    .describe('Restore the backup even if its manifest has no valid signature. Requires the admin role.'),
 });
 export type RestoreInPlaceInput = z.output<typeof RestoreInPlaceInputSchema>;
 

@@ -5,10 +5,9 @@
  */
 
 import { z } from 'zod';
-import { Sha256Schema } from '../api/files';
 import { nodeCall } from './link';
 import { RepositoryAccessSchema, ResticIdSchema } from './repository-calls';
-import { MAX_DISKS, SlottedDiskSchema, VmDiskSchema, VmIdSchema, VmSpecSchema, VolumeSchema } from './vm';
+import { MAX_DISKS, SlottedDiskSchema, VmIdSchema, VmSpecSchema, VolumeSchema } from './vm';
 import { VM_SETTING_FIELDS } from './vm-settings';
 
 /** The maximum number of characters of console output that a boot test returns. */
@@ -49,7 +48,6 @@ const SnapshotInputSchema = z.object({
 const TestVmSchema = VmSpecSchema.pick({ cpus: true, memoryBytes: true }).extend({
   settings: z.object(VM_SETTING_FIELDS).optional(),
 });
-const CheckedVolumeSchema = z.object({ volume: VolumeSchema, sha256: Sha256Schema });
 
 export const backupCalls = {
   /**
@@ -115,30 +113,6 @@ export const backupCalls = {
       message: z.string().max(1_000),
       /** True if the verification failed because the repository could not provide the data. */
       isRepositoryCorrupt: z.boolean().optional(),
-      consoleText: z.string().max(MAX_BOOT_TEST_OUTPUT_CHARS),
-    }),
-  ),
-  /**
-   * Verifies a backup of 0.3.2, which consists of qcow2 volumes, and boots a temporary VM from it. A bad backup is not
-   * an error: the response has `isGood: false`, and `words` holds the message.
-   */
-  prove: nodeCall(
-    'backup.prove',
-    TestVmSchema.extend({
-      disks: z.array(CheckedVolumeSchema.extend(VmDiskSchema.pick({ slot: true, bus: true, serial: true }).shape)),
-      firmwareVars: CheckedVolumeSchema.optional(),
-      tpmState: CheckedVolumeSchema.optional(),
-      /**
-       * The cloud-init seed. It is verified but not attached, because cloud-init would wait for NICs that the test VM
-       * does not have.
-       */
-      seed: CheckedVolumeSchema.optional(),
-    }),
-    z.object({
-      isGood: z.boolean(),
-      /** Absent on 0.3.2 nodes. */
-      outcome: VerificationOutcomeSchema.optional(),
-      words: z.string().max(1_000),
       consoleText: z.string().max(MAX_BOOT_TEST_OUTPUT_CHARS),
     }),
   ),

@@ -172,7 +172,7 @@ export const volumeStreams = {
    */
   write: nodeStream(
     'volume.write',
-    VolumeInputSchema.extend({ sizeBytes: BytesSchema, as: z.enum(['disk', 'standalone', 'image', 'sample']) }),
+    VolumeInputSchema.extend({ sizeBytes: BytesSchema, as: z.enum(['disk', 'image', 'sample']) }),
   ),
 };
 /** The node's response to the `volume.write` stream. */

@@ -144,11 +144,6 @@ export const computeErrors = {
     remedy:
       'Run "quorate vm backup show" to see the verification result. If the VM itself is the cause, fix it and create a new backup.',
   },
-  BACKUP_UNAUTHENTICATED: {
-    ...conflict,
-    remedy:
-      'Choose another backup. If you trust this one, an administrator can restore it with "quorate vm backup restore --allow-unauthenticated".',
-  },
   IN_USE: {
     ...conflict,
     remedy: 'The resource is still in use. Delete or move the resources listed in the error message first.',

@@ -216,7 +216,6 @@ export const fakeVmBackups = (hasSampleData = false, job = defaultJob): ApiServi
       id,
       vm,
       ...defaults,
-      isAuthenticated: true,
       place: { kind: 'node', node: 'quorate-1', pool: 'local' },
       verification: passedVerification(),
       ...overrides,
@@ -225,30 +224,18 @@ export const fakeVmBackups = (hasSampleData = false, job = defaultJob): ApiServi
   };
   if (hasSampleData) {
     addBackup('gone', {
-      place: { kind: 'object-store', isEncrypted: true },
+      place: { kind: 'object-store' },
       policy: 'nightly',
       verification: { ...verification(false, 'the test VM showed no activity'), outcome: 'inconclusive' },
     });
     addBackup('web1', { verification: verification(false, 'disk 0 does not match its SHA-256 checksum') });
     addBackup('web1');
-    addBackup('unsigned', {
-      place: { kind: 'object-store', isEncrypted: false },
-      verification: null,
-      isAuthenticated: false,
-      repository: null,
-      snapshotId: null,
-      readBytes: null,
-    });
   }
   return {
     findVmName: async (id) => backups.get(id)?.vm ?? null,
-    list: async ({ vm }) => {
-      const all = [...backups.values()].filter((backup) => backup.vm === (vm ?? backup.vm)).toReversed();
-      return {
-        backups: all.filter((backup) => backup.isAuthenticated),
-        unauthenticated: all.filter((backup) => !backup.isAuthenticated),
-      };
-    },
+    list: async ({ vm }) => ({
+      backups: [...backups.values()].filter((backup) => backup.vm === (vm ?? backup.vm)).toReversed(),
+    }),
     get: async (id) => find(backups, id),
     create: async ({ vm, verify }) => ({
       id: addBackup(vm, verify ? {} : { verification: null }),

@@ -9,6 +9,7 @@ import { PROJECT_HEADER, toFullName } from '@quorate/core/resources/names';
 import { expect } from 'vitest';
 import { type RestOperation, restOperations } from '../../api/rest/operations';
 import { vmBackupCodec } from '../../modules/compute/backups/store';
+import { createBackupRecord } from '../../modules/compute/backups/testing/backup-record';
 import { keysForKind } from '../../platform/store/keys';
 import { createApiHelpers } from './api-helpers';
 import { type LocalReplica, runEtcdctl } from './local-replica';
@@ -130,10 +131,15 @@ export const seedProject = async (replica: LocalReplica, project: string, name: 
   });
   const vm = await query(VmSchema, 'vms.get', { name: fullName });
   // Only the record of the backup is written, because restic needs seconds to create a repository.
+  const sample = createBackupRecord(1, { id, takenBy: name });
   const backup = vmBackupCodec.encode({
-    ...{ v: 1, id, fence: '1', takenAtMs: 1, takenBy: name, wasRunning: false, phase: 'kept', work: null, proof: null },
-    vm: { id: vm.id, name: fullName, cpus: 1, memoryBytes: vm.memoryBytes, networks: [], hasSeed: false },
-    disks: [{ sizeBytes: 1, virtualBytes: 2 ** 20, sha256: '', key: null }],
+    ...sample,
+    vm: {
+      ...sample.vm,
+      ...{ id: vm.id, name: fullName, memoryBytes: vm.memoryBytes },
+      devices: { ...sample.vm.devices, disks: [{ slot: 0 }] },
+    },
+    content: sample.content && { ...sample.content, files: [{ name: 'disk0.raw', sizeBytes: 2 ** 20 }] },
     place: { kind: 'node', node: 'n1', pool: { name: 'local', type: 'dir', path: null } },
   });
   await runEtcdctl(replica, 'put', keysForKind('compute/vm-backups').getKey(id), Buffer.from(backup).toString());

@@ -23,7 +23,7 @@ type Storage = {
 export const describeLocation = (place: VmBackup['place']): string =>
   place.kind === 'node'
     ? `Pool ${place.pool} on ${place.node}`
-    : `Object store (S3)${place.isEncrypted ? '' : ', not encrypted'}`;
+    : 'Object store (S3)';
 
 /**
  * Lists the destinations for a backup of a VM that runs on `vmNode`, safest first. The first destination is the

@@ -134,7 +134,7 @@ export const ScheduleBackupsDialog = ({ vm, onClose }: VmProps) => {
 type Props = { readonly backup: VmBackup; readonly onClose: () => void };
 
 /** A dialog that restores a backup, and then opens the page of that VM. */
-export const RestoreBackupDialog = ({ backup: { id, vm, isAuthenticated }, onClose }: Props) => {
+export const RestoreBackupDialog = ({ backup: { id, vm }, onClose }: Props) => {
   const api = useApi();
   const { form, control } = useApiForm({
     schema: RestoreVmBackupInputSchema,
@@ -143,15 +143,13 @@ export const RestoreBackupDialog = ({ backup: { id, vm, isAuthenticated }, onClo
       node: '',
       pool: '',
       start: false,
-      allowUnauthenticated: false,
     },
-    toInput: ({ as, node, pool, start, allowUnauthenticated }) => ({
+    toInput: ({ as, node, pool, start }) => ({
       id,
       as,
       start,
       node: toOptional(node),
       pool: toOptional(pool),
-      allowUnauthenticated: allowUnauthenticated || undefined,
     }),
   });
   const restore = useComputeMutation({
@@ -176,12 +174,6 @@ export const RestoreBackupDialog = ({ backup: { id, vm, isAuthenticated }, onClo
       <FormCheckbox control={control} name="start">
         Start the new VM
       </FormCheckbox>
-      {!isAuthenticated && (
-        <FormCheckbox control={control} name="allowUnauthenticated">
-          Restore this backup even though it has no valid signature. Anyone with write access to the backup storage
-          could have created it.
-        </FormCheckbox>
-      )}
     </FormDialog>
   );
 };

@@ -36,10 +36,8 @@ export const BackupRow = ({ backup, showVmName, onAction }: RowProps) => {
     backup.retainedUntil && currentUser.role !== 'admin'
       ? 'Only an administrator can delete a backup before its retention ends.'
       : null;
-  const restoreDisabledReason = backup.isAuthenticated ? disabledReason : disabledReasonFor('admin');
   const { vm, takenAt, place, verification, readBytes, snapshotId } = backup;
   const name = `backup of ${vm} from ${takenAt.slice(0, 16).replace('T', ' ')} UTC`;
-  const copyDisabledReason = snapshotId === null ? 'Backups of Quorate 0.3 cannot be copied.' : disabledReason;
   return (
     <tr>
       <RowHead>
@@ -64,16 +62,14 @@ export const BackupRow = ({ backup, showVmName, onAction }: RowProps) => {
       )}
       <Cell>
         <span className="whitespace-nowrap">{formatBytes(backup.sizeBytes)}</span>
-        {readBytes !== null && (
           <span className={`${DETAIL_CLASSES} whitespace-nowrap`}>
             {backup.isIncremental ? 'Incremental' : 'Full'}, {formatBytes(readBytes)} read
           </span>
-        )}
       </Cell>
       <Cell>
         <span className="block min-w-40">{describeLocation(place)}</span>
         <span className={DETAIL_CLASSES}>
-          {snapshotId === null ? 'Format of Quorate 0.3' : `restic snapshot ${snapshotId.slice(0, 8)}`}
+          restic snapshot {snapshotId.slice(0, 8)}
         </span>
       </Cell>
       <Cell>
@@ -92,17 +88,17 @@ export const BackupRow = ({ backup, showVmName, onAction }: RowProps) => {
         <RowButton
           verb="Restore…"
           name={name}
-          disabledReason={restoreDisabledReason}
+          disabledReason={disabledReason}
           onClick={() => onAction('restore')}
         />
         <ActionMenu
           name={name}
           actions={[
             { label: 'Verify', disabledReason, onSelect: () => onAction('verify') },
-            { label: 'Copy…', disabledReason: copyDisabledReason, onSelect: () => onAction('copy') },
+            { label: 'Copy…', disabledReason, onSelect: () => onAction('copy') },
             {
               label: 'Restore in place…',
-              disabledReason: restoreDisabledReason,
+              disabledReason,
               isDanger: true,
               onSelect: () => onAction('restore-in-place'),
             },

@@ -22,14 +22,14 @@ type Props = { readonly backup: VmBackup; readonly onClose: () => void };
 
 /** A dialog that previews an in-place restore, asks for confirmation, and then opens the page of the VM. */
 export const RestoreInPlaceDialog = ({
-  backup: { id, vm, takenAt, isAuthenticated, verification },
+  backup: { id, vm, takenAt, verification },
   onClose,
 }: Props) => {
   const api = useApi();
   const query = useQuery(useTRPC().vmBackups.planRestoreInPlace.queryOptions({ id }, { refetchInterval: POLL_MS }));
   const plan = query.data;
   const name = plan?.vm ?? vm;
-  const [options, setOptions] = useState({ start: true, deleteSnapshots: false, allowUnauthenticated: false });
+  const [options, setOptions] = useState({ start: true, deleteSnapshots: false });
   const bind = (option: keyof typeof options) => ({
     checked: options[option],
     onChange: (checked: boolean) => setOptions({ ...options, [option]: checked }),
@@ -69,9 +69,6 @@ export const RestoreInPlaceDialog = ({
         <Checkbox {...bind('deleteSnapshots')}>
           Delete the snapshots, which are stored in the replaced disks: {plan.snapshots.join(', ')}
         </Checkbox>
-      )}
-      {!isAuthenticated && (
-        <Checkbox {...bind('allowUnauthenticated')}>Restore this backup even though it has no valid signature</Checkbox>
       )}
       <Checkbox {...bind('start')}>Start the VM after the restore</Checkbox>
     </ConfirmDialog>

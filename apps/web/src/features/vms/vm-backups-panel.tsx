@@ -54,7 +54,6 @@ export const VmBackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
     onSuccess: trackJob('Verifying the backup'),
   });
   const backups = query.data?.backups ?? [];
-  const unauthenticated = query.data?.unauthenticated ?? [];
   const onClose = (): void => setOpenDialog(null);
   const scan = useComputeMutation({
     run: (_input: undefined, idempotency) => api.vmBackups.scan.mutate(undefined, idempotency),
@@ -95,9 +94,9 @@ export const VmBackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
         </Button>
       </>
     );
-  const renderTable = (label: string, rows: readonly VmBackup[]) => (
+  const table = (
     <Table
-      label={label}
+      label="Backups"
       head={
         <ColumnHeads
           names={['Created', ...(vm ? [] : ['VM']), 'Added data', 'Location', 'Verification (boot test)']}
@@ -105,7 +104,7 @@ export const VmBackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
         />
       }
     >
-      {rows.map((backup) => (
+      {backups.map((backup) => (
         <BackupRow
           key={backup.id}
           backup={backup}
@@ -136,18 +135,9 @@ export const VmBackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
         flush
       >
         <ListState query={query} subject="The VM backups" isEmpty={backups.length === 0} empty={empty}>
-          {renderTable('Backups', backups)}
+          {table}
         </ListState>
       </Panel>
-      {unauthenticated.length > 0 && (
-        <Panel
-          title="Unauthenticated backups"
-          note="These backups have no valid signature and could be forged. The retention policy ignores them."
-          flush
-        >
-          {renderTable('Unauthenticated backups', unauthenticated)}
-        </Panel>
-      )}
       {openDialog?.action === 'create' && vm && (
         <CreateBackupDialog vm={vm} onStarted={trackJob('Creating the backup')} onClose={onClose} />
       )}

@@ -32,8 +32,8 @@ export const readLatestBackups = async (
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, LatestBackups>> => {
   const byVm = new Map<string, Map<string | null, number>>();
-  for (const { vmId, policy, takenAtMs, phase, isAuthenticated, hasFailedVerification } of await index.list(signal)) {
-    if (phase !== 'kept' || !isAuthenticated || hasFailedVerification) continue;
+  for (const { vmId, policy, takenAtMs, phase, hasFailedVerification } of await index.list(signal)) {
+    if (phase !== 'kept' || hasFailedVerification) continue;
     const latest = byVm.get(vmId) ?? new Map<string | null, number>();
     byVm.set(vmId, latest.set(policy, Math.max(takenAtMs, latest.get(policy) ?? 0)));
   }

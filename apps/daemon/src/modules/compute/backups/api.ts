@@ -13,7 +13,6 @@ import {
   type VmBackupTask,
 } from '@quorate/core/api/vm-backups';
 import { AppError } from '@quorate/core/errors/app-error';
-import { requireFeature } from '@quorate/core/versions/features';
 import type { Actor } from '../../../platform/rpc/actor';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { buildVmJob } from '../vm-job';
@@ -23,7 +22,7 @@ import { backupNotFoundError, findCompleteBackup } from './maintenance';
 import { getPassword, getRepository, isWritable } from './repositories';
 import { listDisks } from './restore';
 import { getRetainedUntil } from './retention';
-import { type BackupLocation, getVerification, isAuthenticated, type VmBackupRecord } from './store';
+import { type BackupLocation, hasSnapshot, type StoredVmBackup } from './store';
 
 const enqueueJob = async (
   { queue }: BackupsDeps,
@@ -41,14 +40,12 @@ export const createVmBackups = (deps: BackupsDeps) => ({
       vm === undefined
         ? (await deps.store.all(signal)).map(({ value }) => value)
         : await deps.index.readByVmName(vm, signal);
-    const records = found.filter(({ phase }) => phase === 'kept');
-    const all = records
+    const backups = found
+      .filter(hasSnapshot)
+      .filter(({ phase }) => phase === 'kept')
       .sort((a, b) => b.takenAtMs - a.takenAtMs)
       .map((record) => toApiBackup(record, deps.clock.now()));
-    return {
-      backups: all.filter((backup) => backup.isAuthenticated),
-      unauthenticated: all.filter((backup) => !backup.isAuthenticated),
-    };
+    return { backups };
   },
   /** Returns the full name of the VM of a backup in any phase, or null if the backup does not exist. */
   findVmName: async (id: string, signal: AbortSignal): Promise<string | null> =>
@@ -83,11 +80,9 @@ export const createVmBackups = (deps: BackupsDeps) => ({
       jobId: await enqueueJob(deps, { ...buildVmJob('vm.backup-prove', { id, vm: vm.name }), uniqueKey: id }, mutation),
     };
   },
-  /** Enqueues a scan for backups. Throws `CONFLICT` while a replica runs a version that trusts every manifest. */
-  scan: async (mutation: AuditedMutationContext) => {
-    requireFeature('authenticated-vm-backups', deps.observer.feed.get().members);
-    return { jobId: await enqueueJob(deps, buildVmJob('vm.backup-scan', {}), mutation) };
-  },
+  scan: async (mutation: AuditedMutationContext) => ({
+    jobId: await enqueueJob(deps, buildVmJob('vm.backup-scan', {}), mutation),
+  }),
   /** Enqueues a deletion job. Throws `NOT_FOUND`, `BACKUP_RETAINED`, `CONFIRMATION_REQUIRED` or `IN_USE`. */
   remove: (input: DeleteVmBackupInput, mutation: AuditedMutationContext<Actor>): Promise<VmBackupTask> =>
     remove(deps, input, mutation),
@@ -105,7 +100,7 @@ export const createRepositoriesApi = (deps: BackupsDeps) => ({
       ).length;
       const isReadOnly = !(await isWritable(deps, value, signal));
       if (backupCount === 0 && isReadOnly) continue;
-      const place = toApiLocation(value.place, true);
+      const place = toApiLocation(value.place);
       repositories.push({
         id,
         project,
@@ -147,38 +142,30 @@ export const createRepositoriesApi = (deps: BackupsDeps) => ({
   },
 });
 
-const toApiLocation = (place: BackupLocation, isEncrypted: boolean): VmBackup['place'] =>
-  place.kind === 'node'
-    ? { kind: place.kind, node: place.node, pool: place.pool.name }
-    : { kind: place.kind, isEncrypted };
+const toApiLocation = (place: BackupLocation): VmBackup['place'] =>
+  place.kind === 'node' ? { kind: place.kind, node: place.node, pool: place.pool.name } : { kind: place.kind };
 
-const toApiBackup = (record: VmBackupRecord, nowMs: number): VmBackup => {
-  const restic = record.v === 2 ? record : undefined;
-  const content = restic?.content;
-  const disks = listDisks(record);
-  return {
-    id: record.id,
-    vm: record.vm.name,
-    takenAt: new Date(record.takenAtMs).toISOString(),
-    takenBy: record.takenBy,
-    policy: restic?.policy ?? null,
-    copyOf: restic?.copyOf ?? null,
-    retainedUntil: getRetainedUntil(record, nowMs),
-    wasRunning: record.wasRunning,
-    wasFrozen: content?.wasFrozen ?? false,
-    place: toApiLocation(record.place, record.v === 2 || record.disks.every(({ key }) => key !== null)),
-    repository: restic?.repository ?? null,
-    snapshotId: content?.snapshotId ?? null,
-    isIncremental: content?.isIncremental ?? false,
-    readBytes: content?.readBytes ?? null,
-    isAuthenticated: isAuthenticated(record),
-    sizeBytes: content?.storedBytes ?? disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
-    cpus: record.vm.cpus,
-    memoryBytes: record.vm.memoryBytes,
-    disks: disks.map(({ virtualBytes }) => ({ virtualBytes })),
-    verification: getVerification(record),
-  };
-};
+const toApiBackup = (record: StoredVmBackup, nowMs: number): VmBackup => ({
+  id: record.id,
+  vm: record.vm.name,
+  takenAt: new Date(record.takenAtMs).toISOString(),
+  takenBy: record.takenBy,
+  policy: record.policy ?? null,
+  copyOf: record.copyOf ?? null,
+  retainedUntil: getRetainedUntil(record, nowMs),
+  wasRunning: record.wasRunning,
+  wasFrozen: record.content.wasFrozen,
+  place: toApiLocation(record.place),
+  repository: record.repository,
+  snapshotId: record.content.snapshotId,
+  isIncremental: record.content.isIncremental,
+  readBytes: record.content.readBytes,
+  sizeBytes: record.content.storedBytes,
+  cpus: record.vm.cpus,
+  memoryBytes: record.vm.memoryBytes,
+  disks: listDisks(record),
+  verification: record.verification,
+});
 
 const remove = async (
   { clock, queue, store }: BackupsDeps,
@@ -190,17 +177,18 @@ const remove = async (
     const found = await store.get(id, signal);
     if (found === null || found.value.phase === 'taking') throw backupNotFoundError(id);
     const { value: record, modRevision } = found;
-    const backup = toApiBackup(record, clock.now());
-    if (backup.retainedUntil !== null && actor.role !== 'admin')
+    const retainedUntil = getRetainedUntil(record, clock.now());
+    if (retainedUntil !== null && actor.role !== 'admin')
       throw new AppError('BACKUP_RETAINED', {
-        message: `only an administrator can delete VM backup ${id} before its retention ends at ${backup.retainedUntil}`,
-        data: { retainedUntil: backup.retainedUntil },
+        message: `only an administrator can delete VM backup ${id} before its retention ends at ${retainedUntil}`,
+        data: { retainedUntil },
       });
     if (confirm !== record.vm.name)
       throw new AppError('CONFIRMATION_REQUIRED', {
         message: `to delete this backup, enter the name of its VM (${record.vm.name}) as confirmation`,
       });
-    audit.change({ target: id, before: { ...backup, verification: null } });
+    const before = hasSnapshot(record) ? { ...toApiBackup(record, clock.now()), verification: null } : undefined;
+    audit.change({ target: id, before });
     if (record.work !== null && !(await jobFactory.isOver(record.work.jobId, signal))) {
       if (record.phase === 'deleting') return { id, jobId: record.work.jobId };
       throw new AppError('IN_USE', {
@@ -212,9 +200,7 @@ const remove = async (
       buildVmJob('vm.backup-delete', { id, vm: record.vm.name }),
       actor.name,
     );
-    const markDeleting = (jobId: string) => [
-      store.put(id, { ...record, phase: 'deleting', work: { jobId, scratch: record.work?.scratch ?? null } }),
-    ];
+    const markDeleting = (jobId: string) => [store.put(id, { ...record, phase: 'deleting', work: { jobId } })];
     const jobId = await enqueue({ compares: [store.unchanged(id, modRevision)], ops: markDeleting });
     if (jobId !== null) return { id, jobId };
   }

@@ -10,7 +10,7 @@ import { createIndexedCopy } from '../../../platform/resources/indexed-copy';
 import type { Resources } from '../../../platform/resources/resource-store';
 import { keysForKind } from '../../../platform/store/keys';
 import { tryDecode } from '../../../platform/store/records';
-import { createVmBackupsStore, getVerification, isAuthenticated, type VmBackupRecord, vmBackupCodec } from './store';
+import { createVmBackupsStore, type VmBackupRecord, vmBackupCodec } from './store';
 
 const RECORDS_PER_BATCH = 50;
 
@@ -25,17 +25,16 @@ const toEntry = (kv: KeyValue, name: string) => {
     vmName: record.vm.name,
     takenAtMs: record.takenAtMs,
     phase: record.phase,
-    isAuthenticated: isAuthenticated(record),
-    policy: record.v === 2 ? (record.policy ?? null) : null,
-    repository: record.v === 2 ? record.repository : null,
-    snapshotId: record.v === 2 ? (record.content?.snapshotId ?? null) : null,
+    policy: record.policy ?? null,
+    repository: record.repository,
+    snapshotId: record.content?.snapshotId ?? null,
     isOffSite: record.place.kind === 'object-store',
-    hasFailedVerification: getVerification(record)?.outcome === 'failed',
+    hasFailedVerification: record.verification?.outcome === 'failed',
     isInUse: record.work !== null,
   };
 };
 type Entry = NonNullable<ReturnType<typeof toEntry>>;
-type IndexName = 'vmId' | 'vmName' | 'repository' | 'flag' | 'authenticatedInProject';
+type IndexName = 'vmId' | 'vmName' | 'repository' | 'flag' | 'project';
 
 /** Returns the index of a replica. The index is loaded by the first read. */
 export const getVmBackupIndex = memoizeByObject((resources: Resources) => {
@@ -46,9 +45,9 @@ export const getVmBackupIndex = memoizeByObject((resources: Resources) => {
     indexes: {
       vmId: ({ vmId }) => [vmId],
       vmName: ({ vmName }) => [vmName],
-      repository: ({ repository }) => (repository === null ? [] : [repository]),
+      repository: ({ repository }) => [repository],
       flag: ({ isInUse }) => (isInUse ? ['in-use'] : []),
-      authenticatedInProject: (entry) => (entry.isAuthenticated ? [getProjectOf(entry.vmName)] : []),
+      project: ({ vmName }) => [getProjectOf(vmName)],
     },
     onChange: () => undefined,
   });
@@ -69,9 +68,9 @@ export const getVmBackupIndex = memoizeByObject((resources: Resources) => {
     /** Returns the indexed fields of all backups. `name` is the backup's ID. */
     list: (signal: AbortSignal): Promise<readonly Entry[]> => sync(signal).then(copy.all),
     listInRepository: (id: string, signal: AbortSignal) => sync(signal).then(() => copy.find('repository', id)),
-    countAuthenticated: async (project: string, signal: AbortSignal): Promise<number> => {
+    countInProject: async (project: string, signal: AbortSignal): Promise<number> => {
       await sync(signal);
-      return copy.find('authenticatedInProject', project).length;
+      return copy.find('project', project).length;
     },
     readByVmId: (id: string, signal: AbortSignal) => readRecords('vmId', id, signal),
     readByVmName: (name: string, signal: AbortSignal) => readRecords('vmName', name, signal),

@@ -11,7 +11,6 @@ import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
 import { getProjectOf } from '@quorate/core/resources/names';
 import { createTicks, type Ticks } from '@quorate/core/schedules/ticks';
-import { requireFeature } from '@quorate/core/versions/features';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import { getScheduleName } from '../backup-policies/store';
@@ -20,7 +19,7 @@ import type { VmRecord } from '../vms/store';
 import { writeWithoutCorruptPacks } from './corruption';
 import type { BackupsDeps } from './deps';
 import { toBackupDevices } from './devices';
-import { chooseLocation, describeLocation, locationExists, noAccessError, requireUpgradedNode } from './locations';
+import { chooseLocation, describeLocation, locationExists, noAccessError } from './locations';
 import {
   applyRetention,
   backupNotFoundError,
@@ -46,7 +45,7 @@ import {
 import { getOwnerTag } from './repository-jobs';
 import { sortBackupFiles } from './restore';
 import { planRetentionLock, willExpireAnother } from './retention';
-import type { Manifest, ResticBackupRecord, VmBackupRecord } from './store';
+import { BACKUP_FORMAT_VERSION, type Manifest, type VmBackupRecord } from './store';
 import { verifyBackup } from './verification';
 
 /**
@@ -65,15 +64,13 @@ const getVm = async ({ vms }: BackupsDeps, name: string, signal: AbortSignal): P
   });
 };
 
-/** Finds the VM and the location of a backup. Throws `NOT_FOUND`, `CONFLICT` and the errors of `chooseLocation`. */
+/** Finds the VM and the location of a backup. Throws `NOT_FOUND` and the errors of `chooseLocation`. */
 export const planBackup = async (
   deps: BackupsDeps,
   request: VmBackupDestination & { readonly vm: string },
   signal: AbortSignal,
 ) => {
-  requireFeature('restic-vm-backups', deps.observer.feed.get().members);
   const vm = await getVm(deps, request.vm, signal);
-  await requireUpgradedNode(deps, vm.node, signal);
   return {
     vm,
     place: await chooseLocation(
@@ -94,7 +91,6 @@ const describeVm = ({ spec, metadata }: VmRecord): Manifest['vm'] => ({
   ...getLabelFields(metadata),
   networks: spec.nics.map(({ network }) => network.name),
   devices: toBackupDevices(spec),
-  hasSeed: spec.seed !== null,
   includesSeed: spec.seed !== null,
   firmwareVolumes: listFirmwareKinds(spec),
 });
@@ -102,14 +98,14 @@ const describeVm = ({ spec, metadata }: VmRecord): Manifest['vm'] => ({
 /** Throws `QUOTA_EXCEEDED` at the limit, unless retention will delete an older backup in exchange for the new one. */
 const requireQuota = async (
   deps: BackupsDeps,
-  { record, retention }: Pick<NewBackup, 'retention'> & { readonly record: ResticBackupRecord },
+  { record, retention }: Pick<NewBackup, 'retention'> & { readonly record: VmBackupRecord },
   signal: AbortSignal,
 ): Promise<void> => {
   const project = getProjectOf(record.vm.name);
   const vmCount = (await deps.vms.read(signal)).all().filter(({ metadata }) => metadata.project === project).length;
   const atLeast = project === DEFAULT_PROJECT ? BACKUP_LIMIT.inDefaultProject : BACKUP_LIMIT.inOtherProjects;
   const limit = Math.max(atLeast, BACKUP_LIMIT.perVm * vmCount);
-  if ((await deps.index.countAuthenticated(project, signal)) < limit) return;
+  if ((await deps.index.countInProject(project, signal)) < limit) return;
   const backups = await deps.index.readByVmId(record.vm.id, signal);
   if (retention !== null && willExpireAnother(record, { backups, retention })) return;
   throw new AppError('QUOTA_EXCEEDED', {
@@ -119,7 +115,7 @@ const requireQuota = async (
 };
 
 /** Writes the first record of a backup. The allocation guard prevents a concurrent deletion of the destination pool. */
-const insertRecord = async (deps: BackupsDeps, record: ResticBackupRecord, signal: AbortSignal): Promise<void> => {
+const insertRecord = async (deps: BackupsDeps, record: VmBackupRecord, signal: AbortSignal): Promise<void> => {
   const { store } = deps;
   for (;;) {
     const { allocationGuard } = await deps.vms.inventory(signal);
@@ -149,9 +145,9 @@ const storeBackup = async (
   run: JobRun,
 ) => {
   const { id, fence, signal } = run;
-  const record: ResticBackupRecord = {
+  const record: VmBackupRecord = {
     ...description,
-    v: 2,
+    v: BACKUP_FORMAT_VERSION,
     id,
     fence,
     phase: 'taking',
@@ -160,7 +156,7 @@ const storeBackup = async (
     wasRunning: false,
     content: null,
     verification: null,
-    work: { jobId: id, scratch: null },
+    work: { jobId: id },
   };
   await requireQuota(deps, { record, retention }, signal);
   await insertRecord(deps, record, signal);
@@ -191,7 +187,7 @@ const resumeEarlierAttempt = async (deps: BackupsDeps, { id, fence, signal }: Jo
 /** A backup that failed verification must not be the base of an incremental backup. */
 const hasLatestBackupFailed = async ({ index }: BackupsDeps, vmId: string, signal: AbortSignal): Promise<boolean> => {
   const [latest] = (await index.readByVmId(vmId, signal)).sort((a, b) => b.takenAtMs - a.takenAtMs);
-  return latest?.v === 2 && latest.verification?.outcome === 'failed';
+  return latest?.verification?.outcome === 'failed';
 };
 
 /** Returns the ticks and the time zone of the policy or schedule that requested a backup. A manual backup has none. */
@@ -282,13 +278,12 @@ export const runBackupJob = async (deps: BackupsDeps, request: VmBackupPayload, 
       return deps.backupQueue(node, run, () => createBackup(deps, fullRequest, run));
     };
     const latest = (await resumeEarlierAttempt(deps, run)) ?? (await createInTurn());
-    const shouldVerify = request.verify ?? request.prove;
     const cleanUp = async (): Promise<void> => {
       await cleanUpBackups(deps, run);
       await applyRetention(deps, { latest, retention }, run);
     };
     try {
-      return { id, verification: shouldVerify ? await verifyBackup(deps, id, run) : null };
+      return { id, verification: request.verify ? await verifyBackup(deps, id, run) : null };
     } finally {
       if (!signal.aborted) await cleanUp();
     }
@@ -312,11 +307,6 @@ export const runVerifyJob = async (deps: BackupsDeps, id: string, run: JobRun) =
  */
 export const planCopy = async (deps: BackupsDeps, { id, ...destination }: CopyVmBackupInput, signal: AbortSignal) => {
   const record = await findCompleteBackup(deps, id, signal);
-  if (record.v === 1)
-    throw new AppError('CONFLICT', {
-      message: `VM backup ${id} cannot be copied, because it was created by Quorate 0.3.2 or older`,
-      hint: 'Restore the backup as a new VM, and back up that VM.',
-    });
   const sourceNode = record.place.kind === 'node' ? record.place.node : null;
   const place = await chooseLocation(deps, { destination, sourceNode, project: getProjectOf(record.vm.name) }, signal);
   const { project } = await getRepository(deps, record.repository, signal);
@@ -324,11 +314,7 @@ export const planCopy = async (deps: BackupsDeps, { id, ...destination }: CopyVm
   const target = await locateRepository(deps, { project, lineage, place }, signal);
   const copyOf = record.copyOf ?? id;
   const existing = (await deps.index.readByVmId(record.vm.id, signal)).find(
-    (other) =>
-      other.v === 2 &&
-      other.content !== null &&
-      other.repository === target.id &&
-      (other.copyOf ?? other.id) === copyOf,
+    (other) => other.content !== null && other.repository === target.id && (other.copyOf ?? other.id) === copyOf,
   );
   if (existing === undefined) return { record, target, copyOf };
   throw new AppError('CONFLICT', {

@@ -5,7 +5,7 @@ import type { JobRun } from '../../jobs/job-kind';
 import type { BackupsDeps } from './deps';
 import { updateBackupRecord } from './maintenance';
 import { getRepository, type OpenRepository, updateRepository } from './repositories';
-import type { ResticBackupRecord, VmBackupRecord } from './store';
+import type { VmBackupRecord } from './store';
 
 /** The first write can find missing packs, and the second write, which reads the data, can find corrupt packs. */
 const MAX_WRITES = 3;
@@ -25,13 +25,13 @@ export const recordCorruption = (
 /** Records a restore that found corrupt data as a failed verification, so that the backup is not counted as coverage. */
 export const recordFailedRestore = async (
   deps: BackupsDeps,
-  { record, error }: { readonly record: ResticBackupRecord; readonly error: Error },
+  { record, error }: { readonly record: VmBackupRecord; readonly error: Error },
   signal: AbortSignal,
 ): Promise<void> => {
   const message = `a restore failed: ${error.message}`.slice(0, MAX_MESSAGE_LENGTH);
   const at = new Date(deps.clock.now()).toISOString();
   const verification = { at, outcome: 'failed', message, consoleText: '' } as const;
-  const change = (current: VmBackupRecord) => (current.v === 2 ? { ...current, verification } : undefined);
+  const change = (current: VmBackupRecord) => ({ ...current, verification });
   await updateBackupRecord(deps, { record, change }, signal);
   await recordCorruption(deps, { id: record.repository, message }, signal);
 };

@@ -25,8 +25,6 @@ export type VmBackupsContext = Pick<
   | 'events'
   | 'gate'
   | 'logger'
-  | 'observer'
-  | 'snapshots'
 > &
   Pick<SnapshotContext, 'suspension'> &
   WithJobsStores;
@@ -35,7 +33,7 @@ export type VmBackupsContext = Pick<
 export type VmBackupsServiceDeps = {
   readonly links: NodeLinks;
   readonly nodes: NodesService['all'];
-  readonly pools: Pick<PoolsService, 'getFreeBytes' | 'known' | 'readVolume' | 'writeVolume'>;
+  readonly pools: Pick<PoolsService, 'getFreeBytes' | 'known'>;
   /** The retention rules and the object store of cluster backups, which also apply to VM backups. */
   readonly policy: SnapshotService['vmBackupSettings'];
   readonly queue: Pick<JobQueue, 'jobs' | 'jobFactory'>;

@@ -17,7 +17,7 @@ const DiskOptionsSchema = VmDiskSchema.omit({ volume: true, sizeBytes: true, ima
 const GuestSchema = VmSpecSchema.pick({ loginUser: true, cloudInit: true });
 const NicOptionsSchema = VmNicSchema.omit({ network: true });
 
-/** Unknown fields are kept, so that the signature of a newer version stays valid. */
+/** Unknown fields are kept, so that a copy of a backup keeps the fields of a newer version. */
 export const BackupDevicesSchema = z.looseObject({
   /** In the order of the backup's disks. */
   disks: z.array(DiskOptionsSchema.loose()).max(MAX_DISKS),
@@ -27,7 +27,7 @@ export const BackupDevicesSchema = z.looseObject({
   pool: ComputeNameSchema.optional(),
   ha: z.boolean(),
   /** What Quorate knows about the accounts in the guest. */
-  guest: GuestSchema.loose().optional(),
+  guest: GuestSchema.loose(),
 });
 export type BackupDevices = z.infer<typeof BackupDevicesSchema>;
 
@@ -41,12 +41,12 @@ export const toBackupDevices = ({ disks, nics, ha, ...spec }: VmSpec): BackupDev
 });
 
 /** Returns the fields of the spec that describe the accounts in a restored guest. */
-export const getGuestFields = (devices: BackupDevices | undefined) => GuestSchema.parse(devices?.guest ?? {});
+export const getGuestFields = (devices: BackupDevices) => GuestSchema.parse(devices.guest);
 
 /** Returns the fields of a backed-up disk that a restored disk gets, such as its slot, bus and serial number. */
-export const getDiskOptions = (devices: BackupDevices | undefined, index: number) =>
-  DiskOptionsSchema.parse(devices?.disks[index] ?? {});
+export const getDiskOptions = (devices: BackupDevices, index: number) =>
+  DiskOptionsSchema.parse(devices.disks[index]);
 
-/** Returns the fields of a backed-up NIC, or undefined for a backup of 0.3.2. */
-export const getNicOptions = (devices: BackupDevices | undefined, index: number) =>
-  NicOptionsSchema.optional().parse(devices?.nics[index]);
+/** Returns the fields of a backed-up NIC. */
+export const getNicOptions = (devices: BackupDevices, index: number) =>
+  NicOptionsSchema.parse(devices.nics[index]);

@@ -17,11 +17,11 @@ export const getPool = async ({ pools }: BackupsDeps, name: string, signal: Abor
   (await pools.known(signal)).find(({ place }) => place.name === name) ?? Promise.reject(poolNotFoundError(name));
 
 /** Returns a lineage's folder in the configured object store, or null if `place` is not in that object store. */
-export const findBucket = async ({ policy }: BackupsDeps, place: string, signal: AbortSignal) => {
+const findBucket = async ({ policy }: BackupsDeps, place: string, signal: AbortSignal) => {
   const bucket = await policy.bucket(signal);
   if (bucket === null) return null;
   const found = [bucket.current, ...bucket.former].find((entry) => entry.place === place);
-  return found === undefined ? null : { ...bucket, folder: found.folder, isCurrent: found === bucket.current };
+  return found === undefined ? null : { ...bucket, folder: found.folder };
 };
 
 /** Like `findBucket`, but throws `CONFLICT`. */
@@ -54,19 +54,6 @@ export const noAccessError = (location: BackupLocation): AppError =>
     message: `no node of this cluster has access to ${describeLocation(location)}`,
     hint: 'Run "quorate node list" and "quorate pool list" to see the nodes and their storage pools.',
   });
-
-/**
- * Throws `CONFLICT` if a node runs 0.3.2. A newer node reports a missing restic itself, so that an installation takes
- * effect immediately.
- */
-export const requireUpgradedNode = async (deps: BackupsDeps, name: string, signal: AbortSignal): Promise<void> => {
-  const node = (await deps.nodes(signal)).find((entry) => entry.name === name);
-  if (node === undefined || findMissingCapabilities(node, ['hardware-2']) === null) return;
-  throw new AppError('CONFLICT', {
-    message: `VM backups require Quorate 0.4.0 or newer on node ${name}`,
-    hint: 'Upgrade the node. Its VMs keep running during the upgrade.',
-  });
-};
 
 /**
  * Verifies that the cluster may write to a location.

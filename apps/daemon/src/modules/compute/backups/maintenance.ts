@@ -7,8 +7,7 @@ import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import { buildVmJob } from '../vm-job';
 import type { BackupsDeps } from './deps';
-import { removeLegacyFiles, removeLegacyScratch } from './legacy';
-import { claimLocation, describeLocation, findBucket, locationExists } from './locations';
+import { claimLocation, describeLocation } from './locations';
 import { encryptManifest, MANIFEST_PREFIX } from './manifest';
 import {
   getProjectKey,
@@ -19,7 +18,7 @@ import {
   updateRepository,
 } from './repositories';
 import { findExpiredBackups } from './retention';
-import { hasSnapshot, type LegacyBackupRecord, type StoredResticBackup, type VmBackupRecord } from './store';
+import { hasSnapshot, type StoredVmBackup, type VmBackupRecord } from './store';
 
 /** The time for cleaning up after a job has failed or was canceled. */
 export const CLEANUP_TIMEOUT_MS = 4_000;
@@ -47,9 +46,9 @@ export const findCompleteBackup = async (
   { store }: BackupsDeps,
   id: string,
   signal: AbortSignal,
-): Promise<LegacyBackupRecord | StoredResticBackup> => {
+): Promise<StoredVmBackup> => {
   const record = (await store.get(id, signal))?.value;
-  if (record?.phase === 'kept' && (record.v === 1 || hasSnapshot(record))) return record;
+  if (record?.phase === 'kept' && hasSnapshot(record)) return record;
   throw backupNotFoundError(id);
 };
 
@@ -78,7 +77,6 @@ export const updateBackupRecord = async <R extends VmBackupRecord | null>(
 };
 
 const releaseBackup = async (deps: BackupsDeps, record: VmBackupRecord, signal: AbortSignal): Promise<void> => {
-  await removeLegacyScratch(deps, record, signal);
   const change = (current: VmBackupRecord) =>
     current.work?.jobId === record.work?.jobId ? { ...current, work: null } : undefined;
   await updateBackupRecord(deps, { record, change }, signal);
@@ -96,7 +94,7 @@ export const withBackupInUse = async <T>(
   const { id: jobId, signal } = run;
   if (record.work !== null && (await deps.queue.jobFactory.isOver(record.work.jobId, signal)))
     await releaseBackup(deps, record, signal);
-  const work = { jobId, scratch: null };
+  const work = { jobId };
   const change = (current: VmBackupRecord) => (current.work === null ? { ...current, work } : undefined);
   await updateBackupRecord(deps, { record, change }, signal);
   const result = await use();
@@ -107,7 +105,7 @@ export const withBackupInUse = async <T>(
 /** Stores the manifest of a backup whose snapshot exists, and then lists the backup. Throws `JOB_LEASE_LOST`. */
 export const completeBackup = async (
   deps: BackupsDeps,
-  { record, repository }: { readonly record: StoredResticBackup; readonly repository: OpenRepository },
+  { record, repository }: { readonly record: StoredVmBackup; readonly repository: OpenRepository },
   signal: AbortSignal,
 ): Promise<VmBackupRecord> => {
   const { id, node, destination } = repository;
@@ -134,11 +132,8 @@ export const completeBackup = async (
 };
 
 /** Returns false if a backup belongs to another lineage, or if its location is no longer part of the cluster. */
-const ownsData = async (deps: BackupsDeps, record: VmBackupRecord, signal: AbortSignal): Promise<boolean> => {
-  if (record.v === 2) return isWritable(deps, await getRepository(deps, record.repository, signal), signal);
-  if (record.place.kind === 'node') return locationExists(deps, record.place, signal);
-  return (await findBucket(deps, record.place.bucket, signal))?.isCurrent === true;
-};
+const ownsData = async (deps: BackupsDeps, record: VmBackupRecord, signal: AbortSignal): Promise<boolean> =>
+  isWritable(deps, await getRepository(deps, record.repository, signal), signal);
 
 const schedulePrune = async (deps: BackupsDeps, id: string, signal: AbortSignal): Promise<void> => {
   const { prunedAt } = await getRepository(deps, id, signal);
@@ -148,7 +143,7 @@ const schedulePrune = async (deps: BackupsDeps, id: string, signal: AbortSignal)
   await deps.queue.jobFactory.enqueue(job, { by: 'quorate', idempotencyKey: randomUUID(), signal });
 };
 
-const removeSnapshot = async (deps: BackupsDeps, record: StoredResticBackup, signal: AbortSignal): Promise<void> => {
+const removeSnapshot = async (deps: BackupsDeps, record: StoredVmBackup, signal: AbortSignal): Promise<void> => {
   await claimLocation(deps, record.place, signal);
   const { node, destination, access } = await openRepository(deps, { id: record.repository }, signal);
   const { snapshotId } = record.content;
@@ -172,11 +167,10 @@ const removeSnapshot = async (deps: BackupsDeps, record: StoredResticBackup, sig
  * @returns False if only the record was deleted.
  */
 const discardBackup = async (deps: BackupsDeps, record: VmBackupRecord, signal: AbortSignal): Promise<boolean> => {
-  await removeLegacyScratch(deps, record, signal);
   const isOwned = await ownsData(deps, record, signal);
   if (isOwned) {
     if (hasSnapshot(record)) await removeSnapshot(deps, record, signal);
-    await (record.v === 1 ? removeLegacyFiles(deps, record, signal) : schedulePrune(deps, record.repository, signal));
+    await schedulePrune(deps, record.repository, signal);
   }
   await updateBackupRecord(deps, { record, change: () => null }, signal);
   return isOwned;
@@ -201,7 +195,7 @@ export const recoverBackup = async (deps: BackupsDeps, record: VmBackupRecord, s
     const repository = await openRepository(deps, { id: record.repository }, signal);
     return completeBackup(deps, { record, repository }, signal);
   }
-  await (record.v === 1 ? discardBackup : rollBackBackup)(deps, record, signal);
+  await rollBackBackup(deps, record, signal);
   return null;
 };
 
@@ -249,7 +243,7 @@ export const applyRetention = async (
 ): Promise<void> => {
   const { id: jobId, signal } = run;
   const change = (current: VmBackupRecord) =>
-    current.work === null ? ({ ...current, phase: 'deleting', work: { jobId, scratch: null } } as const) : undefined;
+    current.work === null ? ({ ...current, phase: 'deleting', work: { jobId } } as const) : undefined;
   const expire = async (record: VmBackupRecord): Promise<void> => {
     if (!(await ownsData(deps, record, signal))) return;
     const marked = await updateBackupRecord(deps, { record, change }, signal);

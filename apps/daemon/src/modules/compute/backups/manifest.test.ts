@@ -16,6 +16,11 @@ describe('the side files of a repository', () => {
     expect(decryptPassword(encryptPassword('secret', projectKey), rotated)).toBe('secret');
   });
 
+  it('report a manifest in the format of an earlier version as unsupported', () => {
+    const outdated = stored.key.cipher.encrypt(JSON.stringify({ ...manifest, v: 2 }), 'vm-backup-manifest/default');
+    expect(decryptManifest(outdated, projectKey)).toBe('unsupported');
+  });
+
   it.each([
     ['plain text', JSON.stringify(manifest)],
     ['a changed character', `${text.slice(0, 60)}${text[60] === 'A' ? 'B' : 'A'}${text.slice(61)}`],

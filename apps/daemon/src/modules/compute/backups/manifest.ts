@@ -4,12 +4,15 @@
  */
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
-import { type Manifest, ManifestSchema } from './store';
+import { z } from 'zod';
+import { BACKUP_FORMAT_VERSION, type Manifest, ManifestSchema } from './store';
 
 export const MANIFEST_PREFIX = 'manifest-';
 export const PASSWORD_PREFIX = 'password-';
 
 type ProjectKey = { readonly key: ClusterKey; readonly project: string };
+
+const OutdatedManifestSchema = z.object({ v: z.number().lt(BACKUP_FORMAT_VERSION) });
 
 const decryptOrNull = ({ cipher }: ClusterKey, text: string, context: string): string | null => {
   try {
@@ -24,10 +27,18 @@ const decryptOrNull = ({ cipher }: ClusterKey, text: string, context: string): s
 export const encryptManifest = (backup: Manifest, { key, project }: ProjectKey): string =>
   key.cipher.encrypt(JSON.stringify(ManifestSchema.parse(backup)), `vm-backup-manifest/${project}`);
 
-/** Returns null unless the text is a manifest of this project that the current or a former cluster key encrypted. */
-export const decryptManifest = (text: string, { key, project }: ProjectKey): Manifest | null => {
+/**
+ * Decodes the content of a manifest file.
+ *
+ * @returns `unsupported` for an authentic manifest in the format of a version before 0.5.0. Null unless the text is a
+ *   manifest of this project that the current or a former cluster key encrypted.
+ */
+export const decryptManifest = (text: string, { key, project }: ProjectKey): Manifest | 'unsupported' | null => {
   const json = decryptOrNull(key, text, `vm-backup-manifest/${project}`);
-  return json === null ? null : (ManifestSchema.safeParse(JSON.parse(json)).data ?? null);
+  if (json === null) return null;
+  const fields: unknown = JSON.parse(json);
+  if (OutdatedManifestSchema.safeParse(fields).success) return 'unsupported';
+  return ManifestSchema.safeParse(fields).data ?? null;
 };
 
 /** Encrypts a repository's password for its record and its side file. */

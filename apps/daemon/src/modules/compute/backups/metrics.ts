@@ -25,8 +25,8 @@ const render = async ({ index, repositories, vms }: BackupsDeps, signal: AbortSi
     'Whether the last check of the backup repository passed (1) or failed (0).',
   );
   const latestMs = new Map<string, number>();
-  for (const { vmId, takenAtMs, phase, isAuthenticated, hasFailedVerification } of backups)
-    if (phase === 'kept' && isAuthenticated && !hasFailedVerification)
+  for (const { vmId, takenAtMs, phase, hasFailedVerification } of backups)
+    if (phase === 'kept' && !hasFailedVerification)
       latestMs.set(vmId, Math.max(takenAtMs, latestMs.get(vmId) ?? 0));
   for (const { name, value } of cache.all()) latest.labels(name).set((latestMs.get(value.spec.id) ?? 0) / 1_000);
   for (const { value } of records) {

@@ -19,7 +19,6 @@ import {
   listNodesOfPool,
   locationExists,
   noAccessError,
-  requireUpgradedNode,
 } from './locations';
 import { decryptPassword, encryptPassword, PASSWORD_PREFIX } from './manifest';
 import type { RepositoryRecord } from './store';
@@ -98,7 +97,6 @@ export const locateRepository = async (
   const capable = connected.filter((node) => findMissingCapabilities(node, ['restic']) === null);
   const chosen = direct.find(({ name }) => name === preferredNode) ?? capable[0] ?? connected[0] ?? direct[0];
   if (chosen === undefined) throw noAccessError(place);
-  await requireUpgradedNode(deps, chosen.name, signal);
   const id = createHash('sha256')
     .update(JSON.stringify([project, lineage, identity]))
     .digest('hex')
@@ -314,7 +312,6 @@ export const withNodeAccess = async <T>(
   { repository, node, permission, run }: NodeAccess,
   use: (access: RepositoryAccess) => Promise<T>,
 ): Promise<T> => {
-  await requireUpgradedNode(deps, node, run.signal);
   const { access, destination } = repository;
   if (destination.kind !== 'pool' || repository.directNodes.includes(node)) return use(access);
   const route = { client: node, server: repository.node, destination, permission, signal: run.signal, log: run.log };

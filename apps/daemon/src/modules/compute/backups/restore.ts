@@ -1,15 +1,13 @@
 /** Provides the configuration and the data of a backup to the VM service, which runs restores. */
-import type { RestoreSource } from '@quorate/core/api/vm-backups';
 import { BACKUP_FILES, type BackupFile, backupCalls, backupDiskFile } from '@quorate/core/compute/backup-calls';
 import { getSlot, type Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { JobRun } from '../../jobs/job-kind';
 import { recordFailedRestore } from './corruption';
 import type { BackupsDeps } from './deps';
-import { restoreLegacyDisks } from './legacy';
 import { findCompleteBackup, withBackupInUse } from './maintenance';
 import { openRepository, withNodeAccess } from './repositories';
-import { isAuthenticated, type VmBackupRecord } from './store';
+import type { StoredVmBackup, VmBackupRecord } from './store';
 
 /**
  * Sorts the files that a node has stored into the order of the VM's volumes: disks, firmware state, seed.
@@ -18,8 +16,8 @@ import { isAuthenticated, type VmBackupRecord } from './store';
  */
 export const sortBackupFiles = (vm: VmBackupRecord['vm'], files: readonly BackupFile[]): BackupFile[] => {
   const names = [
-    ...(vm.devices?.disks ?? []).map((disk, index) => backupDiskFile(getSlot(disk, index))),
-    ...(vm.firmwareVolumes ?? []).map((kind) => BACKUP_FILES[kind]),
+    ...vm.devices.disks.map((disk, index) => backupDiskFile(getSlot(disk, index))),
+    ...vm.firmwareVolumes.map((kind) => BACKUP_FILES[kind]),
     ...(vm.includesSeed ? [BACKUP_FILES.seed] : []),
   ];
   return names.map((name) => {
@@ -32,42 +30,28 @@ export const sortBackupFiles = (vm: VmBackupRecord['vm'], files: readonly Backup
   });
 };
 
-/** Returns the sizes of a backup's disks. `sizeBytes` is the space that a restored disk needs, or 0 if it is unknown. */
-export const listDisks = (record: VmBackupRecord): { sizeBytes: number; virtualBytes: number }[] =>
-  record.v === 1
-    ? record.disks
-    : (record.content?.files ?? [])
-        .slice(0, record.vm.devices?.disks.length)
-        .map((file) => ({ sizeBytes: 0, virtualBytes: file.sizeBytes }));
+/** Returns the sizes of a backup's disks. */
+export const listDisks = ({ vm, content }: StoredVmBackup): { virtualBytes: number }[] =>
+  content.files.slice(0, vm.devices.disks.length).map((file) => ({ virtualBytes: file.sizeBytes }));
 
-const findRestorable = async (deps: BackupsDeps, { id, allowUnauthenticated }: RestoreSource, signal: AbortSignal) => {
-  const record = await findCompleteBackup(deps, id, signal);
-  if (isAuthenticated(record) || allowUnauthenticated === true) return record;
-  throw new AppError('BACKUP_UNAUTHENTICATED', {
-    message: `the manifest of VM backup ${id} does not have a valid signature from this cluster`,
-    data: { id },
-  });
-};
-
-/** Creates the restore operations. Both throw `NOT_FOUND` or `BACKUP_UNAUTHENTICATED`. */
+/** Creates the restore operations. Both take the ID of a backup, and throw `NOT_FOUND`. */
 export const createRestoreOperations = (deps: BackupsDeps) => ({
   /** Returns the configuration for a VM that is restored from the backup. */
-  getVmTemplate: async (source: RestoreSource, signal: AbortSignal) => {
-    const record = await findRestorable(deps, source, signal);
-    return { ...record.vm, isAuthenticated: isAuthenticated(record), disks: listDisks(record) };
+  getVmTemplate: async (id: string, signal: AbortSignal) => {
+    const record = await findCompleteBackup(deps, id, signal);
+    return { ...record.vm, disks: listDisks(record) };
   },
   /**
    * Restores a backup to new volumes on a node. `volumes` lists the disks, the firmware volumes and optionally the seed.
    * The call can be repeated. After a failure, the caller removes the volumes.
    */
   restoreDisks: async (
-    { node, volumes, ...source }: RestoreSource & { readonly node: string; readonly volumes: readonly Volume[] },
+    { id, node, volumes }: { readonly id: string; readonly node: string; readonly volumes: readonly Volume[] },
     run: JobRun,
   ): Promise<void> => {
     const { signal, progress: onProgress } = run;
-    const record = await findRestorable(deps, source, signal);
+    const record = await findCompleteBackup(deps, id, signal);
     await withBackupInUse(deps, { record, run }, async () => {
-      if (record.v === 1) return restoreLegacyDisks(deps, { record, node, volumes }, run);
       const { snapshotId, treeId } = record.content;
       const files = record.content.files.flatMap((file, index) => {
         const volume = volumes[index];

@@ -3,7 +3,7 @@ import type { VerificationOutcome } from '@quorate/core/compute/backup-calls';
 import { createTicks } from '@quorate/core/schedules/ticks';
 import { describe, expect, it } from 'vitest';
 import { findExpiredBackups, getRetainedUntil, planRetentionLock, willExpireAnother } from './retention';
-import type { ResticBackupRecord } from './store';
+import type { VmBackupRecord } from './store';
 import { createBackupRecord } from './testing/backup-record';
 
 const verified = (outcome: VerificationOutcome) => ({
@@ -13,7 +13,7 @@ const unlocked = { lock: { untilMs: 0 } };
 const nightly = { policy: 'nightly' };
 const scheduled = { takenBy: 'schedule:nightly' };
 
-it.each<[string, Partial<ResticBackupRecord>[], number[]]>([
+it.each<[string, Partial<VmBackupRecord>[], number[]]>([
   ['counts the manual backups of all users together', [{ takenBy: 'bob' }, nightly, scheduled, {}], [1]],
   ['counts each policy separately', [{}, nightly, { policy: 'weekly' }, scheduled, nightly], [2]],
   ['counts the manual runs of a schedule separately', [scheduled, { takenBy: 'schedule:nightly/manual' }], []],
@@ -58,7 +58,7 @@ describe('the retention lock', () => {
 
   /** Creates the backups one after another, and returns those that are left. `fence` is a backup's position. */
   const simulate = (history: readonly Series[], { hasLocks = true } = {}) => {
-    let backups: ResticBackupRecord[] = [];
+    let backups: VmBackupRecord[] = [];
     let takenAtMs = Date.UTC(2026, 0, 1, 3);
     const runs = history.flatMap((series) => Array.from({ length: series.count }, () => series));
     for (const [index, { everyMs, retention, isManual }] of runs.entries()) {
@@ -89,16 +89,6 @@ describe('the retention lock', () => {
 
   it('keeps existing backups if the policy runs more often', () => {
     expect(simulate([threeNights, { ...threeNights, count: 5, everyMs: 1_000 }]).positions).toEqual([0, 1, 2, 5, 6, 7]);
-  });
-
-  it('keeps a backup without a stored lock, such as a backup of 0.3.2, for 7 days', () => {
-    const old = createBackupRecord(1);
-    const findExpiredOn = (day: number) => {
-      const latest = createBackupRecord(day);
-      return findExpiredBackups([old, latest], { latest, retention: keepLast(1), nowMs: latest.takenAtMs });
-    };
-    expect(findExpiredOn(7)).toEqual([]);
-    expect(findExpiredOn(8)).toEqual([old]);
   });
 
   it("keeps manual backups for the project's period", () => {

@@ -1,17 +1,10 @@
 /** Decides how long a backup is locked, and which backups of a VM have expired. The functions are pure. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { DEFAULT_BACKUP_RETENTION_DAYS } from '@quorate/core/api/projects';
 import { planPrune, type Retention } from '@quorate/core/backup/retention';
 import { formatSnapshotName } from '@quorate/core/backup/snapshot-name';
 import { nextTicks, type Ticks } from '@quorate/core/schedules/ticks';
-import {
-  getVerification,
-  isAuthenticated,
-  type ResticBackupRecord,
-  type RetentionLock,
-  type VmBackupRecord,
-} from './store';
+import type { RetentionLock, VmBackupRecord } from './store';
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -44,18 +37,14 @@ export const planRetentionLock = (options: NewLock): RetentionLock => {
   return { untilMs, rotation: { retention: counts, zone, requestedAtMs, fromMs: runs[newest - 1] ?? untilMs } };
 };
 
-/** A backup of 0.3.2 has no stored lock, and gets the default period. */
-const getLock = (record: VmBackupRecord): RetentionLock =>
-  (record.v === 2 ? record.lock : undefined) ?? { untilMs: record.takenAtMs + DEFAULT_BACKUP_RETENTION_DAYS * DAY_MS };
-
-const getZone = (record: VmBackupRecord): string => getLock(record).rotation?.zone ?? 'UTC';
+const getZone = (record: VmBackupRecord): string => record.lock.rotation?.zone ?? 'UTC';
 
 /**
  * Returns the time until which only an administrator can delete a backup, in ISO 8601 format, or null if that time has
  * passed.
  */
 export const getRetainedUntil = (record: VmBackupRecord, nowMs: number): string | null => {
-  const { untilMs } = getLock(record);
+  const { untilMs } = record.lock;
   return untilMs > nowMs ? new Date(untilMs).toISOString() : null;
 };
 
@@ -64,15 +53,15 @@ export const getRetainedUntil = (record: VmBackupRecord, nowMs: number): string 
  * users at one kind of location. Returns null for a backup that retention ignores.
  */
 const getGroup = (record: VmBackupRecord): string | null => {
-  if (record.phase !== 'kept' || !isAuthenticated(record)) return null;
-  if (record.v === 2 && record.copyOf !== undefined) return null;
-  if (record.v === 2 && record.policy !== undefined) return `policy:${record.policy}`;
+  if (record.phase !== 'kept') return null;
+  if (record.copyOf !== undefined) return null;
+  if (record.policy !== undefined) return `policy:${record.policy}`;
   return `${record.takenBy.startsWith('schedule:') ? record.takenBy : 'manual'}/${record.place.kind}`;
 };
 
 /** A scheduled backup counts for the period in which it was requested, even if it waited in a queue past midnight. */
 const toSnapshotName = (record: VmBackupRecord): string => {
-  const atMs = getLock(record).rotation?.requestedAtMs ?? record.takenAtMs;
+  const atMs = record.lock.rotation?.requestedAtMs ?? record.takenAtMs;
   return formatSnapshotName(atMs, String(atMs % 1_000).padStart(8, '0'));
 };
 
@@ -87,11 +76,11 @@ export const findExpiredBackups = (backups: readonly VmBackupRecord[], expiry: E
   const { latest, retention, nowMs } = expiry;
   const { zone: _, ...counts } = retention;
   const withSameRules = backups.filter(
-    (record) => isDeepStrictEqual(getLock(record).rotation?.retention, counts) && getZone(record) === getZone(latest),
+    (record) => isDeepStrictEqual(record.lock.rotation?.retention, counts) && getZone(record) === getZone(latest),
   );
   const rotated = new Set(findSurplusBackups(withSameRules, expiry));
   return findSurplusBackups(backups, expiry).filter((record) => {
-    const { untilMs, rotation } = getLock(record);
+    const { untilMs, rotation } = record.lock;
     return nowMs >= (rotation !== undefined && rotated.has(record) ? rotation.fromMs : untilMs);
   });
 };
@@ -104,10 +93,10 @@ const findSurplusBackups = (backups: readonly VmBackupRecord[], { latest, retent
   const group = backups
     .filter((record) => getGroup(record) !== null && getGroup(record) === getGroup(latest))
     .sort((a, b) => b.takenAtMs - a.takenAtMs);
-  const hasFailed = (record: VmBackupRecord): boolean => getVerification(record)?.outcome === 'failed';
-  const newestVerified = group.find((record) => getVerification(record)?.outcome === 'passed');
+  const hasFailed = (record: VmBackupRecord): boolean => record.verification?.outcome === 'failed';
+  const newestVerified = group.find((record) => record.verification?.outcome === 'passed');
   const held = new Set([latest, newestVerified ?? latest].map(toSnapshotName));
-  const zone = getLock(latest).rotation?.zone ?? retention.zone;
+  const zone = latest.lock.rotation?.zone ?? retention.zone;
   const plan = (records: readonly VmBackupRecord[]) =>
     new Set(planPrune(records.map(toSnapshotName), { ...retention, zone }, { nowMs, held }));
   const expiredAmongAll = plan(group);
@@ -119,7 +108,7 @@ const findSurplusBackups = (backups: readonly VmBackupRecord[], { latest, retent
 
 /** Returns true if one of a VM's `backups` expires as soon as the planned backup is complete and verified. */
 export const willExpireAnother = (
-  planned: ResticBackupRecord,
+  planned: VmBackupRecord,
   { backups, retention }: { readonly backups: readonly VmBackupRecord[]; readonly retention: Retention },
 ): boolean => {
   const verification = { at: '', outcome: 'passed', message: '', consoleText: '' } as const;

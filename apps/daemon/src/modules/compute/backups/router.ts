@@ -19,7 +19,6 @@ import {
   VmBackupTaskSchema,
 } from '@quorate/core/api/vm-backups';
 import { VmTaskSchema } from '@quorate/core/api/vms';
-import { AppError } from '@quorate/core/errors/app-error';
 import { getProjectOf } from '@quorate/core/resources/names';
 import type { Actor } from '../../../platform/rpc/actor';
 import { type RestMeta, t } from '../../../platform/rpc/init';
@@ -62,10 +61,9 @@ export const vmBackupsRouter = t.router({
     .input(ListVmBackupsInputSchema.strict())
     .output(ListVmBackupsOutputSchema)
     .query(async ({ ctx, input, signal }) => {
-      const list = await ctx.services.vmBackups.list(input, signal ?? ctx.closing);
-      const select = (backups: VmBackup[]) =>
-        backups.filter(({ vm }) => ctx.projects.includesName(vm)).map((backup) => redactForRole(ctx.actor, backup));
-      return { backups: select(list.backups), unauthenticated: select(list.unauthenticated) };
+      const { backups } = await ctx.services.vmBackups.list(input, signal ?? ctx.closing);
+      const visible = backups.filter(({ vm }) => ctx.projects.includesName(vm));
+      return { backups: visible.map((backup) => redactForRole(ctx.actor, backup)) };
     }),
   get: readProcedure(BACKUP_PATH, 'Get a VM backup and its verification result')
     .meta({ project: BY_BACKUP_ID })
@@ -100,15 +98,9 @@ export const vmBackupsRouter = t.router({
     .meta({ project: { ...BY_BACKUP_ID, names: ['as'], findRestricted: findRestrictedNicSetting } })
     .input(RestoreVmBackupInputSchema.strict())
     .output(VmTaskSchema)
-    .mutation(async ({ ctx, input, signal }) => {
-      const { name, role } = ctx.actor;
-      if (input.allowUnauthenticated && role !== 'admin')
-        throw new AppError('FORBIDDEN', {
-          message: `restoring an unauthenticated backup requires the admin role, but ${name} has the ${role} role`,
-          data: { neededRole: 'admin', role },
-        });
-      return ctx.services.vms.restore(await withAntiSpoofing(input, ctx), toMutationContext(ctx, signal));
-    }),
+    .mutation(async ({ ctx, input, signal }) => 
+      ctx.services.vms.restore(await withAntiSpoofing(input, ctx), toMutationContext(ctx, signal)),
+    ),
   copy: taskProcedure('POST', `${BACKUP_PATH}/copy`, 'Copy a VM backup to another destination')
     .meta({ project: BY_BACKUP_ID })
     .input(CopyVmBackupInputSchema.strict())

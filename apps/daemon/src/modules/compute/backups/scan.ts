@@ -2,7 +2,7 @@
  * The job `vm.backup-scan`, which updates the records to match the backups in all pools and in the object store, for
  * example after a cluster restore. It needs only the cluster key.
  */
-import type { VmBackupScanResult } from '@quorate/core/api/vm-backups';
+import { describeUnsupportedBackups, type VmBackupScanResult } from '@quorate/core/api/vm-backups';
 import { getLocationLineage } from '@quorate/core/backup/off-site-location';
 import { repositoryCalls } from '@quorate/core/compute/repository-calls';
 import { toAppError } from '@quorate/core/errors/app-error';
@@ -11,7 +11,6 @@ import { ProjectNameSchema } from '@quorate/core/resources/names';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import type { BackupsDeps } from './deps';
-import { findLegacyChanges } from './legacy';
 import { describeLocation, locationExists } from './locations';
 import { cleanUpBackups, updateBackupRecord } from './maintenance';
 import { decryptManifest, MANIFEST_PREFIX } from './manifest';
@@ -25,7 +24,7 @@ import {
   readSideFiles,
   updateRepository,
 } from './repositories';
-import { type BackupLocation, hasSnapshot, isAuthenticated, type VmBackupRecord } from './store';
+import { type BackupLocation, hasSnapshot, type VmBackupRecord } from './store';
 
 type Scan = {
   /** Read before any location is listed, so that a backup that is created or deleted meanwhile is left alone. */
@@ -39,20 +38,20 @@ type ScannedLocation = {
   readonly isSame: (other: BackupLocation) => boolean;
 };
 
-/** A forged backup must not hide a real backup, and a repository can be moved to another location. */
+/** A record whose location no longer exists is replaced, because a repository can be moved to another location. */
 const canReplace = async (deps: BackupsDeps, known: VmBackupRecord, signal: AbortSignal): Promise<boolean> =>
-  known.work === null && (!isAuthenticated(known) || !(await locationExists(deps, known.place, signal)));
+  known.work === null && !(await locationExists(deps, known.place, signal));
 
 const addRecord = async (deps: BackupsDeps, record: VmBackupRecord, { records, signal }: Scan): Promise<boolean> => {
   const known = records.get(record.id);
-  if (known !== undefined && !(isAuthenticated(record) && (await canReplace(deps, known.value, signal)))) return false;
+  if (known !== undefined && !(await canReplace(deps, known.value, signal))) return false;
   const compares = [deps.store.unchanged(record.id, known?.modRevision ?? 0n)];
   return (await commit(deps, { compares, then: [deps.store.put(record.id, record)] }, { signal })).ok;
 };
 
 const removeRecords = async (deps: BackupsDeps, missing: readonly VmBackupRecord[], { result, signal }: Scan) => {
   for (const record of missing.filter(({ phase }) => phase === 'kept')) {
-    const change = (current: VmBackupRecord) => (current.work === null && current.v === record.v ? null : undefined);
+    const change = (current: VmBackupRecord) => (current.work === null ? null : undefined);
     if ((await updateBackupRecord(deps, { record, change }, signal)) === null) result.gone += 1;
   }
 };
@@ -69,7 +68,7 @@ const scanRepository = async (deps: BackupsDeps, address: RepositoryAddress, sca
   );
   const manifests = await readSideFiles(deps, repository, {
     prefix: MANIFEST_PREFIX,
-    decode: ({ text }) => decryptManifest(text, key),
+    decode: ({ name, text }) => ({ name, manifest: decryptManifest(text, key) }),
     signal,
   });
   if (known.length === 0 && manifests.length === 0) return;
@@ -77,7 +76,7 @@ const scanRepository = async (deps: BackupsDeps, address: RepositoryAddress, sca
     (await listSnapshots(deps, repository, signal)).map((snapshot) => [snapshot.id, snapshot.treeId]),
   );
   const valid = manifests
-    .filter((manifest) => manifest !== null)
+    .flatMap(({ manifest }) => (manifest === null || manifest === 'unsupported' ? [] : [manifest]))
     .filter(({ content }) => treeIds.get(content.snapshotId) === content.treeId);
   const state = { phase: 'kept', place, repository: id, verification: null, work: null } as const;
   for (const manifest of valid) if (await addRecord(deps, { ...manifest, ...state }, scan)) result.found += 1;
@@ -87,7 +86,12 @@ const scanRepository = async (deps: BackupsDeps, address: RepositoryAddress, sca
     scan,
   );
   const trusted = new Set([...valid, ...known].map(({ content }) => content.snapshotId));
-  result.ignored += [...treeIds.keys()].filter((snapshotId) => !trusted.has(snapshotId)).length;
+  const unsupported = new Set(manifests.filter(({ manifest }) => manifest === 'unsupported').map(({ name }) => name));
+  for (const snapshotId of treeIds.keys()) {
+    if (trusted.has(snapshotId)) continue;
+    if (unsupported.has(MANIFEST_PREFIX + snapshotId)) result.unsupported += 1;
+    else result.ignored += 1;
+  }
   const sizeBytes = valid.reduce((sum, { content }) => sum + content.storedBytes, 0);
   if (found.sizeBytes === 0) await updateRepository(deps, { id, change: () => ({ sizeBytes }) }, signal);
 };
@@ -106,13 +110,6 @@ const listProjects = async (deps: BackupsDeps, { place, lineages, isSame }: Scan
   // The name of a repository is that of its project, which in a pool is followed by a dot and the cluster's ID.
   const listed = names.flatMap((name) => ProjectNameSchema.safeParse(name.split('.')[0]).data ?? []);
   return new Set([...recorded, ...listed]);
-};
-
-const scanLegacyBackups = async (deps: BackupsDeps, { place, isSame }: ScannedLocation, scan: Scan): Promise<void> => {
-  const known = [...scan.records.values()].flatMap(({ value }) => (value.v === 1 && isSame(value.place) ? value : []));
-  const { added, missing } = await findLegacyChanges(deps, { place, known }, scan.signal);
-  for (const record of added) if (await addRecord(deps, record, scan)) scan.result.unauthenticated += 1;
-  await removeRecords(deps, missing, scan);
 };
 
 const listLocations = async (deps: BackupsDeps, signal: AbortSignal): Promise<ScannedLocation[]> => {
@@ -138,7 +135,7 @@ const listLocations = async (deps: BackupsDeps, signal: AbortSignal): Promise<Sc
   return [...inBucket, ...inPools];
 };
 
-/** Scans the repositories of this lineage and of its ancestors, and then the backups of 0.3.2. */
+/** Scans the repositories of this lineage and of its ancestors. */
 export const scanBackups = async (deps: BackupsDeps, run: JobRun): Promise<VmBackupScanResult> => {
   const { signal } = run;
   await cleanUpBackups(deps, run);
@@ -146,7 +143,7 @@ export const scanBackups = async (deps: BackupsDeps, run: JobRun): Promise<VmBac
   const scan: Scan = {
     records,
     signal,
-    result: { found: 0, unauthenticated: 0, ignored: 0, gone: 0, unanswered: [], objectStoreError: null },
+    result: { found: 0, unsupported: 0, ignored: 0, gone: 0, unanswered: [], objectStoreError: null },
   };
   const failures = new Set<string>();
   const attempt = (place: BackupLocation, step: Promise<void>): Promise<unknown> => {
@@ -164,6 +161,7 @@ export const scanBackups = async (deps: BackupsDeps, run: JobRun): Promise<VmBac
       for (const lineage of lineages) await attempt(place, scanRepository(deps, { place, lineage, project }, scan));
   };
   for (const location of locations) await attempt(location.place, scanRepositories(location));
-  for (const location of locations) await attempt(location.place, scanLegacyBackups(deps, location, scan));
+  const { unsupported } = scan.result;
+  if (unsupported > 0) run.log(describeUnsupportedBackups(unsupported), 'note');
   return { ...scan.result, unanswered: [...failures] };
 };

@@ -13,7 +13,6 @@ import {
   type VmBackupDestination,
   VmBackupPayloadSchema,
 } from '@quorate/core/api/vm-backups';
-import { requireFeature } from '@quorate/core/versions/features';
 import { z } from 'zod';
 import { defineVmJobKind } from '../vm-job';
 import { createVmsStore } from '../vms/store';
@@ -61,7 +60,6 @@ export const createVmBackupsService = (context: VmBackupsContext, services: VmBa
      * @throws AppError The errors of `chooseLocation` and `prepareRepository`.
      */
     checkDestination: async (destination: VmBackupDestination, project: string, signal: AbortSignal): Promise<void> => {
-      requireFeature('restic-vm-backups', deps.observer.feed.get().members);
       const place = await chooseLocation(deps, { destination, sourceNode: null, project }, signal);
       await prepareRepository(deps, { project, place }, signal);
     },

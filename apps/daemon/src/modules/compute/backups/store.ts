@@ -8,13 +8,16 @@ import { BackupRepositorySchema } from '@quorate/core/api/vm-backups';
 import { BackupFileSchema, VerificationOutcomeSchema } from '@quorate/core/compute/backup-calls';
 import { FirmwareVolumeKindSchema } from '@quorate/core/compute/firmware';
 import { ResticIdSchema } from '@quorate/core/compute/repository-calls';
-import { FullNameSchema, PoolLocationSchema, VmSpecSchema, VolumeSchema } from '@quorate/core/compute/vm';
+import { FullNameSchema, PoolLocationSchema, VmSpecSchema } from '@quorate/core/compute/vm';
 import { VM_SETTING_FIELDS } from '@quorate/core/compute/vm-settings';
 import { DescriptionSchema, LabelsSchema } from '@quorate/core/resources/metadata';
 import { z } from 'zod';
 import { createCodec, type RecordsEtcd } from '../../../platform/store/records';
 import { createRecordStore } from '../pools/store';
 import { BackupDevicesSchema } from './devices';
+
+/** The format version of manifests and records. Backups with a lower version are from before Quorate 0.5.0. */
+export const BACKUP_FORMAT_VERSION = 3;
 
 const LocationSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('node'), node: z.string(), pool: PoolLocationSchema }),
@@ -28,18 +31,16 @@ const DescriptionFieldsSchema = z.object({
   id: JobIdSchema,
   /** The fencing token of the job attempt that created the backup. */
   fence: z.string().regex(/^\d{1,20}$/),
-  /** The optional fields are absent in backups of 0.3.2. */
   vm: VmSpecSchema.pick({ id: true, name: true, cpus: true, memoryBytes: true, placement: true }).extend({
-    labels: LabelsSchema.optional(),
-    description: DescriptionSchema.optional(),
+    labels: LabelsSchema,
+    description: DescriptionSchema,
     /** The entries of `VM_SETTINGS`, including those that only a newer version knows. */
-    settings: z.looseObject(VM_SETTING_FIELDS).optional(),
+    settings: z.looseObject(VM_SETTING_FIELDS),
     networks: z.array(FullNameSchema),
-    devices: BackupDevicesSchema.optional(),
-    hasSeed: z.boolean(),
+    devices: BackupDevicesSchema,
     /** The backup contains the cloud-init seed. A VM that has never booted has its user only there. */
-    includesSeed: z.boolean().optional(),
-    firmwareVolumes: z.array(FirmwareVolumeKindSchema).max(2).optional(),
+    includesSeed: z.boolean(),
+    firmwareVolumes: z.array(FirmwareVolumeKindSchema).max(2),
   }),
   takenAtMs: z
     .number()
@@ -47,23 +48,6 @@ const DescriptionFieldsSchema = z.object({
     .max(2 ** 47),
   takenBy: z.string().max(256),
   wasRunning: z.boolean(),
-});
-
-/** The unsigned manifest that 0.3.2 stored next to the qcow2 files of a backup. */
-export const LegacyManifestSchema = DescriptionFieldsSchema.extend({
-  v: z.literal(1),
-  /**
-   * `sizeBytes` and `sha256` refer to the unencrypted disk. `key` is the disk's encryption key, wrapped with the
-   * cluster key, or null if the disk is not encrypted.
-   */
-  disks: z.array(
-    z.object({
-      sizeBytes: z.number().int().min(0),
-      virtualBytes: z.number().int().positive(),
-      sha256: z.string().max(64),
-      key: z.object({ keyId: z.string(), wrapped: z.string() }).nullable(),
-    }),
-  ),
 });
 
 /** The result of the node call `backup.create`. */
@@ -98,44 +82,21 @@ export type RetentionLock = z.infer<typeof RetentionLockSchema>;
 
 /** Everything that is needed to list and restore a backup. It is also stored in the repository (`manifest.ts`). */
 export const ManifestSchema = DescriptionFieldsSchema.extend({
-  v: z.literal(2),
+  v: z.literal(BACKUP_FORMAT_VERSION),
   policy: z.string().optional(),
   /** The ID of the original backup, also for a copy of a copy. */
   copyOf: JobIdSchema.optional(),
-  lock: RetentionLockSchema.optional(),
+  lock: RetentionLockSchema,
   content: ContentSchema,
 });
 export type Manifest = z.infer<typeof ManifestSchema>;
 
-const STATE_FIELDS = {
+const VmBackupRecordSchema = ManifestSchema.extend({
   /** `taking` means that the backup is being created. Only a backup in the phase `kept` is complete and usable. */
   phase: z.enum(['taking', 'kept', 'deleting']),
   place: LocationSchema,
-  /** The job that is using the backup. Only backups of 0.3.2 need temporary volumes (`scratch`). */
-  work: z
-    .object({ jobId: z.string(), scratch: z.object({ node: z.string(), volumes: z.array(VolumeSchema) }).nullable() })
-    .nullable(),
-};
-
-const LegacyRecordSchema = LegacyManifestSchema.extend({
-  ...STATE_FIELDS,
-  /** The result of a boot test. `words` is the message. */
-  proof: z
-    .object({
-      at: z.string(),
-      isGood: z.boolean(),
-      outcome: VerificationOutcomeSchema.optional(),
-      words: z.string(),
-      consoleText: z.string(),
-    })
-    .nullable(),
-  /** A scan created the record from a manifest, so any of its fields can be forged. */
-  isUnauthenticated: z.boolean().optional(),
-});
-export type LegacyBackupRecord = z.infer<typeof LegacyRecordSchema>;
-
-const ResticRecordSchema = ManifestSchema.extend({
-  ...STATE_FIELDS,
+  /** The job that is using the backup. */
+  work: z.object({ jobId: z.string() }).nullable(),
   repository: z.string(),
   /** Null until the node has stored the snapshot. */
   content: ContentSchema.nullable(),
@@ -143,11 +104,9 @@ const ResticRecordSchema = ManifestSchema.extend({
     .object({ at: z.string(), outcome: VerificationOutcomeSchema, message: z.string(), consoleText: z.string() })
     .nullable(),
 });
-export type ResticBackupRecord = z.infer<typeof ResticRecordSchema>;
-export type StoredResticBackup = ResticBackupRecord & Manifest;
-
-const VmBackupRecordSchema = z.discriminatedUnion('v', [LegacyRecordSchema, ResticRecordSchema]);
 export type VmBackupRecord = z.infer<typeof VmBackupRecordSchema>;
+/** The record of a backup whose snapshot has been stored. */
+export type StoredVmBackup = VmBackupRecord & Manifest;
 export const vmBackupCodec = createCodec(VmBackupRecordSchema);
 
 const RepositoryRecordSchema = BackupRepositorySchema.pick({
@@ -183,26 +142,4 @@ export const createRepositoriesStore = (etcd: RecordsEtcd) =>
 export type RepositoriesStore = ReturnType<typeof createRepositoriesStore>;
 
 /** Returns true for a backup whose restic snapshot has been stored. */
-export const hasSnapshot = (record: VmBackupRecord): record is StoredResticBackup =>
-  record.v === 2 && record.content !== null;
-
-/** Returns false for a backup that could be forged. */
-export const isAuthenticated = (record: VmBackupRecord): boolean => record.v === 2 || !record.isUnauthenticated;
-
-/** Returns the result of the latest verification, or null if the backup was never verified. */
-export const getVerification = (record: VmBackupRecord): ResticBackupRecord['verification'] => {
-  if (record.v === 2) return record.verification;
-  if (record.proof === null) return null;
-  const { at, isGood, outcome, words, consoleText } = record.proof;
-  return { at, outcome: outcome ?? (isGood ? 'passed' : 'failed'), message: words, consoleText };
-};
-
-/** Returns the name of one file of a backup of 0.3.2. */
-export const legacyFileName = ({ id, fence }: Pick<VmBackupRecord, 'fence' | 'id'>, part: 'manifest' | number) =>
-  `backup-${id}-${fence}-${part === 'manifest' ? 'manifest.json' : `disk${part}.qcow2`}`;
-
-/** Returns the names of the files of a backup of 0.3.2, with the manifest first. Newer backups have no such files. */
-export const listLegacyFiles = (record: VmBackupRecord): readonly string[] =>
-  record.v === 2
-    ? []
-    : [legacyFileName(record, 'manifest'), ...record.disks.map((_, index) => legacyFileName(record, index))];
+export const hasSnapshot = (record: VmBackupRecord): record is StoredVmBackup => record.content !== null;

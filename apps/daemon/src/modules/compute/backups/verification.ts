@@ -9,14 +9,12 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { JobRun } from '../../jobs/job-kind';
 import { recordCorruption } from './corruption';
 import type { BackupsDeps } from './deps';
-import { runLegacyBootTest } from './legacy-verification';
 import { getPool } from './locations';
 import { findCompleteBackup, updateBackupRecord, withBackupInUse } from './maintenance';
 import { type OpenRepository, openRepository, withNodeAccess } from './repositories';
-import type { StoredResticBackup, VmBackupRecord } from './store';
+import type { StoredVmBackup, VmBackupRecord } from './store';
 
-type BootTestResult = Awaited<ReturnType<typeof runBootTest>>;
-type Subject = { readonly record: StoredResticBackup; readonly repository: OpenRepository };
+type Subject = { readonly record: StoredVmBackup; readonly repository: OpenRepository };
 
 /** The number of nodes to try if a node lacks the memory or the space for the test. */
 const MAX_NODES = 3;
@@ -24,7 +22,7 @@ const MAX_NODES = 3;
 /** Prefers nodes with direct access to the repository, and then the VM's node, which spreads the tests over the nodes. */
 const listTestNodes = async (deps: BackupsDeps, { record, repository }: Subject, signal: AbortSignal) => {
   // The test VM uses the CPU of its node, and is emulated if necessary, so it needs only the firmware.
-  const firmware = getRequiredCapabilities(record.vm.settings ?? {}).filter((name) =>
+  const firmware = getRequiredCapabilities(record.vm.settings).filter((name) =>
     /^(uefi-|secure-boot|tpm)/.test(name),
   );
   const vmNode = (await deps.vms.get(record.vm.name, signal))?.value.node;
@@ -37,12 +35,12 @@ const listTestNodes = async (deps: BackupsDeps, { record, repository }: Subject,
     .slice(0, MAX_NODES);
 };
 
-const runBootTest = async (deps: BackupsDeps, record: StoredResticBackup, run: JobRun) => {
+const runBootTest = async (deps: BackupsDeps, record: StoredVmBackup, run: JobRun) => {
   const { signal, progress: onProgress } = run;
   const repository = await openRepository(deps, { id: record.repository }, signal);
   const { cpus, memoryBytes, settings, devices } = record.vm;
   const { snapshotId, treeId, files } = record.content;
-  const disks = (devices?.disks ?? []).map((disk, index) => ({ ...disk, slot: getSlot(disk, index) }));
+  const disks = devices.disks.map((disk, index) => ({ ...disk, slot: getSlot(disk, index) }));
   const { place: pool } = await getPool(deps, LOCAL_POOL, signal);
   const input = { cpus, memoryBytes, settings, snapshotId, treeId, files, disks, pool };
   let reason = 'no ready node has QEMU, restic and the firmware that the VM needs';
@@ -73,19 +71,14 @@ const runBootTest = async (deps: BackupsDeps, record: StoredResticBackup, run: J
 export const verifyBackup = async (deps: BackupsDeps, id: string, run: JobRun) => {
   const { signal } = run;
   const record = await findCompleteBackup(deps, id, signal);
-  const { outcome, message, consoleText, isRepositoryCorrupt } = await withBackupInUse<BootTestResult>(
-    deps,
-    { record, run },
-    () => (record.v === 1 ? runLegacyBootTest(deps, record, run) : runBootTest(deps, record, run)),
+  const { outcome, message, consoleText, isRepositoryCorrupt } = await withBackupInUse(deps, { record, run }, () =>
+    runBootTest(deps, record, run),
   );
-  const result = { at: new Date(deps.clock.now()).toISOString(), outcome, consoleText };
-  const change = (current: VmBackupRecord): VmBackupRecord =>
-    current.v === 1
-      ? { ...current, proof: { ...result, isGood: outcome === 'passed', words: message } }
-      : { ...current, verification: { ...result, message } };
+  const verification = { at: new Date(deps.clock.now()).toISOString(), outcome, message, consoleText };
+  const change = (current: VmBackupRecord): VmBackupRecord => ({ ...current, verification });
   await updateBackupRecord(deps, { record, change }, signal);
   if (outcome !== 'failed') return { outcome, message };
-  if (isRepositoryCorrupt && record.v === 2) await recordCorruption(deps, { id: record.repository, message }, signal);
+  if (isRepositoryCorrupt) await recordCorruption(deps, { id: record.repository, message }, signal);
   throw new AppError('BACKUP_VERIFICATION_FAILED', {
     message: `backup ${id} of VM ${record.vm.name} failed verification: ${message}`,
     ...(isRepositoryCorrupt && {

@@ -12,7 +12,6 @@ import { withTimeout } from '@quorate/kit/abort';
 import type { Stored } from '../../../platform/store/records';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
-import { listLegacyFiles } from '../backups/store';
 import {
   type Directory,
   findPool,
@@ -56,10 +55,9 @@ const readKnownVolumes = async (
   pool: string,
   signal: AbortSignal,
 ): Promise<readonly KnownVolume[]> => {
-  const [{ vms }, images, backups] = await Promise.all([
+  const [{ vms }, images] = await Promise.all([
     deps.vms.inventory(signal),
     deps.store.images.read(signal).then((cache) => cache.all()),
-    deps.backups.all(signal),
   ]);
   const bases = new Map(
     images.flatMap(({ value }) => toReadyImage(value) ?? []).map((image) => [image.name, baseImageName(image)]),
@@ -72,18 +70,6 @@ const readKnownVolumes = async (
   });
   return [
     ...[...bases].map(([image, name]) => baseImageEntry(image, name, null)),
-    ...backups.flatMap(({ value: record }) => {
-      const { place, phase, work } = record;
-      const owner = { kind: 'backup', name: record.vm.name } as const;
-      const files =
-        place.kind === 'node' && place.pool.name === pool
-          ? listLegacyFiles(record).map((name) => ({ name, node: place.node }))
-          : [];
-      const temporary = (work?.scratch?.volumes ?? []).map(
-        ({ name }): KnownVolume => ({ name, node: null, owner, isNeeded: false }),
-      );
-      return [...files.map((file): KnownVolume => ({ ...file, owner, isNeeded: phase === 'kept' })), ...temporary];
-    }),
     ...vms.flatMap(({ value: { spec, restoreVolumes = [] } }) =>
       restoreVolumes
         .flatMap(({ volumes }) => volumes)

@@ -22,7 +22,7 @@ import type { ReadyImage } from './ready-image';
 import { reconnectPool } from './reconnect';
 import { scanPool } from './scan';
 import { createPoolsStore } from './store';
-import { readVolume, transferVolume, writeVolume } from './volume-transfer';
+import { transferVolume } from './volume-transfer';
 
 const DAY_MS = 24 * 3_600_000;
 
@@ -64,8 +64,6 @@ export const createPoolsService = (context: PoolsContext, services: PoolsService
       const pools = (await listPools(deps, signal)).map(({ place, nodes }) => ({ place, nodes: new Set(nodes) }));
       return (node: string): string[] => pools.flatMap(({ place, nodes }) => (nodes.has(node) ? [place.name] : []));
     },
-    readVolume: readVolume.bind(null, links),
-    writeVolume: writeVolume.bind(null, links),
     transferVolume: transferVolume.bind(null, links),
     kinds: [
       defineVmJobKind({

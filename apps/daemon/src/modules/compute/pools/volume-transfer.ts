@@ -108,7 +108,7 @@ export const writeVolume = async (
  *
  * @throws AppError `NOT_FOUND`. Iterating `content` can throw `IN_USE` or `NODE_UNREACHABLE`.
  */
-export const readVolume = async (
+const readVolume = async (
   links: NodeLinks,
   { node, volume }: NodeVolume,
   signal: AbortSignal,

@@ -75,10 +75,10 @@ export const readSiteStatus = (deps: SiteDeps, signal: AbortSignal): Promise<Sit
     return { location: bucket.settings.current.place, unreachableNodes, items };
   });
 
-/** Returns the complete and authenticated backups in the object store by VM ID, with the latest first. */
+/** Returns the complete backups in the object store by VM ID, with the latest first. */
 const readOffSiteBackups = async ({ resources }: SiteDeps, signal: AbortSignal): Promise<Map<string, Backup[]>> => {
   const backups = (await getVmBackupIndex(resources).list(signal))
-    .filter(({ phase, isAuthenticated, isOffSite }) => phase === 'kept' && isAuthenticated && isOffSite)
+    .filter(({ phase, isOffSite }) => phase === 'kept' && isOffSite)
     .sort((a, b) => b.takenAtMs - a.takenAtMs);
   const byVm = new Map<string, Backup[]>();
   for (const backup of backups) byVm.set(backup.vmId, [...(byVm.get(backup.vmId) ?? []), backup]);

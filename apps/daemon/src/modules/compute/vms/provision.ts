@@ -229,14 +229,14 @@ const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, context: 
   const { signal } = context;
   const { id, as: name, start } = input;
   const cluster = await readPlacementState(deps, signal);
-  const template = await deps.backups.getVmTemplate(input, signal);
-  const { cpus, memoryBytes, placement, labels = {}, hasSeed, includesSeed, disks: backupDisks } = template;
+  const template = await deps.backups.getVmTemplate(id, signal);
+  const { cpus, memoryBytes, placement, labels, includesSeed, disks: backupDisks } = template;
   const limits = await readProjectLimits(deps, name, signal);
   const { identity, nics, pool, ha } = await planRestoredVm(deps, { input, template, cluster, limits }, signal);
-  const pools = [{ name: pool.name, bytes: backupDisks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) }];
+  const pools = [{ name: pool.name, bytes: 0 }];
   // The rules must not prevent a restore, for example in a rebuilt cluster whose nodes have no labels yet.
   const requirements = { name, cpus, pools, nics, placement, labels, node: input.node, ignoresRules: !start };
-  const settings = getVmSettings(template.settings ?? {});
+  const settings = getVmSettings(template.settings);
   if (settings.hardwareVersion > 1) requireVersion2Replicas(deps, cluster.nodes);
   validateNicOptions({ ...settings, name, nics });
   const capabilities = getRequiredCapabilities(settings);
@@ -248,12 +248,12 @@ const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, context: 
     sizeBytes: virtualBytes,
     image: null,
   }));
-  const seed = hasSeed ? volume(pool, 'seed', includesSeed ? 'qcow2' : 'raw') : null;
-  const hardware = { ...settings, ...nameFirmwareVolumes({ ...fields, disks }, template.firmwareVolumes ?? []) };
+  const seed = includesSeed ? volume(pool, 'seed', 'qcow2') : null;
+  const hardware = { ...settings, ...nameFirmwareVolumes({ ...fields, disks }, template.firmwareVolumes) };
   const spec = { ...fields, ...identity, ...hardware, cpus, memoryBytes, disks, iso: null, seed, nics, ha, placement };
   return {
     records: [withMetadata(newStoredVm(spec, node, start), { labels, description: template.description })],
-    payload: { backup: id, ...(input.allowUnauthenticated ? { allowUnauthenticated: true } : {}) },
+    payload: { backup: id },
     allocationGuard: cluster.inventory.allocationGuard,
   };
 };
@@ -300,10 +300,7 @@ export const createProvisioning = (deps: VmsDeps, watch: (task: VmTask) => void)
   };
 };
 
-/**
- * Gives a copied seed the new VM's identity. A 0.3.2 node rejects this call, instead of booting with the original's
- * identity.
- */
+/** Gives a copied seed the new VM's identity. */
 const updateCopiedSeed = async ({ record: { spec }, call }: TaskContext): Promise<void> => {
   if (spec.seed !== null) await call(seedCalls.update, spec);
 };
@@ -360,13 +357,10 @@ export const createProvisioningHandlers = (deps: VmsDeps, watch: (task: VmTask) 
   }),
   defineProvisioningHandler(deps, {
     kind: 'vm.restore',
-    shape: { backup: z.string(), allowUnauthenticated: z.boolean().optional() },
-    work: async ({ backup: id, allowUnauthenticated }, task) => {
+    shape: { backup: z.string() },
+    work: async ({ backup: id }, task) => {
       const { node, spec } = task.record;
-      const original = await deps.backups.getVmTemplate({ id, allowUnauthenticated }, task.run.signal);
-      // For a backup without the seed, the original's seed is reconstructed, but its user is unknown.
-      if (!original.includesSeed) await writeNewSeed(task, { instanceId: original.id, user: null });
-      await deps.backups.restoreDisks({ id, allowUnauthenticated, node, volumes: getOwnedVolumes(spec) }, task.run);
+      await deps.backups.restoreDisks({ id, node, volumes: getOwnedVolumes(spec) }, task.run);
       await updateCopiedSeed(task);
       await defineAndStart(deps, task, spec);
     },

@@ -136,7 +136,7 @@ const planFromBackup = async (deps: VmsDeps, current: VmSpec, planning: Planning
   const { request, cluster, signal } = planning;
   const { backup, name } = request;
   if (backup === null) throw new AppError('NOT_FOUND', { message: 'the object store has no backup of the VM' });
-  const template = await deps.backups.getVmTemplate({ id: backup }, signal);
+  const template = await deps.backups.getVmTemplate(backup, signal);
   // A repeated recovery from the same backup gets the same names, and keeps the volumes that are already complete.
   const suffix = `g${deps.generation}-${backup.slice(-6)}`;
   const restored = planRestoredSpec(current, template, suffix);
@@ -144,7 +144,7 @@ const planFromBackup = async (deps: VmsDeps, current: VmSpec, planning: Planning
   const relocate = (volume: Volume): Volume => ({ ...volume, pool: fallbacks.get(volume.pool.name) ?? volume.pool });
   const keepIfRestored = (volume?: Volume) =>
     volume && restored.volumes.includes(volume) ? relocate(volume) : undefined;
-  const includesSeed = template.includesSeed === true;
+  const { includesSeed } = template;
   const format = includesSeed ? 'qcow2' : 'raw';
   const seedName = `${name}-${current.id.slice(0, 8)}-seed-${suffix}.${format}`;
   const seed = current.seed && relocate({ pool: current.seed.pool, name: seedName, format });

@@ -17,9 +17,7 @@ import type { VmsDeps } from './deps';
 import { requireDisk } from './disks';
 
 type Template = Awaited<ReturnType<VmsDeps['backups']['getVmTemplate']>>;
-type BackupContents = Pick<Template, 'devices' | 'firmwareVolumes' | 'settings'> & {
-  readonly disks: readonly { readonly virtualBytes: number }[];
-};
+type BackupContents = Pick<Template, 'devices' | 'disks' | 'firmwareVolumes' | 'settings'>;
 
 /** An installed guest may not boot after one of these settings has changed. */
 const BOOT_SETTINGS = ['profile', 'firmware', 'secureBoot', 'tpm', 'arch'] as const;
@@ -46,7 +44,7 @@ export const planRestoredSpec = (current: VmSpec, backup: BackupContents, suffix
     // The guest depends on the bus and the serial number of the backup, but not on its I/O limits.
     return { ...options, limits: (replaced ?? options).limits, slot, volume, sizeBytes: virtualBytes, image: null };
   });
-  const firmware = mapFirmwareKinds(backup.firmwareVolumes ?? [], (kind) =>
+  const firmware = mapFirmwareKinds(backup.firmwareVolumes, (kind) =>
     nameVolume(FIRMWARE_VOLUME_SUFFIXES[kind], current[kind]?.pool),
   );
   const slots = disks.map(({ slot }) => slot);
@@ -73,7 +71,7 @@ export const planRestoredSpec = (current: VmSpec, backup: BackupContents, suffix
 
 const getSettingWarnings = (spec: VmSpec, backup: BackupContents): Warning[] => {
   const current = getVmSettings(spec);
-  const backedUp = getVmSettings(backup.settings ?? {});
+  const backedUp = getVmSettings(backup.settings);
   return BOOT_SETTINGS.filter((name) => current[name] !== backedUp[name]).map((name) => ({
     code: 'BOOT_SETTING_CHANGED',
     message: `The setting "${VM_SETTINGS[name].label}" has changed from ${formatVmSetting(backedUp[name])} to ${formatVmSetting(current[name])} since the backup. If the restored guest does not boot, change the setting back.`,

@@ -3,7 +3,6 @@
 import { OneVmBackupSchema } from '@quorate/core/api/vm-backups';
 import { RestoreInPlaceInputSchema, RestoreInPlacePlanSchema } from '@quorate/core/api/vm-restore-in-place';
 import { VmTaskSchema } from '@quorate/core/api/vms';
-import { AppError } from '@quorate/core/errors/app-error';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
 import { BY_BACKUP_ID } from '../projects/route-rules';
@@ -26,13 +25,5 @@ export const restoreInPlaceRouter = t.router({
     })
     .input(RestoreInPlaceInputSchema.strict())
     .output(VmTaskSchema)
-    .mutation(({ ctx, input, signal }) => {
-      const { name, role } = ctx.actor;
-      if (input.allowUnauthenticated && role !== 'admin')
-        throw new AppError('FORBIDDEN', {
-          message: `restoring an unauthenticated backup requires the admin role, but ${name} has the ${role} role`,
-          data: { neededRole: 'admin', role },
-        });
-      return ctx.services.vms.restoreInPlace(input, toMutationContext(ctx, signal));
-    }),
+    .mutation(({ ctx, input, signal }) => ctx.services.vms.restoreInPlace(input, toMutationContext(ctx, signal))),
 });

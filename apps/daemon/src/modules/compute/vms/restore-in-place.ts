@@ -2,7 +2,6 @@
  * Restores a backup into the stopped VM that the backup was created from. The job writes new volumes, and one
  * transaction switches the VM to those volumes. See "Restore in place" in DESIGN.md.
  */
-import type { RestoreSource } from '@quorate/core/api/vm-backups';
 import type { RestoreInPlaceInput, RestoreInPlacePlan } from '@quorate/core/api/vm-restore-in-place';
 import type { VmChange, VmTask } from '@quorate/core/api/vms';
 import { requireUnprotected } from '@quorate/core/compute/deletion-protection';
@@ -10,7 +9,6 @@ import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { getOwnedVolumes, includesVolume, type VmSpec, type Volume, VolumeSchema } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { findMembersWithoutFeature, requireFeature } from '@quorate/core/versions/features';
 import { randomHex } from '@quorate/kit/ids';
 import { z } from 'zod';
 import { commit } from '../../../platform/store/txn';
@@ -43,7 +41,6 @@ type StartVm = (input: { readonly name: string }, context: RequestContext) => Pr
 const KIND = 'vm.restore-in-place';
 const PayloadSchema = z.object({
   backup: z.string(),
-  allowUnauthenticated: z.boolean(),
   volumeSuffix: z.string(),
   /** The volume that replaces a lost cloud-init seed, or null. */
   seed: VolumeSchema.nullable(),
@@ -57,7 +54,7 @@ const APPLY_TIMEOUT_MS = 60_000;
 export const createRestoreInPlaceOperations = (deps: VmsDeps) => ({
   /** Returns what a restore would change, and changes nothing. */
   planRestoreInPlace: async (id: string, signal: AbortSignal): Promise<RestoreInPlacePlan> => {
-    const { record, template } = await findOriginal(deps, { id, allowUnauthenticated: true }, signal);
+    const { record, template } = await findOriginal(deps, id, signal);
     const { changes, warnings } = planRestoredSpec(record.spec, template, '');
     const snapshots = record.spec.snapshots.map(({ name }) => name);
     return { vm: record.spec.name, isStopped: record.wanted === 'stopped', disks: changes, snapshots, warnings };
@@ -65,13 +62,12 @@ export const createRestoreInPlaceOperations = (deps: VmsDeps) => ({
   /**
    * Enqueues the restore.
    *
-   * @throws AppError `CONFIRMATION_REQUIRED`, `BACKUP_UNAUTHENTICATED`, `VM_STATE` if the VM is not stopped, `VM_BUSY`,
-   *   `QUOTA_EXCEEDED`, `POOL_FULL`, or `CONFLICT` while a replica or the VM's node runs 0.3.2.
+   * @throws AppError `CONFIRMATION_REQUIRED`, `VM_STATE` if the VM is not stopped, `VM_BUSY`, `QUOTA_EXCEEDED` or
+   *   `POOL_FULL`.
    */
   restoreInPlace: async (input: RestoreInPlaceInput, context: RequestContext): Promise<VmTask> => {
     const { signal } = context;
-    requireFeature('vm-restore-in-place', deps.observer.feed.get().members);
-    const { record: original, template } = await findOriginal(deps, input, signal);
+    const { record: original, template } = await findOriginal(deps, input.id, signal);
     const submit = createOperationFactory(deps)(KIND, (record) => planTask(deps, { record, template, input }, signal));
     return submit({ name: original.spec.name }, context);
   },
@@ -106,8 +102,8 @@ const originalNotFoundError = ({ name }: Template): AppError =>
   });
 
 /** Finds the VM by its ID, because another VM may have taken the name of a deleted original. */
-const findOriginal = async ({ backups, store }: VmsDeps, source: RestoreSource, signal: AbortSignal) => {
-  const template = await backups.getVmTemplate(source, signal);
+const findOriginal = async ({ backups, store }: VmsDeps, backupId: string, signal: AbortSignal) => {
+  const template = await backups.getVmTemplate(backupId, signal);
   const [found] = (await store.read(signal)).find('id', template.id);
   if (found === undefined) throw originalNotFoundError(template);
   return { record: found.value, template };
@@ -153,26 +149,17 @@ const planTask = async (deps: VmsDeps, { record, template, input }: Request, sig
     });
   const { node } = stopped.record;
   const cluster = await readPlacementState(deps, signal);
-  const version = cluster.nodes.find(({ name }) => name === node)?.quorateVersion ?? null;
-  if (findMembersWithoutFeature('vm-restore-in-place', [{ version }]).length > 0)
-    throw new AppError('CONFLICT', {
-      message: `node ${node} runs a version of Quorate that cannot restore a VM in place`,
-      hint: 'Upgrade the node first.',
-    });
   const volumeSuffix = randomHex(4);
   const { spec, volumes, warnings } = planRestoredSpec(record.spec, template, volumeSuffix);
   validateDisks(spec, spec.disks);
-  const pools = [...new Set(volumes.map(({ pool }) => pool.name))].map((name) => {
-    const disks = template.disks.filter((_, index) => volumes[index]?.pool.name === name);
-    return { name, bytes: disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) };
-  });
-  const { id: backup, start, allowUnauthenticated = false } = input;
+  const pools = [...new Set(volumes.map(({ pool }) => pool.name))].map((name) => ({ name, bytes: 0 }));
+  const { id: backup, start } = input;
   const withoutStart = { memoryBytes: 0, nics: [], ignoresRules: true };
   await cluster.place({ ...getRequirements(spec), pools, node, ...(start ? {} : withoutStart) });
   const seed = await planSeed(deps, { record: stopped.record, template, volumeSuffix }, signal);
   return {
     ...stopped,
-    payload: { backup, seed, allowUnauthenticated, volumeSuffix, start },
+    payload: { backup, seed, volumeSuffix, start },
     warnings,
     plannedSpec: spec,
   };
@@ -198,8 +185,7 @@ const restoreAndSwitch = async (
 ): Promise<'done'> => {
   const { record, run, call, fenced } = task;
   const { node } = record;
-  const source = { id: payload.backup, allowUnauthenticated: payload.allowUnauthenticated };
-  const template = await deps.backups.getVmTemplate(source, run.signal);
+  const template = await deps.backups.getVmTemplate(payload.backup, run.signal);
   const { seed, volumeSuffix } = payload;
   const planned = planRestoredSpec(record.spec, template, volumeSuffix);
   const spec = { ...planned.spec, seed: seed ?? record.spec.seed };
@@ -212,7 +198,7 @@ const restoreAndSwitch = async (
   });
   deps.failpoint('restore-in-place.recorded');
   await withReservedDiskSpace(deps, { ...task, plannedSpec: spec }, () =>
-    deps.backups.restoreDisks({ ...source, node, volumes }, run),
+    deps.backups.restoreDisks({ id: payload.backup, node, volumes }, run),
   );
   if (seed !== null && !template.includesSeed)
     await writeNewSeed({ ...task, record: { ...record, spec } }, { user: null });
@@ -221,7 +207,7 @@ const restoreAndSwitch = async (
   // The fencing token of this call makes the node reject a delayed start.
   await call(vmCalls.define, { ...fenced, spec: record.spec });
   await requireStopped(deps, { record, to: 'restore it in place' }, run.signal);
-  await switchVolumes(deps, { spec: { ...spec, revertedBy: run.id }, backup: source.id }, run);
+  await switchVolumes(deps, { spec: { ...spec, revertedBy: run.id }, backup: payload.backup }, run);
   return 'done';
 };
 

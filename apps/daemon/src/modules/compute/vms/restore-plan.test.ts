@@ -4,6 +4,7 @@ import { createAddressIndex, planNics } from '@quorate/core/compute/network';
 import { VmSpecSchema } from '@quorate/core/compute/vm';
 import { describe, expect, it } from 'vitest';
 import { getDiskOptions, toBackupDevices } from '../backups/devices';
+import { createBackupRecord } from '../backups/testing/backup-record';
 import type { VmsDeps } from './deps';
 import type { PlacementState } from './placement-state';
 import { planRestoredVm } from './restore-plan';
@@ -25,7 +26,7 @@ const spec = VmSpecSchema.parse({
 const devices = toBackupDevices(spec);
 
 /** `idsOnNode` are the VMs that the only node reports. */
-const plan = (request: object, { idsOnNode = [] as string[], isAuthenticated = true } = {}) => {
+const plan = (request: object, { idsOnNode = [] as string[] } = {}) => {
   const addresses = createAddressIndex();
   const deps = {
     allocations: { addresses },
@@ -42,7 +43,7 @@ const plan = (request: object, { idsOnNode = [] as string[], isAuthenticated = t
     },
   };
   const input = RestoreVmBackupInputSchema.parse({ id: 'backup000001', as: 'erp', ...request });
-  const template = { ...spec, networks: ['lan'], hasSeed: false, disks: [], devices, isAuthenticated };
+  const template = { ...createBackupRecord(1).vm, id: spec.id, name: spec.name, networks: ['lan'], disks: [], devices };
   const restore = { input, template, cluster: cluster as unknown as PlacementState, limits: UNRESTRICTED_PROJECT_SPEC };
   return planRestoredVm(deps as unknown as VmsDeps, restore, new AbortController().signal);
 };
@@ -53,12 +54,8 @@ describe('planning a restore', () => {
     expect(await plan({})).toMatchObject({ identity, nics: spec.nics, pool: { name: 'nas' }, ha: true });
   });
 
-  it.each([
-    [{ as: 'copy' }, true],
-    [{ newIdentity: true }, true],
-    [{}, false],
-  ])('gives a copy only the device layout (%j, authenticated: %s)', async (request, isAuthenticated) => {
-    const copy = await plan(request, { isAuthenticated });
+  it.each([{ as: 'copy' }, { newIdentity: true }])('gives a copy only the device layout (%j)', async (request) => {
+    const copy = await plan(request);
     expect(copy).toMatchObject({ nics: [{ ...NIC_OPTIONS, mac: NEW_MAC }], pool: { name: 'local' }, ha: false });
     expect(copy.identity).not.toHaveProperty('id');
     expect(getDiskOptions(devices, 0)).toEqual(DISK_OPTIONS);

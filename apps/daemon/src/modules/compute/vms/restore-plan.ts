@@ -68,11 +68,11 @@ const planRestoredNics = async (deps: VmsDeps, restore: Restore, keepsIdentity: 
     const hint = 'Free the address, or keep the VM and MAC addresses but choose other IP addresses with --network.';
     throw new AppError('IN_USE', { message: error.message, hint });
   });
-  const usedSlots = originals.slice(0, planned.length).map((nic, index) => getSlot(nic ?? {}, index));
+  const usedSlots = originals.slice(0, planned.length).map((nic, index) => getSlot(nic, index));
   const freeSlots = Array.from({ length: MAX_NICS }, (_, slot) => slot).filter((slot) => !usedSlots.includes(slot));
   return planned.map((nic, index) => {
     const original = originals[index];
-    if (original === undefined) return index < originals.length ? nic : { ...nic, slot: freeSlots.shift() };
+    if (original === undefined) return { ...nic, slot: freeSlots.shift() };
     const { mac, address: _address, forwards: _forwards, ...options } = original;
     const keepsMac = keepsIdentity && input.nics?.[index]?.mac === undefined;
     if (keepsMac && deps.allocations.addresses.hasMac(mac))
@@ -111,14 +111,14 @@ const choosePool = ({ input, cluster, limits }: Restore, preferred: string | und
  */
 export const planRestoredVm = async (deps: VmsDeps, restore: Restore, signal: AbortSignal) => {
   const { input, template } = restore;
-  // Backups of 0.3.2 do not contain the addresses. The ID in an unauthenticated manifest may be that of any VM.
-  const original = input.as === template.name && !input.newIdentity && template.isAuthenticated && template.devices;
-  if (original) await requireOriginalGone(deps, template, signal);
-  const ha = input.ha ?? (original ? original.ha : false);
+  const { devices } = template;
+  const keepsIdentity = input.as === template.name && !input.newIdentity;
+  if (keepsIdentity) await requireOriginalGone(deps, template, signal);
+  const ha = input.ha ?? (keepsIdentity && devices.ha);
   return {
-    identity: { ...getGuestFields(template.devices), ...(original && { id: template.id }) },
-    nics: await planRestoredNics(deps, restore, Boolean(original)),
-    pool: choosePool(restore, original ? original.pool : undefined, ha),
+    identity: { ...getGuestFields(devices), ...(keepsIdentity && { id: template.id }) },
+    nics: await planRestoredNics(deps, restore, keepsIdentity),
+    pool: choosePool(restore, keepsIdentity ? devices.pool : undefined, ha),
     ha,
   };
 };

@@ -1,8 +1,8 @@
-import type { ResticBackupRecord } from '../store';
+import { BACKUP_FORMAT_VERSION, type VmBackupRecord } from '../store';
 
-/** Creates the record of a manual backup in the object store, dated on this day of January 2026. */
-export const createBackupRecord = (day: number, overrides: Partial<ResticBackupRecord> = {}): ResticBackupRecord => ({
-  v: 2,
+/** Creates the record of an unlocked manual backup in the object store, dated on this day of January 2026. */
+export const createBackupRecord = (day: number, overrides: Partial<VmBackupRecord> = {}): VmBackupRecord => ({
+  v: BACKUP_FORMAT_VERSION,
   id: `backup00000${day}`,
   fence: '7',
   vm: {
@@ -10,12 +10,18 @@ export const createBackupRecord = (day: number, overrides: Partial<ResticBackupR
     name: 'web',
     cpus: 1,
     memoryBytes: 2 ** 24,
+    labels: {},
+    description: '',
+    settings: {},
     networks: [],
-    hasSeed: false,
+    devices: { disks: [], nics: [], ha: false, guest: {} },
+    includesSeed: false,
+    firmwareVolumes: [],
   },
   takenAtMs: Date.UTC(2026, 0, day),
   takenBy: 'ada',
   wasRunning: true,
+  lock: { untilMs: 0 },
   content: {
     snapshotId: 'a'.repeat(64),
     treeId: 'b'.repeat(64),
