@@ -14,7 +14,7 @@ import { createClaimService } from './claims';
 import { linkInMemory } from './testing/link-in-memory';
 
 it.runIf(process.platform === 'linux')(
-  'renews a claim through a 0.3.2 replica by rewriting its file in place, and kills the process if its watchdog cannot be restarted',
+  'renews a claim individually by rewriting its file in place, and kills the process if its watchdog cannot be restarted',
   { timeout: 40_000 },
   async () => {
     const { context, links, close } = linkInMemory();

@@ -6,7 +6,7 @@
  * its deadline has passed.
  *
  * One request renews all claims of the node. A claim that this request does not renew is requested individually, which
- * is how claims are renewed by a 0.3.2 replica and acquired again after a cluster restore.
+ * is how claims are acquired again after a cluster restore.
  */
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -176,8 +176,8 @@ const registerPoolCalls = ({ handle, serve }: PoolContext, { getDriver, tool }: 
     if (after === '') await driver.sweep();
     const remaining = (await driver.names()).filter((name) => isFinished(name) && name > after);
     const page = remaining.slice(0, VOLUMES_PER_PAGE);
-    const isComplete = page.length === remaining.length;
-    return { volumes: await driver.describeAll(page, signal), isComplete, next: isComplete ? undefined : page.at(-1) };
+    const next = page.length < remaining.length ? (page.at(-1) ?? null) : null;
+    return { volumes: await driver.describeAll(page, signal), next };
   });
   // A "trial" is a probe that tests whether nodes share a pool. Each node creates and locks a probe file for as long as
   // its stream is open. The `witness` call then reports which probe files this node sees, and whether they are locked.

@@ -6,16 +6,13 @@ import { silentLogger } from '@quorate/kit/logger';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { openRecordStore } from './record';
 
-it.for([
-  ['an empty file left by 0.3.2, and logs no error', '', 0],
-  ['a corrupt record, and logs an error', '{', 1],
-] as const)('skips %s', async ([, text, errors]) => {
+it('skips a corrupt record, and logs an error', async () => {
   const root = mkdtempSync(join(tmpdir(), 'records-'));
   onTestFinished(() => rmSync(root, { recursive: true }));
   const dir = join(root, randomUUID());
   mkdirSync(dir);
-  writeFileSync(join(dir, 'machine.json'), text);
+  writeFileSync(join(dir, 'machine.json'), '{');
   const error = vi.fn();
   const { found } = await openRecordStore(root, { ...silentLogger, error });
-  expect([found, error.mock.calls.length]).toEqual([[], errors]);
+  expect([found, error.mock.calls.length]).toEqual([[], 1]);
 });

@@ -83,8 +83,7 @@ export const openRecordStore = async (root: string, logger: Logger) => {
   const read = async <S extends z.ZodType>(file: string, schema: S): Promise<z.output<S> | null> => {
     try {
       const text = await readFileIfExists(file);
-      // Version 0.3.2 did not flush a VM's first record immediately, so a power failure could leave an empty file.
-      return text === null || text === '' ? null : schema.parse(JSON.parse(text));
+      return text === null ? null : schema.parse(JSON.parse(text));
     } catch (err) {
       logger.error({ file, err }, 'failed to read a VM state file');
       return null;

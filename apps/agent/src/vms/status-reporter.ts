@@ -35,7 +35,6 @@ export const createStatusReporter = (
       try {
         await callReplica(vmRequests.changed, { ids }, withTimeout(signal, REQUEST_TIMEOUT_MS));
       } catch (err) {
-        // A 0.3.2 replica rejects the request. Newer replicas poll the node until that replica is upgraded.
         logger.debug({ err }, 'failed to announce VM status changes');
         for (const id of ids) if (observed.has(id)) unannounced.add(id);
         await clock.sleep(RETRY_DELAY_MS, signal);
@@ -67,7 +66,6 @@ export const createStatusReporter = (
     check: coalesce(observe, { everyMs: BATCH_DELAY_MS, isLazy: true, clock, signal }),
     list: ({ ids }: { readonly ids?: readonly string[] | undefined }) => ({
       vms: observe().filter(({ id }) => ids?.includes(id) ?? true),
-      reportsChanges: true,
     }),
   };
 };

@@ -32,7 +32,7 @@ export const claimRequests = {
   ),
   /**
    * Renews the claims of all HA processes of the node, and returns those that are still valid. It never acquires a
-   * claim. Replicas before 0.4.0 reject it with `NOT_FOUND`.
+   * claim.
    */
   renew: agentRequest(
     'claim.renew',

@@ -1,4 +1,4 @@
-/** The stream with which a replica has a node import an image into a storage pool. Nodes older than 0.4.0 lack it. */
+/** The stream with which a replica has a node import an image into a storage pool. */
 import { z } from 'zod';
 import { Sha256Schema } from '../api/files';
 import { type ImageFormat, ImageFormatSchema, ImageNameSchema, Sha512Schema, SourceFormatSchema } from '../api/images';

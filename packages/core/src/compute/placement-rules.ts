@@ -52,10 +52,7 @@ export const PlacementRulesInputSchema = z.strictObject({
 });
 export type PlacementRulesInput = z.output<typeof PlacementRulesInputSchema>;
 
-/**
- * Applies the lists in a request to a VM's rules. Returns undefined if the VM has never had a rule. Rules that were all
- * removed stay as empty lists, which distinguishes them from the spec of a 0.3.2 node, which has no rules at all.
- */
+/** Applies the lists in a request to a VM's rules. Returns undefined if the VM has never had a rule. */
 export const mergePlacementRules = (
   current: PlacementRules | undefined,
   changes: PlacementRulesInput & { readonly spread?: string[] | undefined },

@@ -61,20 +61,19 @@ export const poolCalls = {
   space: nodeCall('pool.space', PoolInputSchema, PoolSpaceSchema.extend({ volumes: z.number() })),
   /**
    * Like `space`, but for periodic checks: it does not read the directory, and throws `POOL_UNUSABLE` if the file
-   * system hangs. Nodes older than 0.4.0 do not have this call.
+   * system hangs.
    */
   health: nodeCall('pool.health', PoolInputSchema, PoolSpaceSchema),
   /**
-   * Lists one page of volumes, in the order of their names. If more volumes follow, `isComplete` is false, and `next`
-   * is the value of `after` for the next page. A 0.3.2 node returns only the first page, without `next`.
+   * Lists one page of volumes, in the order of their names. `next` is the value of `after` for the next page, or null
+   * on the last page.
    */
   list: nodeCall(
     'pool.list',
     PoolInputSchema.extend({ after: z.string().max(255).optional() }),
     z.object({
       volumes: z.array(FoundVolumeSchema).max(VOLUMES_PER_PAGE),
-      isComplete: z.boolean(),
-      next: z.string().max(255).optional(),
+      next: z.string().max(255).nullable(),
     }),
   ),
   /**
@@ -116,7 +115,7 @@ export const volumeCalls = {
   ),
   /**
    * Creates an empty volume, and succeeds without a change if the volume exists. `base` is a volume in the same pool.
-   * A 0.3.2 replica makes this call before it has copied the base. Throws POOL_FULL.
+   * Throws `POOL_FULL`.
    */
   create: nodeCall(
     'volume.create',
@@ -130,9 +129,9 @@ export const volumeCalls = {
     z.object({
       sizeBytes: BytesSchema.nullable(),
       freeBytes: z.number(),
-      /** The size of the volume's content. Absent on 0.3.2 nodes, and if the volume cannot be read. */
+      /** The size of the volume's content. Absent if the volume cannot be read. */
       virtualBytes: z.number().optional(),
-      /** The name of the backing file. Absent on 0.3.2 nodes, and if the volume has none or cannot be read. */
+      /** The name of the backing file. Absent if the volume has none or cannot be read. */
       base: z.string().optional(),
     }),
   ),

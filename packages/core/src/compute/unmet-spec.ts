@@ -20,7 +20,7 @@ const SUMMARIES: Readonly<Record<string, string>> = {
   ShutdownTimeout: 'shutdown timed out',
 };
 
-/** Returns the VM's unmet spec, or null if the spec is applied. A 0.3.2 replica reports no conditions. */
+/** Returns the VM's unmet spec, or null if the spec is applied. */
 export const findUnmetSpec = ({ conditions }: { readonly conditions: readonly Condition[] }): UnmetSpec | null => {
   const converged = conditions.find(({ type }) => type === 'Converged');
   if (converged === undefined || converged.status === 'true') return null;

@@ -29,17 +29,14 @@ export const MAX_CHANGED_VMS = 50;
 const VmIdsSchema = z.array(VmIdSchema).max(MAX_CHANGED_VMS);
 
 export const ListedVmStatusSchema = VmStatusSchema.extend({
-  /**
-   * How often the status has changed since the agent started. It distinguishes a status from an equal, earlier one.
-   * Absent on 0.3.2 nodes.
-   */
-  changeCount: z.number().int().optional(),
+  /** How often the status has changed since the agent started. It distinguishes a status from an equal, earlier one. */
+  changeCount: z.number().int(),
 });
 export type ListedVmStatus = z.infer<typeof ListedVmStatusSchema>;
 
 const LatestVmSampleSchema = VmSampleSchema.extend({
   id: VmIdSchema,
-  /** The average number of busy CPUs since the previous sample. Absent for the first sample, and on 0.3.2 nodes. */
+  /** The average number of busy CPUs since the previous sample. Absent for the first sample. */
   busyCpus: z.number().optional(),
 });
 export type LatestVmSample = z.infer<typeof LatestVmSampleSchema>;
@@ -58,21 +55,18 @@ export const vmCalls = {
   /**
    * Gives the node the desired state of its VMs. The node applies it in the background, and reports each result in the
    * VM's status. A VM that is not listed is left as it is. `staleIds` lists the VMs that the node has ignored because
-   * it has seen a higher fencing token. A 0.3.2 node rejects this call.
+   * it has seen a higher fencing token.
    */
   converge: nodeCall(
     'vm.converge',
     z.object({ vms: z.array(DesiredVmSchema).max(MAX_CHANGED_VMS) }),
     z.object({ staleIds: VmIdsSchema }),
   ),
-  /**
-   * Returns the status of all VMs, or of the VMs in `ids`, immediately from the agent's memory. `reportsChanges` is
-   * true if the agent sends `vmRequests.changed`. A 0.3.2 node ignores `ids`.
-   */
+  /** Returns the status of all VMs, or of the VMs in `ids`, immediately from the agent's memory. */
   list: nodeCall(
     'vm.list',
     z.object({ ids: VmIdsSchema.optional() }),
-    z.object({ vms: z.array(ListedVmStatusSchema), reportsChanges: z.boolean().optional() }),
+    z.object({ vms: z.array(ListedVmStatusSchema) }),
   ),
   /** Returns the stored specs of all VMs, or of one VM, for comparison with the cluster's records. */
   specs: nodeCall(
@@ -84,10 +78,7 @@ export const vmCalls = {
           spec: VmSpecSchema,
           status: VmStatusSchema,
           fence: FencedSchema.shape.fence,
-          /**
-           * The actual memory size of the VM's process (see guest-memory.ts). Absent without a process, and on 0.3.2
-           * nodes.
-           */
+          /** The actual memory size of the VM's process (see guest-memory.ts). Absent without a process. */
           processMemoryBytes: z.number().int().positive().optional(),
         }),
       ),
@@ -95,7 +86,7 @@ export const vmCalls = {
   ),
   /** Stores the spec on disk. A running process is not affected. */
   define: nodeCall('vm.define', FencedSchema.extend({ spec: VmSpecSchema }), VmStatusSchema),
-  /** Stores the spec, and applies to a running process what needs no restart. A 0.3.2 node rejects this call. */
+  /** Stores the spec, and applies to a running process what needs no restart. */
   apply: nodeCall('vm.apply', FencedSchema.extend({ spec: VmSpecSchema }), VmStatusSchema),
   /** Deletes the VM's spec and console log, and keeps its volumes. Throws `VM_STATE` while the VM has a process. */
   undefine: nodeCall('vm.undefine', FencedSchema, z.object({})),
@@ -166,7 +157,7 @@ export const vmStreams = {
 export const vmRequests = {
   /**
    * Announces that the status of these VMs has changed. The replica reads the statuses with `vmCalls.list`, and
-   * responds once they are stored. A 0.3.2 replica rejects this request.
+   * responds once they are stored.
    */
   changed: agentRequest('vm.changed', z.object({ ids: VmIdsSchema }), z.object({})),
   /**

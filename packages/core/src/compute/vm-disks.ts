@@ -12,7 +12,7 @@ type Disks = Pick<VmSpec, 'disks' | 'unusedDisks'>;
 /** The disk in this slot holds the memory of snapshots, so it cannot be detached. */
 export const FIRST_DISK_SLOT = 0;
 
-/** Returns the attached disks. A disk without a slot, as in a spec of 0.3.2, is in the slot with its index. */
+/** Returns the attached disks. A disk without a slot is in the slot with its index. */
 export const getAttachedDisks = ({ disks }: Pick<VmSpec, 'disks'>): SlottedDisk[] =>
   disks.map((disk, index) => ({ ...disk, slot: getSlot(disk, index) }));
 

@@ -19,7 +19,7 @@ const NO_STATUS = { report: null, reportedAtMs: null, observedGeneration: 0, con
 const open = () => {
   const { store, signal, write } = openItemStore(server.client);
   const api = createResourceApi(
-    { etcd: server.client, requireUpdatesEnabled: () => undefined },
+    server.client,
     {
       kind: 'network',
       store,

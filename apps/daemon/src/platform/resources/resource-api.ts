@@ -73,18 +73,13 @@ export type ResourceApi = {
   ) => Promise<ApiResource>;
 };
 
-type ResourceApiDeps = {
-  readonly etcd: Resources['etcd'];
-  /** Throws if the cluster cannot accept updates yet. */
-  readonly requireUpdatesEnabled: () => void;
-};
 type Entry = { readonly name: string; readonly metadata: Metadata };
 
 const MAX_NAMES_PER_EVENT = 200;
 
 /** Creates the API operations for one kind of resource. */
 export const createResourceApi = <R extends ResourceRecord, Report, Index extends string>(
-  deps: ResourceApiDeps,
+  etcd: Resources['etcd'],
   definition: ResourceApiDefinition<R, Report, Index>,
 ): ResourceApi => {
   const { kind, store, toView, builtIn, dependency } = definition;
@@ -154,8 +149,7 @@ export const createResourceApi = <R extends ResourceRecord, Report, Index extend
         throw new AppError('INVALID_INPUT', {
           message: `${RESOURCE_NOUNS[kind]} ${input.name} is built in and cannot have labels or a description`,
         });
-      deps.requireUpdatesEnabled();
-      const updated = await updateMetadata({ ...definition, etcd: deps.etcd }, input, mutation);
+      const updated = await updateMetadata({ ...definition, etcd }, input, mutation);
       return redact(render(updated), projects) ?? throwNotFound(kind, input.name);
     },
   };

@@ -60,7 +60,7 @@ export const createStatusStore = <T extends Revisions, Report>(
     indexes: {},
     onChange: ({ name }) => onChange(name),
   });
-  /** A 0.3.2 replica deletes a resource without its status, so a status that is older than its resource is ignored. */
+  /** A status that is older than its resource belongs to an earlier resource of the same name, and is ignored. */
   const get = (name: string): ResourceStatus<Report> => {
     const stored = copy.get(name);
     const resource = getResource(name);

@@ -93,7 +93,7 @@ describe('the cache', () => {
 });
 
 describe('the generation', () => {
-  it('increases only when the spec changes, even if a 0.3.2 replica changes it', async () => {
+  it('increases only when the spec changes, even if the writer keeps the old digest', async () => {
     const { store, signal, write } = openItemStore(server.client);
     const readRecord = async () => (await store.get('a', signal))?.value ?? expect.unreachable();
     const readGeneration = async () => (await store.get('a', signal))?.metadata.generation;
@@ -148,7 +148,7 @@ describe('the status', () => {
     expect(await readStored('a')).toBeNull();
   });
 
-  it('is not inherited from a resource of the same name that a 0.3.2 replica deleted', async () => {
+  it('is not inherited from an earlier resource of the same name', async () => {
     const { store, signal, write } = openItemStore(server.client);
     await write(store.put(buildItem('a')));
     await store.updateStatuses(report('a', 'up'), signal);

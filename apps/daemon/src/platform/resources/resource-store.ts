@@ -16,7 +16,7 @@ import { createIndexedCopy } from './indexed-copy';
 import { createStatusStore } from './resource-status';
 import { createSharedWatch, type SharedWatch, type SharedWatchDeps } from './shared-watch';
 
-/** The `metadata` field of a resource's record. Records of 0.3.2 do not have it. */
+/** The `metadata` field of a resource's record. A writer may omit it, and the store adds the defaults. */
 export const StoredMetadataSchema = z
   .object({
     labels: z.record(z.string(), z.string()),
@@ -64,7 +64,7 @@ type StoreDeps = { readonly etcd: ResourcesEtcd; readonly clock: Pick<Clock, 'no
 
 /**
  * Returns the stored metadata that matches a record's current spec. The generation follows from a digest, so no writer
- * has to increase it, and changes by a 0.3.2 replica are noticed too.
+ * has to increase it.
  */
 const getCurrentMetadata = ({ metadata = {} }: ResourceRecord, spec: unknown) => {
   const specDigest = createHash('sha256').update(canonicalJson(spec)).digest('hex').slice(0, 16);

@@ -6,7 +6,7 @@ import type { VmBackupsService } from '../backups/service';
 import type { VmsStore } from '../vms/store';
 import type { PoliciesStore } from './store';
 
-export type PoliciesContext = Pick<ServiceContext, 'clock' | 'etcd' | 'logger' | 'observer' | 'resources' | 'signal'> &
+export type PoliciesContext = Pick<ServiceContext, 'clock' | 'etcd' | 'logger' | 'resources' | 'signal'> &
   WithJobsStores;
 
 export type PoliciesServiceDeps = {

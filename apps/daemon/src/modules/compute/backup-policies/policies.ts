@@ -10,7 +10,6 @@ import type {
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { getProjectOf } from '@quorate/core/resources/names';
 import { createTicks } from '@quorate/core/schedules/ticks';
-import { requireFeature } from '@quorate/core/versions/features';
 import { withTimeout } from '@quorate/kit/abort';
 import { keys } from '../../../platform/store/keys';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
@@ -154,10 +153,9 @@ const savePolicy = async (
   { name, plan, skipsCheck }: SaveRequest,
   mutation: AuditedMutationContext,
 ): Promise<SavedVmBackupPolicy> => {
-  const { clock, observer, store } = deps;
+  const { clock, store } = deps;
   const { audit, idempotency, signal } = mutation;
   audit.change({ target: name });
-  requireFeature('vm-backup-policies', observer.feed.get().members);
   const requestId = idempotency.seed('save VM backup policy').readBigUInt64BE(0).toString();
   await store.read(signal);
   for (;;) {

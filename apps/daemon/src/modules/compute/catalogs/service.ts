@@ -14,7 +14,6 @@ import type { ImageTask } from '@quorate/core/api/images';
 import { BUILT_IN_CATALOGS } from '@quorate/core/catalog/built-in-catalogs';
 import { mergeCatalogs, toBuildName } from '@quorate/core/catalog/catalogs';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { requireFeature } from '@quorate/core/versions/features';
 import { withTimeout } from '@quorate/kit/abort';
 import { findClosestMatch } from '@quorate/kit/closest-match';
 import { downloadText } from '@quorate/kit/download-text';
@@ -30,7 +29,7 @@ import { buildVmJob, defineVmJobKind, isRetryableVmJobError } from '../vm-job';
 import { findLatestBuild } from './find-latest-build';
 import { createCatalogsStore } from './store';
 
-type CatalogsContext = Pick<ServiceContext, 'config' | 'etcd' | 'gate' | 'observer' | 'proxySettings' | 'resources'>;
+type CatalogsContext = Pick<ServiceContext, 'config' | 'etcd' | 'gate' | 'proxySettings' | 'resources'>;
 type CatalogsServiceDeps = {
   readonly nodes: NodesService['all'];
   readonly pools: Pick<PoolsService, 'ensureImage'>;
@@ -61,14 +60,14 @@ export const createCatalogsService = (context: CatalogsContext, services: Catalo
   return {
     api: {
       list: async (signal: AbortSignal) => ({ catalogs: await listCatalogs(deps, signal) }),
-      /** Creates or changes a catalog. Throws `INVALID_INPUT`, `QUOTA_EXCEEDED`, or `CONFLICT` during an upgrade. */
+      /** Creates or changes a catalog. Throws `INVALID_INPUT` or `QUOTA_EXCEEDED`. */
       set: (input: SetCatalogInput, mutation: AuditedMutationContext) => setCatalog(deps, input, mutation),
       /** Deletes a custom catalog, or resets a built-in one. Downloaded images are kept. Throws `NOT_FOUND`. */
       remove: (name: string, mutation: AuditedMutationContext) => removeCatalog(deps, name, mutation),
-      /** Starts a job that downloads the latest build. Throws `NOT_FOUND`, or `CONFLICT` during an upgrade. */
+      /** Starts a job that downloads the latest build. Throws `NOT_FOUND`. */
       fetch: (input: FetchImageInput, mutation: AuditedMutationContext) => startFetch(deps, input, mutation),
     },
-    /** Returns a catalog image. Throws `NOT_FOUND` with a suggestion, or `CONFLICT` during an upgrade. */
+    /** Returns a catalog image. Throws `NOT_FOUND` with a suggestion. */
     find: (name: string, signal: AbortSignal) => findImage(deps, name, signal),
     /** Returns a sentence that suggests catalog images for a name that does not exist, or null. */
     suggest: async (name: string, signal: AbortSignal) => suggestImages(name, await listCatalogs(deps, signal)),
@@ -126,7 +125,6 @@ const suggestImages = (name: string, catalogs: readonly Catalog[]): string | nul
 };
 
 const findImage = async (deps: CatalogsDeps, name: string, signal: AbortSignal): Promise<FoundImage> => {
-  requireFeature('image-catalogs', deps.observer.feed.get().members);
   const catalogs = await listCatalogs(deps, signal);
   for (const { url, images } of catalogs) {
     const image = images.find((candidate) => candidate.name === name);
@@ -202,7 +200,6 @@ const setCatalog = async (
   { actor, audit, signal }: AuditedMutationContext,
 ): Promise<Catalog> => {
   const { store } = deps;
-  requireFeature('image-catalogs', deps.observer.feed.get().members);
   const builtInUrl = BUILT_IN_CATALOGS.find((catalog) => catalog.name === name)?.url;
   for (;;) {
     const found = await store.get(name, signal);

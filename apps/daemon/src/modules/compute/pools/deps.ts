@@ -22,7 +22,6 @@ export type PoolsContext = Pick<
   | 'events'
   | 'gate'
   | 'logger'
-  | 'observer'
   | 'proxySettings'
   | 'signal'
 >;

@@ -140,10 +140,7 @@ const importIntoPool = async (
   return { sha256, baseSha256, content, file, defaults: { ...defaults, firmware: defaults?.firmware ?? detected } };
 };
 
-/**
- * Imports a qcow2, raw or ISO image as a replicated file, as version 0.3.2 does. This is needed during a rolling
- * upgrade, and in a cluster that has no node with QEMU yet.
- */
+/** Imports a qcow2, raw or ISO image as a replicated file, in a cluster that has no node with QEMU yet. */
 const importOnReplica = async (
   deps: PoolsDeps,
   { name, url, format, record }: ImportPayload & { readonly record: FileImageRecord },

@@ -3,7 +3,6 @@ import { type AddImageInput, imageFileName } from '@quorate/core/api/images';
 import { findDisk } from '@quorate/core/compute/vm-disks';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
-import { requireFeature } from '@quorate/core/versions/features';
 import { findPool, type PoolsDeps } from './deps';
 import { isNodeImportAvailable } from './node-import';
 import type { ImageRecord } from './store';
@@ -32,7 +31,7 @@ export const validateSource = (input: AddImageInput): void => {
  * Returns the fields of a new image's record that describe its source.
  *
  * @throws AppError `INVALID_INPUT`, `NOT_FOUND`, `FILE_CORRUPT`, `VM_BUSY`, or `CONFLICT` if the file is incomplete or
- *   the request requires a newer cluster.
+ *   the request requires a node with QEMU.
  */
 export const resolveSource = async (deps: PoolsDeps, input: AddImageInput, signal: AbortSignal): Promise<Source> => {
   const { name, file, url, vm, sha256 = null, sha512, defaults, node, pool } = input;
@@ -42,13 +41,11 @@ export const resolveSource = async (deps: PoolsDeps, input: AddImageInput, signa
   if (node !== undefined && !(await deps.nodes(signal)).some((candidate) => candidate.name === node))
     throw new AppError('NOT_FOUND', { message: `node ${node} does not exist`, hint: 'Run "quorate node list".' });
   const usesNodes = await isNodeImportAvailable(deps, signal);
-  if (!usesNodes && (vm !== undefined || sha512 !== undefined || hasRange)) {
-    requireFeature('node-images', deps.observer.feed.get().members);
+  if (!usesNodes && (vm !== undefined || sha512 !== undefined || hasRange))
     throw new AppError('CONFLICT', {
-      message: 'this import requires a node with QEMU and Quorate 0.4.0 or later',
-      hint: 'Run "quorate node list", and install QEMU on a node or upgrade it.',
+      message: 'this import requires a node with QEMU',
+      hint: 'Run "quorate node list", and install QEMU on a node.',
     });
-  }
   const common = { sha256, sha512, defaults, declaredFormat: input.format, target: { node, pool } };
   if (vm !== undefined) return { ...common, ...(await resolveVm(deps, { ...input, vm }, signal)) };
   if (file !== undefined) return { ...common, ...(await resolveFile(deps, { ...input, file }, signal)) };

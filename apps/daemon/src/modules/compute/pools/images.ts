@@ -18,7 +18,6 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
 import { getLocalName, getProjectOf } from '@quorate/core/resources/names';
 import { isPublicImage } from '@quorate/core/resources/references';
-import { requireFeature } from '@quorate/core/versions/features';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import { admitToProject, requireAllowedPool, requireFreeShare } from '../projects/admission';
@@ -73,6 +72,7 @@ export const createImagesApi = (deps: PoolsDeps) => {
     const tiny: Image = {
       ...tinyImage(),
       ...getLabelFields(),
+      defaults: tinyImage().defaults ?? {},
       isPublic: true,
       phase: 'ready',
       url: null,
@@ -117,8 +117,7 @@ const requireFreeSlot = async ({ store }: PoolsDeps, signal: AbortSignal): Promi
     });
 };
 
-const requirePublishable = ({ observer }: PoolsDeps, name: string): void => {
-  requireFeature('projects', observer.feed.get().members);
+const requirePublishable = (name: string): void => {
   if (getProjectOf(name, 'image') !== DEFAULT_PROJECT)
     throw new AppError('INVALID_INPUT', {
       message: `image ${name} cannot be public, because it is not in the project ${DEFAULT_PROJECT}`,
@@ -137,7 +136,7 @@ const update = async (
     throw new AppError('INVALID_INPUT', {
       message: `image ${name} is a built-in or catalog image, and is always public`,
     });
-  if (isPublic) requirePublishable(deps, name);
+  if (isPublic) requirePublishable(name);
   for (;;) {
     const [found, { vms, allocationGuard }] = await Promise.all([images.get(name, signal), deps.vms.inventory(signal)]);
     if (found === null) throw imageNotFoundError(name);
@@ -176,7 +175,6 @@ const copy = async (
   { name, node, pool: requestedPool }: CopyImageInput,
   { actor, audit, signal }: AuditedMutationContext,
 ): Promise<ImageTask> => {
-  requireFeature('node-images', deps.observer.feed.get().members);
   await findReadyImage(deps, name, signal);
   const image = (await deps.store.images.get(name, signal))?.value ?? { name };
   const pool = await chooseImagePool(deps, { ...image, pool: requestedPool }, signal);
@@ -205,7 +203,7 @@ const add = async (
     hint: 'Choose a different name, or delete the existing image first.',
   });
   if (getLocalName(name, 'image') === TINY_IMAGE) throw existsError;
-  if (input.isPublic) requirePublishable(deps, name);
+  if (input.isPublic) requirePublishable(name);
   const project = getProjectOf(name, 'image');
   // An image of a VM is stored in the VM's pool.
   const pool = input.vm === undefined ? await chooseImagePool(deps, input, signal) : input.pool;

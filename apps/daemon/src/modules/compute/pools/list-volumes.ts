@@ -22,7 +22,7 @@ export const listVolumesOnNode = async (
     const options = { signal: pageTimeoutMs === undefined ? signal : withTimeout(signal, pageTimeoutMs) };
     const page = await links.call({ node, call: poolCalls.list }, { pool, after }, options);
     volumes.push(...page.volumes);
-    if (page.next === undefined || pageNumber === MAX_PAGES) return { volumes, isComplete: page.isComplete };
+    if (page.next === null || pageNumber === MAX_PAGES) return { volumes, isComplete: page.next === null };
     after = page.next;
   }
 };

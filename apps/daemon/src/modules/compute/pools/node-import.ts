@@ -11,7 +11,6 @@ import { isInService, type NodeInfo } from '@quorate/core/compute/node';
 import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
-import { findMembersWithoutFeature } from '@quorate/core/versions/features';
 import { openDownload } from '@quorate/kit/outgoing-request';
 import type { JobRun } from '../../jobs/job-kind';
 import { findPool, type PoolsDeps } from './deps';
@@ -26,15 +25,11 @@ type Transfer = Pick<ImportRequest, 'source'> & { readonly content?: AsyncIterab
 
 const MAX_LINE_CHARS = 16_384;
 
-/** Returns true if the node has QEMU and a version of Quorate that imports images. */
-export const canImport = ({ qemuVersion, quorateVersion: version }: NodeInfo): boolean =>
-  qemuVersion !== null && findMembersWithoutFeature('node-images', [{ version }]).length === 0;
+const canImport = ({ qemuVersion }: NodeInfo): boolean => qemuVersion !== null;
 
-/** Returns true if all replicas can read the record of an image without a replicated file, and a node can import it. */
-export const isNodeImportAvailable = async ({ observer, nodes }: PoolsDeps, signal: AbortSignal): Promise<boolean> => {
-  const known = observer.feed.get().members.flatMap(({ quorateVersion: version }) => (version ? [{ version }] : []));
-  return findMembersWithoutFeature('node-images', known).length === 0 && (await nodes(signal)).some(canImport);
-};
+/** Returns true if the cluster has a node with QEMU, which can import images. */
+export const isNodeImportAvailable = async ({ nodes }: PoolsDeps, signal: AbortSignal): Promise<boolean> =>
+  (await nodes(signal)).some(canImport);
 
 /** Returns the pool that stores the first copy of an image for `pool`. That copy must be a file with a checksum. */
 export const toImportPool = (pool: PoolLocation): PoolLocation =>
@@ -60,7 +55,7 @@ export const chooseImportTarget = async (
   if (best !== undefined) return { node: best.name, pool: toImportPool(pool.place) };
   throw new AppError('NODE_UNREACHABLE', {
     message: `no node of storage pool ${pool.place.name} is ready to import an image`,
-    hint: 'An import requires a ready node with QEMU and Quorate 0.4.0 or later. Run "quorate node list".',
+    hint: 'An import requires a ready node with QEMU. Run "quorate node list".',
   });
 };
 

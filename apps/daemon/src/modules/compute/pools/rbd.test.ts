@@ -12,11 +12,10 @@ const pool = {
   ceph: { fsid: 'first', monitors: connection.monitors, user: connection.user },
 };
 
-const setUp = ({ replica = '0.4.0', node = '0.4.0', fsid = 'first' }) => {
+const setUp = ({ fsid = 'first' }) => {
   const handle = vi.fn();
   const deps = {
-    observer: { feed: { get: () => ({ members: [{ name: 'r1', quorateVersion: replica }] }) } },
-    nodes: async () => [{ name: 'n1', quorateVersion: node }],
+    nodes: async () => [{ name: 'n1' }],
     links: { call: async () => ({ fsid }), handle },
     gate: { pass: () => signal },
     clusterKey: () => ({ cipher: { decrypt: () => connection.secret } }),
@@ -27,8 +26,6 @@ const setUp = ({ replica = '0.4.0', node = '0.4.0', fsid = 'first' }) => {
 
 describe('RBD pools', () => {
   it.each([
-    [{ replica: '0.3.2' }, 'r1 runs 0.3.2'],
-    [{ node: '0.3.2' }, 'on these nodes: n1'],
     [{ fsid: 'second' }, "do not belong to the pool's Ceph cluster"],
     [{}, 'already used by storage pool ceph'],
   ])('are rejected with %o: %s', async (cluster, message) => {

@@ -10,7 +10,6 @@ import {
   testRbdPoolCall,
 } from '@quorate/core/compute/rbd';
 import { AppError } from '@quorate/core/errors/app-error';
-import { findMembersWithoutFeature, requireFeature } from '@quorate/core/versions/features';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { Resource } from '../../../platform/resources/resource-store';
@@ -82,22 +81,11 @@ export const startCephDiscovery = (deps: PoolsDeps): void => {
   });
 };
 
-const requireSupport = async (deps: PoolsDeps, nodes: readonly string[], signal: AbortSignal): Promise<void> => {
-  requireFeature('rbd-pools', deps.observer.feed.get().members);
-  const versions = (await deps.nodes(signal)).map(({ name, quorateVersion }) => ({ name, version: quorateVersion }));
-  const old = findMembersWithoutFeature('rbd-pools', versions).filter(({ name }) => nodes.includes(name));
-  if (old.length > 0)
-    throw new AppError('CONFLICT', {
-      message: `RBD pools require Quorate 0.4.0 on these nodes: ${formatNames(old.map(({ name }) => name))}`,
-      hint: 'Upgrade the nodes, or leave them out of the pool.',
-    });
-};
-
 /**
  * Tests a new or changed RBD pool on `nodes`, and returns the fields for its record. The nodes store nothing.
  *
- * @throws AppError `POOL_UNUSABLE`, `NODE_UNREACHABLE`, `CLUSTER_KEY_MISSING`, or `CONFLICT` if a version is too old,
- *   if the settings lead to another Ceph cluster, or if another storage pool uses the same Ceph pool.
+ * @throws AppError `POOL_UNUSABLE`, `NODE_UNREACHABLE`, `CLUSTER_KEY_MISSING`, or `CONFLICT` if the settings lead to
+ *   another Ceph cluster, or if another storage pool uses the same Ceph pool.
  */
 export const verifyRbdPool = async (
   deps: PoolsDeps,
@@ -105,7 +93,6 @@ export const verifyRbdPool = async (
   signal: AbortSignal,
 ): Promise<CephFields> => {
   const { place, nodes } = pool;
-  await requireSupport(deps, nodes, signal);
   const connection = resolveConnection(deps, pool, changes);
   const options = { signal: withTimeout(signal, TEST_TIMEOUT_MS) };
   const test = (node: string) =>

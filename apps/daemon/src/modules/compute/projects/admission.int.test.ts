@@ -141,11 +141,3 @@ describe('the deletion of a project', () => {
     await expect(replica.projects.remove('shop', request())).rejects.toThrow('still contains VMs (web.shop)');
   });
 });
-
-it('creates no project and protects no VM while a replica runs 0.3.2', EXTENDED, async () => {
-  const { projects, vms } = startReplica(server.client, { nodes: [fakeNode('n1')], version: '0.3.2' });
-  const input = CreateVmInputSchema.parse({ name: 'web', pool: 'nas', deletionProtection: true });
-  await expect(projects.create(shop({}), request())).rejects.toThrow('requires Quorate 0.4.0');
-  await expect(vms.create(input, request())).rejects.toThrow('requires Quorate 0.4.0');
-  expect(await projects.list(signal)).toMatchObject([{ name: 'default' }]);
-});

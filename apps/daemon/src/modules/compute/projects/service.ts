@@ -10,7 +10,6 @@ import {
 import { getDefaultNetwork } from '@quorate/core/compute/network';
 import { AppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
-import { requireFeature } from '@quorate/core/versions/features';
 import type { ServiceContext } from '../../../platform/context';
 import type { Resource } from '../../../platform/resources/resource-store';
 import { keysForResource } from '../../../platform/store/keys';
@@ -23,7 +22,7 @@ import { createProjectsStore, type ProjectRecord, projectNotFoundError, requireP
 import { warnAboutUnknownNames } from './unknown-names';
 import { readUsage } from './usage';
 
-type ProjectsContext = Pick<ServiceContext, 'clock' | 'etcd' | 'events' | 'observer' | 'resources'>;
+type ProjectsContext = Pick<ServiceContext, 'clock' | 'etcd' | 'events' | 'resources'>;
 
 /** Every project has a default network and its own metrics. */
 const MAX_PROJECTS = 256;
@@ -95,7 +94,6 @@ const saveProject = async (
   const { name, spec, resourceVersion, isNew } = input;
   const store = createProjectsStore(context.resources);
   audit.change({ target: name, after: spec });
-  requireFeature('projects', context.observer.feed.get().members);
   const requestId = idempotency.seed(`save project ${name}`).toString('hex', 0, 8);
   const action = isNew ? 'created' : 'changed';
   const origin = isNew ? { createdBySet: actor.manifestSet } : {};

@@ -31,12 +31,11 @@ beforeAll(async () => {
 afterAll(() => server?.stop());
 beforeEach(() => server.clear());
 
-const open = ({ generation = 1, quorateVersion = '0.4.0' } = {}) => {
+const open = ({ generation = 1 } = {}) => {
   const etcd = server.client;
   const resources = createResources({ etcd });
   const nodes = createNodesStore(etcd, resources);
-  const observer = { feed: { get: () => ({ members: [{ name: 'r0', quorateVersion }] }) } };
-  const context = { etcd, generation, observer, resources } as unknown as Parameters<typeof createResourceRegistry>[0];
+  const context = { etcd, generation, resources } as unknown as Parameters<typeof createResourceRegistry>[0];
   return {
     registry: createResourceRegistry(context, nodes),
     nodes,
@@ -85,11 +84,6 @@ describe('a node as a resource', () => {
 });
 
 describe('a label update', () => {
-  it('is rejected while a replica runs 0.3.2', async () => {
-    const { registry } = open({ quorateVersion: '0.3.2' });
-    await expect(registry.vm.update({ name: 'web' }, mutation)).rejects.toThrow('requires Quorate 0.4.0');
-  });
-
   it('does not make a restored VM record look newer than the copies on the nodes', async () => {
     await createVm();
     const { registry, vms } = open({ generation: 2 });
@@ -113,15 +107,14 @@ describe('a label update', () => {
         yield bytes;
       },
     };
-    // Without a node, the replica inspects the image itself.
-    const cluster = { observer: { feed: { get: () => ({ members: [] }) } }, nodes: async () => [] };
     const deps = {
       etcd: server.client,
       resources: createResources({ etcd: server.client }),
       events: { record: () => undefined },
       files,
       store,
-      ...cluster,
+      // Without a node, the replica inspects the image itself.
+      nodes: async () => [],
     } as unknown as PoolsDeps;
     const run = { id: 'job', signal, progress: () => undefined } as unknown as JobRun;
     await importImage(deps, { name: 'disk', url: null, format: 'raw' }, run);

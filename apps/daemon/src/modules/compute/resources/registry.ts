@@ -8,7 +8,6 @@ import { LOCAL_POOL } from '@quorate/core/api/pools';
 import type { ApiResourceKind } from '@quorate/core/api/resources';
 import { DEFAULT_NETWORK, getDefaultNetwork } from '@quorate/core/compute/network';
 import type { Condition } from '@quorate/core/resources/metadata';
-import { requireFeature } from '@quorate/core/versions/features';
 import type { ServiceContext } from '../../../platform/context';
 import { createResourceApi, type ResourceApi, type ResourceView } from '../../../platform/resources/resource-api';
 import type { Resource } from '../../../platform/resources/resource-store';
@@ -24,7 +23,7 @@ import { getLastFenceBefore, isConfirmed } from '../vms/confirm-restored-records
 import { getConditions } from '../vms/queries';
 import { createVmsStore } from '../vms/store';
 
-type RegistryContext = Pick<ServiceContext, 'etcd' | 'generation' | 'observer' | 'resources'>;
+type RegistryContext = Pick<ServiceContext, 'etcd' | 'generation' | 'resources'>;
 type Readiness = Omit<Condition, 'type'>;
 
 /** Built-in resources have no creation time, so their condition starts at the Unix epoch. */
@@ -85,12 +84,11 @@ export const createResourceRegistry = (
   context: RegistryContext,
   nodes: NodesStore,
 ): Readonly<Record<ApiResourceKind, ResourceApi>> => {
-  const { etcd, observer, resources } = context;
-  const deps = { etcd, requireUpdatesEnabled: () => requireFeature('labels', observer.feed.get().members) };
+  const { etcd, resources } = context;
   const vms = createVmsStore(resources);
   const { pools, images } = createPoolsStore(resources);
   return {
-    vm: createResourceApi(deps, {
+    vm: createResourceApi(etcd, {
       kind: 'vm',
       store: vms,
       redact: (vm) => ({ ...vm, spec: withoutPoolLocations(vm.spec) }),
@@ -113,14 +111,14 @@ export const createResourceRegistry = (
           ? vm.value
           : { ...vm.value, trueUpToFence: String(await getLastFenceBefore(context, vm, signal)) },
     }),
-    node: createResourceApi(deps, { kind: 'node', store: nodes, toView: toNodeView }),
-    pool: createResourceApi(deps, {
+    node: createResourceApi(etcd, { kind: 'node', store: nodes, toView: toNodeView }),
+    pool: createResourceApi(etcd, {
       kind: 'pool',
       store: pools,
       toView: ({ value }, status) => ({ spec: poolResource.getSpec(value), status }),
       builtIn: { listNames: () => [LOCAL_POOL], getView: getLocalPoolView },
     }),
-    'load-balancer': createResourceApi(deps, {
+    'load-balancer': createResourceApi(etcd, {
       kind: 'load-balancer',
       store: createLoadBalancersStore(resources),
       toView: ({ value }, status) => ({
@@ -128,7 +126,7 @@ export const createResourceRegistry = (
         status: { ...status, report: { ...status.report, address: value.address, node: value.owner } },
       }),
     }),
-    image: createResourceApi(deps, {
+    image: createResourceApi(etcd, {
       kind: 'image',
       store: images,
       toView: ({ value, metadata }) => ({
@@ -137,7 +135,7 @@ export const createResourceRegistry = (
       }),
       builtIn: { listNames: () => [TINY_IMAGE], getView: getTinyImageView },
     }),
-    'vm-backup-policy': createResourceApi(deps, {
+    'vm-backup-policy': createResourceApi(etcd, {
       kind: 'vm-backup-policy',
       store: createPoliciesStore(resources),
       toView: ({ value }, status) => ({
@@ -145,19 +143,19 @@ export const createResourceRegistry = (
         status: { ...status, report: status.report && toPolicyRun(status.report) },
       }),
     }),
-    'security-group': createResourceApi(deps, {
+    'security-group': createResourceApi(etcd, {
       kind: 'security-group',
       store: createSecurityGroupsStore(resources),
       toView: ({ value }, status) => ({ spec: value.spec, status }),
     }),
-    network: createNetworkApi(deps, context),
+    network: createNetworkApi(context),
   };
 };
 
-const createNetworkApi = (deps: Parameters<typeof createResourceApi>[0], { resources }: RegistryContext) => {
+const createNetworkApi = ({ etcd, resources }: RegistryContext) => {
   const store = createNetworksStore(resources);
   const projects = createProjectsStore(resources);
-  return createResourceApi(deps, {
+  return createResourceApi(etcd, {
     kind: 'network',
     redact: (network) => (network.spec.type === 'bridge' ? undefined : network),
     store,

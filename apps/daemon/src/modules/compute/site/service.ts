@@ -2,7 +2,6 @@
 import type { EnqueueJob } from '@quorate/core/api/jobs';
 import { type RestoreSiteInput, SITE_RESTORE_CONFIRMATION, SiteRestoreOptionsSchema } from '@quorate/core/api/site';
 import { AppError } from '@quorate/core/errors/app-error';
-import { requireFeature } from '@quorate/core/versions/features';
 import { z } from 'zod';
 import type { MutationContext } from '../../../platform/store/txn';
 import { poolNotFoundError } from '../pools/deps';
@@ -73,7 +72,6 @@ export const startSiteService = (
 export type SiteService = ReturnType<typeof startSiteService>;
 
 const validateRestore = async (deps: SiteDeps, input: RestoreSiteInput, signal: AbortSignal): Promise<void> => {
-  requireFeature('site-restore', deps.observer.feed.get().members);
   if (deps.generation === 1)
     throw new AppError('CONFLICT', {
       message: 'a site restore requires a cluster that was restored from a cluster backup',

@@ -1,14 +1,12 @@
 /**
  * Records a start, a stop or an edit as a change of the VM's spec, which `converge.ts` then sends to the node. The
- * change becomes a job if it includes one-time work, or if a replica or the VM's node runs 0.3.2.
+ * change becomes a job if it includes one-time work.
  */
 import { randomBytes } from 'node:crypto';
 import type { VmChange, VmTask } from '@quorate/core/api/vms';
 import { hasTaskTrait, type TaskKindName } from '@quorate/core/compute/task-kinds';
 import type { DesiredPower } from '@quorate/core/compute/vm';
-import { findMembersWithoutFeature } from '@quorate/core/versions/features';
 import { commit } from '../../../platform/store/txn';
-import { createReplicasStore } from '../../cluster/membership/replicas-store';
 import { admitVm } from './admission';
 import { getOpenChange } from './change-state';
 import { confirmRecord, isConfirmed } from './confirm-restored-records';
@@ -70,14 +68,14 @@ const writeChange = async <Input extends Named>(
   const { value: current, metadata, modRevision } = found;
   if (current.change?.id === id)
     return { name, node: current.node, generation: current.change.generation, jobId: null };
-  if (current.task?.asked === id || !(await canConverge(deps, current.node, signal))) return null;
+  if (current.task?.asked === id) return null;
   if (!isConfirmed(deps, current)) {
     await confirmRecord(deps, found, signal);
     return 'retry';
   }
   await requireAvailable(deps, { record: current, input, replacesChange: true }, signal);
   const { record: after = current, power, needsJob, warnings, allocationGuard } = await plan(current, input, signal);
-  if (needsJob || (after.node !== current.node && !(await canConverge(deps, after.node, signal)))) return null;
+  if (needsJob) return null;
   const { record, guard } = await admitVm(deps, { before: current, after, allocationGuard }, signal);
 
   const generation = metadata.generation + 1;
@@ -89,20 +87,4 @@ const writeChange = async <Input extends Named>(
   const compares = [store.unchanged(name, modRevision), ...guard.compares];
   if (!(await commit(deps, { compares, then: [put, ...guard.then] }, { signal })).ok) return 'retry';
   return { name, node: record.node, generation, jobId: null, ...(warnings?.length ? { warnings } : {}) };
-};
-
-/**
- * Returns true if all replicas and the node support changes without a job. For a replica that does not respond, the
- * version from its last start counts.
- */
-const canConverge = async ({ etcd, nodes, observer }: VmsDeps, node: string, signal: AbortSignal): Promise<boolean> => {
-  const { members } = observer.feed.get();
-  const isAnyUnknown = members.some(({ quorateVersion }) => quorateVersion === null);
-  const records = isAnyUnknown ? await createReplicasStore(etcd).list({ signal }) : [];
-  const replicas = members.map((member) =>
-    member.quorateVersion === null ? records.find(({ memberId }) => memberId === member.id) : member,
-  );
-  const info = (await nodes(signal)).find(({ name }) => name === node);
-  const versions = [...replicas, info].map((host) => ({ version: host?.quorateVersion ?? null }));
-  return findMembersWithoutFeature('vm-convergence', versions).length === 0;
 };

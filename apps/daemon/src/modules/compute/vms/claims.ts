@@ -13,7 +13,7 @@ import type { VmRecord, VmsStore } from './store';
 
 type Deps = Pick<
   ServiceContext,
-  'clock' | 'config' | 'etcd' | 'gate' | 'generation' | 'logger' | 'observer' | 'signal'
+  'clock' | 'config' | 'etcd' | 'gate' | 'generation' | 'logger' | 'signal'
 > & {
   readonly store: VmsStore;
 };

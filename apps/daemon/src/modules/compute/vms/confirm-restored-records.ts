@@ -99,15 +99,7 @@ export const confirmRecord = async (
   const isStoppedHaVm = newest?.spec.ha && !hasProcess(newest.status.state);
   const update = newest && {
     node: newest.node,
-    // A 0.3.2 node does not store placement rules or deletion protection.
-    spec: {
-      ...newest.spec,
-      name,
-      createdAt,
-      createdBy,
-      placement: newest.spec.placement ?? record.spec.placement,
-      deletionProtection: newest.spec.deletionProtection ?? record.spec.deletionProtection,
-    },
+    spec: { ...newest.spec, name, createdAt, createdBy },
     wanted: isStoppedHaVm ? record.wanted : toDesiredState(newest.status),
   };
   const adopted = newest !== undefined && isLarger(newest.spec, record.spec) ? { isAdopted: true } : {};

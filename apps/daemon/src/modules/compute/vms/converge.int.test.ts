@@ -8,10 +8,9 @@ import { createLatch } from '@quorate/kit/abort';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createEventsStore } from '../../../platform/events/store';
 import { createResources } from '../../../platform/resources/resource-store';
-import { createReplicasStore } from '../../cluster/membership/replicas-store';
 import { createClaimsStore } from './claims-store';
 import { createVmsStore, type VmRecord } from './store';
-import { type FakeNode, fakeNode, MEMBER_ID, SHARED_POOL, startReplica } from './testing/fake-nodes';
+import { type FakeNode, fakeNode, SHARED_POOL, startReplica } from './testing/fake-nodes';
 
 const { signal } = new AbortController();
 const POLL_OPTIONS = { timeout: 45_000, interval: 20 };
@@ -42,7 +41,7 @@ const readRecord = async () => (await store().get('web', signal))?.value;
 const writeRecord = (record: VmRecord) => server.client.txn({ compares: [], then: [store().put(record)] }, { signal });
 const readEventTypes = async () =>
   (await createEventsStore(server.client).page({ limit: 100 })).events.map(({ type }) => type).sort();
-const start = (options: { generation?: number; version?: string | null } = {}) =>
+const start = (options: { generation?: number } = {}) =>
   startReplica(server.client, { nodes: [n1, n2], ...options });
 const waitFor = ({ vms }: Replica, { name, generation }: Pick<VmChange, 'name' | 'generation'>, waitMs = 45_000) =>
   vms.wait({ name, generation, waitMs }, { signal });
@@ -183,31 +182,6 @@ describe('a change of the spec', () => {
     const progress = await waitFor(replica, { ...WEB, generation: 1 });
     expect(progress).toMatchObject({ state: 'failed', error: { code: 'CONFLICT' } });
     expect(n1.vms.get(id)).toMatchObject({ state: 'running', fence: '1' });
-  });
-
-  it.each(['node', 'replica'])('runs as a job while a %s runs 0.3.2', async (oldHost) => {
-    if (oldHost === 'node') n1 = { ...n1, version: '0.3.2' };
-    n1.beforeApply = failWith('NOT_FOUND', 'this node does not support the vm.converge call');
-    const { id } = await recordVm('stopped');
-    const replica = start(oldHost === 'replica' ? { version: '0.3.2' } : {});
-    const started = await replica.vms.start(WEB, request('start'));
-    expect(started.jobId).toEqual(expect.any(String));
-    expect(await waitFor(replica, started)).toMatchObject({ state: 'applied' });
-    expect((await replica.vms.start(WEB, request('start'))).jobId).toBe(started.jobId);
-    expect(n1.vms.get(id)?.state).toBe('running');
-  });
-
-  it.each([
-    ['0.4.0', false],
-    ['0.3.2', true],
-  ])('uses the recorded version %s of a replica that does not respond', async (quorateVersion, isJob) => {
-    await recordVm('stopped');
-    const identity = { memberId: MEMBER_ID, name: 'r1', replicaUrl: 'https://r1', publicUrl: null };
-    const versions = { quorateVersion, etcdVersion: '3.6.0' };
-    await createReplicasStore(server.client).save({ v: 1, ...identity, ...versions, generation: 1, updatedAtMs: 0 });
-    const replica = start({ version: null });
-    const started = await replica.vms.start(WEB, request());
-    expect([started.jobId !== null, (await waitFor(replica, started)).state]).toEqual([isJob, 'applied']);
   });
 });
 

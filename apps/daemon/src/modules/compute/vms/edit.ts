@@ -73,7 +73,7 @@ const planEdit = async (
     memoryBytes,
     ha,
     ...planEditedSettings(deps, { record, input, nodes }),
-    placement: planPlacementRules(deps, current.placement, input),
+    placement: planPlacementRules(current.placement, input),
     nics,
     snapshots,
     iso: input.iso === null ? null : current.iso,

@@ -123,7 +123,7 @@ describe('a snapshot revert without a result', () => {
     const spec = await recordVm({}, { snapshots: [{ name: 'before', createdAt: '', hasMemory: false }] });
     const replica = startReplica(server.client, { nodes });
     await replica.hold('n1', firstRun(spec));
-    expect(await replica.vms.get(spec.name, signal)).toMatchObject({ state: 'running' });
+    await expect.poll(() => replica.vms.get(spec.name, signal), POLL_OPTIONS).toMatchObject({ state: 'running' });
     const { jobId } = await replica.vms.revert({ name: spec.name, snapshot: 'before' }, REQUEST_CONTEXT);
     await replica.jobs.cancel(jobId, signal);
     await expect.poll(async () => (await replica.jobs.show(jobId, signal)).phase, POLL_OPTIONS).toBe('cancelled');
@@ -147,7 +147,7 @@ describe('a snapshot revert without a result', () => {
     const spec = await recordVm({}, { snapshots: [{ name: 'before', createdAt: '', hasMemory: false }] });
     const replica = startReplica(server.client, { nodes });
     await replica.hold('n1', firstRun(spec));
-    expect(await replica.vms.get(spec.name, signal)).toMatchObject({ state: 'running' });
+    await expect.poll(() => replica.vms.get(spec.name, signal), POLL_OPTIONS).toMatchObject({ state: 'running' });
     await replica.vms.revert({ name: spec.name, snapshot: 'before' }, REQUEST_CONTEXT);
     n1.isAlive = false;
     await expireLease(spec);
@@ -223,10 +223,10 @@ describe('the lease of a VM', () => {
 
 describe('the lease of a node', () => {
   /** Starts a replica, and gives n1 the claims of two VMs. */
-  const runTwoVms = async (etcd = server.client, version = '0.4.0') => {
+  const runTwoVms = async (etcd = server.client) => {
     const web = firstRun(await recordVm());
     const db = firstRun(await recordVm({}, { name: 'db' }));
-    const replica = startReplica(etcd, { nodes, version });
+    const replica = startReplica(etcd, { nodes });
     for (const process of [web, db]) await replica.hold('n1', process);
     const renewUntilShared = () =>
       expect
@@ -291,14 +291,6 @@ describe('the lease of a node', () => {
     await claims().take({ ...mail, node: 'n1', ttlSeconds: 2 * LEASE_SECONDS, precondition }, signal);
     const renewAll = async () => (await replica.renew('n1', [web, db, mail])).renewed.map((one) => one.ttlSeconds);
     await expect.poll(renewAll, POLL_OPTIONS).toEqual(Array(3).fill(2 * LEASE_SECONDS));
-  });
-
-  it('is not created while a replica runs 0.3.2', async () => {
-    const leaseGrant = vi.fn(server.client.leaseGrant);
-    const { web, db, replica } = await runTwoVms({ ...server.client, leaseGrant }, '0.3.2');
-    leaseGrant.mockClear();
-    expect((await replica.renew('n1', [web, db])).renewed).toHaveLength(2);
-    expect(leaseGrant.mock.calls.filter(([ttlSeconds]) => ttlSeconds === LEASE_SECONDS)).toEqual([]);
   });
 
   it('accepts a renewal of the largest size', async () => {
@@ -401,7 +393,7 @@ describe('failover', () => {
   it('reports once that no node can take the VM, and restarts it when one can', async () => {
     const { spec, replica } = await runVm();
     startReplica(server.client, { nodes });
-    expect(await replica.vms.get(spec.name, signal)).toMatchObject({ state: 'running' });
+    await expect.poll(() => replica.vms.get(spec.name, signal), POLL_OPTIONS).toMatchObject({ state: 'running' });
     n2.memoryBytes = 2 ** 29;
     n1.isAlive = false;
     await expireLease(spec);

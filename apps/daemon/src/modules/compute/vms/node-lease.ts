@@ -5,7 +5,6 @@
 import { randomUUID } from 'node:crypto';
 import type { ProcessRef } from '@quorate/core/compute/claims';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
-import { findMembersWithoutFeature } from '@quorate/core/versions/features';
 import type { Compare, KeyValue, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import type { ServiceContext } from '../../../platform/context';
@@ -15,7 +14,7 @@ import { createCodec, tryDecode } from '../../../platform/store/records';
 import { commit, grantLease } from '../../../platform/store/txn';
 import { CLAIMS, claimCodec } from './claims-store';
 
-type Deps = Pick<ServiceContext, 'etcd' | 'logger' | 'observer' | 'signal'>;
+type Deps = Pick<ServiceContext, 'etcd' | 'logger' | 'signal'>;
 /** The node that sent a request. */
 export type Requester = { readonly node: string; readonly signal: AbortSignal };
 type RenewedClaim = { readonly id: string; readonly kv: KeyValue; readonly ttlSeconds: number };
@@ -31,12 +30,8 @@ const nodeLeaseCodec = createCodec(z.object({ v: z.literal(1), ids: z.array(z.st
 
 /** Creates the renewal operations of one replica. */
 export const createNodeLeases = (deps: Deps) => {
-  const { logger, observer, signal } = deps;
+  const { logger, signal } = deps;
   const movingNodes = new Set<string>();
-  const isSupported = (): boolean => {
-    const versions = observer.feed.get().members.map(({ quorateVersion }) => ({ version: quorateVersion }));
-    return versions.length > 0 && findMembersWithoutFeature('node-lease', versions).length === 0;
-  };
 
   return {
     /** Renews one claim. Returns its TTL in seconds, or null if the process has no valid claim. */
@@ -46,8 +41,7 @@ export const createNodeLeases = (deps: Deps) => {
     renewAll: async ({ processes }: { readonly processes: readonly ProcessRef[] }, requester: Requester) => {
       const { node } = requester;
       const renewal = await renewClaims(deps, processes, requester);
-      // An existing node lease shows that all replicas were upgraded, even if one of them is unreachable now.
-      if (renewal.claims.length > 0 && !movingNodes.has(node) && (renewal.nodeLease !== null || isSupported())) {
+      if (renewal.claims.length > 0 && !movingNodes.has(node)) {
         movingNodes.add(node);
         // The response does not wait, so that VMs keep running while etcd is full or slow to write.
         void moveToNodeLease(deps, renewal, { node, signal })

@@ -35,7 +35,6 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Labels } from '@quorate/core/resources/metadata';
 import { getProjectOf } from '@quorate/core/resources/names';
 import { resolveReference } from '@quorate/core/resources/references';
-import { requireFeature } from '@quorate/core/versions/features';
 import type { KnownPool } from '../pools/deps';
 import { createSecurityGroupsStore } from '../security-groups/store';
 import type { VmsDeps } from './deps';
@@ -173,9 +172,8 @@ export const getRequirements = ({
   capabilities: getRequiredCapabilities(settings),
 });
 
-/** Returns a VM's rules after a request. Throws `CONFLICT` if the request has selectors and a replica runs 0.3.2. */
+/** Returns a VM's rules after a request. */
 export const planPlacementRules = (
-  { observer }: Pick<VmsDeps, 'observer'>,
   current: PlacementRules | undefined,
   {
     name,
@@ -187,8 +185,6 @@ export const planPlacementRules = (
     readonly spread?: string[] | undefined;
   },
 ): PlacementRules | undefined => {
-  if (Object.values(placement).some((selectors) => selectors !== undefined && selectors.length > 0))
-    requireFeature('placement-rules', observer.feed.get().members);
   const fullNames = spread?.map((other) => resolveReference(other, getProjectOf(name)));
   return mergePlacementRules(current, { ...placement, spread: fullNames });
 };

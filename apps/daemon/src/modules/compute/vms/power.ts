@@ -1,6 +1,6 @@
 /**
  * Starts, stops, reboots, resets, pauses and resumes a VM. A start and a stop change the VM's spec. Their job handlers
- * serve failover, drains and clusters that still run 0.3.2. The job handler for reboots is in `reboot.ts`.
+ * serve failover, drains and starts from an ISO image. The job handler for reboots is in `reboot.ts`.
  */
 import type { RebootVmInput, StartVmInput, StopVmInput } from '@quorate/core/api/vms';
 import { requireHardwareVersion2 } from '@quorate/core/compute/hardware-rules';

@@ -115,7 +115,7 @@ const planCreate = async (deps: VmsDeps, request: CreateVmInput, context: Reques
   ]);
   const { input, image, iso } = await applyImageDefaults(deps, { request, nodes: cluster.nodes }, signal);
   const { name, cpus, memoryBytes, ha, start, cloudInit, nics: requests = DEFAULT_NICS } = input;
-  const placement = planPlacementRules(deps, undefined, input);
+  const placement = planPlacementRules(undefined, input);
   // The node is not known yet. Placement checks the port forwards against each candidate node.
   const nics = await cluster.planNics({ name, requests });
   const seedPlan = await planNewSeed(deps, { name, cloudInit, image, nics }, context);

@@ -246,10 +246,7 @@ const findMatching = (deps: VmsDeps, { node, selector, state, search }: ListVmsI
   return filterBySearch(vms, search, (vm) => getSearchTerms(deps, vm));
 };
 
-/**
- * Converts VMs for a response. Live nodes whose changes do not reach this replica, such as 0.3.2 nodes, are queried
- * first.
- */
+/** Converts VMs for a response. A live node is queried first if its VMs were not refreshed since it last connected. */
 const describeVms = async (deps: VmsDeps, vms: readonly VmResource[], signal: AbortSignal): Promise<Vm[]> => {
   const { statuses, usage } = deps;
   const nodes = [...new Set(vms.map(({ value }) => value.node))].filter((node) => getSilence(deps, node) === null);

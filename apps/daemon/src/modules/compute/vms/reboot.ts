@@ -1,11 +1,10 @@
 /**
  * Graceful reboot: an ACPI shutdown followed by a start. The VM gets a new QEMU process, so pending configuration
- * changes take effect. It uses only node calls that 0.3.2 nodes support.
+ * changes take effect.
  */
 import { hasProcess } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
-import { requireFeature } from '@quorate/core/versions/features';
 import { z } from 'zod';
 import type { VmsDeps } from './deps';
 import { requireNotRunningElsewhere } from './running-elsewhere';
@@ -15,15 +14,13 @@ import { defineTaskHandler, type TaskHandler, updateTaskRecord } from './tasks';
 /**
  * Checks that a VM can be rebooted.
  *
- * @throws AppError `CONFLICT` until every replica supports reboot jobs, `NODE_UNREACHABLE`, or `VM_STATE` if the VM is
- *   not running.
+ * @throws AppError `NODE_UNREACHABLE`, or `VM_STATE` if the VM is not running.
  */
 export const requireRebootable = async (
-  { links, observer }: VmsDeps,
+  { links }: VmsDeps,
   { spec, node }: VmRecord,
   signal: AbortSignal,
 ): Promise<void> => {
-  requireFeature('vm-reboot', observer.feed.get().members);
   const { vms } = await links.call({ node, call: vmCalls.list }, {}, { signal });
   if (hasProcess(vms.find(({ id }) => id === spec.id)?.state ?? 'stopped')) return;
   throw new AppError('VM_STATE', {

@@ -138,7 +138,6 @@ describe('VMs that a node reports', () => {
     const deps = {
       store,
       generation: GENERATION,
-      observer: { feed: { get: () => ({ members: [] }) } },
       queue,
       allocations: createAllocations(store),
     } as unknown as VmsDeps;
@@ -177,28 +176,17 @@ describe('VMs that a node reports', () => {
     expect(value).toMatchObject({ node: 'n2', spec: { cpus: 2 }, generation: GENERATION });
   });
 
-  it('keep the placement rules of a restored record if a 0.3.2 node reports the spec without them', async () => {
-    const spec = buildSpec('spread');
-    const placement = { ...NO_PLACEMENT_RULES, spread: ['db'] };
-    await storeVm({ ...spec, placement }, 'n1', GENERATION - 1);
-    await reconcileNode('n1', { n1: [spec] });
-    const stored = await createVmsStore(createResources({ etcd: server.client })).get('spread', signal);
-    expect(stored?.value).toMatchObject({ spec: { placement }, generation: GENERATION });
-  });
-
   it('block tasks on a restored record while a node that may have the VM does not respond', async () => {
     await storeVm(buildSpec('hidden'), 'n1', GENERATION - 1);
     const links = {
       connectedNodes: () => ['n1'],
       call: async ({ node }: { node: string }) => (node === 'n1' ? { vms: [] } : Promise.reject(new Error('silent'))),
     };
-    const observer = { feed: { get: () => ({ members: [] }) } };
     const deps = {
       etcd: server.client,
       store: createVmsStore(createResources({ etcd: server.client })),
       generation: GENERATION,
       links,
-      observer,
       nodes: async () => [{ name: 'n2' }],
     };
     const request = {

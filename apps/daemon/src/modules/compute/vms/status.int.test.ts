@@ -40,11 +40,11 @@ const createVm = async (replica: Replica, name: string) => {
   await expect.poll(async () => (await openStore().get(name, signal))?.value.task?.isDone, POLL).toBe(true);
 };
 /** Starts a replica with the nodes n1 and n2, and creates the VM `web` on n1. */
-const setUp = async ({ reportsChanges = true, version = '0.4.0' } = {}) => {
-  const node: FakeNode = { ...fakeNode('n1'), reportsChanges };
-  const other: FakeNode = { ...fakeNode('n2'), reportsChanges };
+const setUp = async () => {
+  const node = fakeNode('n1');
+  const other = fakeNode('n2');
   await Promise.all([storeNode('n1', true), storeNode('n2', true)]);
-  const replica = startReplica(server.client, { nodes: [node, other], version });
+  const replica = startReplica(server.client, { nodes: [node, other] });
   await createVm(replica, 'web');
   const [vm] = node.vms.values();
   if (vm === undefined) throw new Error('the VM was not created');
@@ -57,8 +57,8 @@ const setUp = async ({ reportsChanges = true, version = '0.4.0' } = {}) => {
 const list = (replica: Replica, input: object = {}) => replica.vms.list(ListVmsInputSchema.parse(input), signal);
 
 describe('the status of a VM', { timeout: 60_000 }, () => {
-  it('is stored before a task is marked as done, even if the node announces nothing', async () => {
-    await setUp({ reportsChanges: false });
+  it('is stored before a task is marked as done', async () => {
+    await setUp();
     expect(await readStatus('web')).toMatchObject({
       report: { node: 'n1', state: 'running' },
       observedGeneration: 1,
@@ -110,15 +110,6 @@ describe('the status of a VM', { timeout: 60_000 }, () => {
     other.vms.set(vm.spec.id, { ...vm, state: 'crashed' });
     await replica.announce('n2', [vm.spec.id]);
     expect((await readStatus('web')).report).toMatchObject({ node: 'n1', state: 'running' });
-  });
-
-  it.each([
-    ['its node runs 0.3.2', { reportsChanges: false }],
-    ['a replica runs 0.3.2', { version: '0.3.2' }],
-  ])('is queried for each read while %s', async (_, options) => {
-    const { replica, vm } = await setUp(options);
-    vm.state = 'paused';
-    expect((await replica.vms.get('web', signal)).state).toBe('paused');
   });
 
   it('is rebuilt when its node connects after a restore', async () => {
@@ -256,8 +247,8 @@ describe('a restored VM that its recorded node does not have', { timeout: 60_000
     const put = openStore().put({ v: 1, spec, node: 'n1', wanted: 'running', task, generation: 1 });
     await server.client.txn({ compares: [], then: [put] }, { signal });
     await Promise.all([storeNode('n1', true), storeNode('n2', true)]);
-    const other: FakeNode = { ...fakeNode('n2'), reportsChanges: true, isAlive: false };
-    const nodes = [{ ...fakeNode('n1'), reportsChanges: true }, other];
+    const other: FakeNode = { ...fakeNode('n2'), isAlive: false };
+    const nodes = [fakeNode('n1'), other];
     const replica = startReplica(server.client, { nodes, generation: 2 });
     const remove = () => replica.vms.remove({ name: 'web', confirm: 'web' }, BY_ADA);
     await expect(remove()).rejects.toMatchObject({ code: 'NODE_UNREACHABLE' });

@@ -8,10 +8,7 @@ import type { ProcessState } from '@quorate/core/compute/vm';
 import { type ListedVmStatus, vmCalls, vmRequests } from '@quorate/core/compute/vm-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { type Condition, withCondition } from '@quorate/core/resources/metadata';
-import { findMembersWithoutFeature } from '@quorate/core/versions/features';
 import { withTimeout } from '@quorate/kit/abort';
-import { lazy } from '@quorate/kit/lazy';
-import { runLoop } from '@quorate/kit/loop';
 import { createRateLimit } from '@quorate/kit/rate-limit';
 import type { ServiceContext } from '../../../platform/context';
 import { startReconciler } from '../../../platform/resources/reconciler';
@@ -19,7 +16,7 @@ import type { ResourceStatus, StatusUpdate } from '../../../platform/resources/r
 import { getOpenChange } from './change-state';
 import type { VmRecord, VmReport, VmResource, VmsStore } from './store';
 
-type StatusDeps = Pick<ServiceContext, 'clock' | 'logger' | 'observer' | 'signal' | 'untilServing'> & {
+type StatusDeps = Pick<ServiceContext, 'clock' | 'logger' | 'signal' | 'untilServing'> & {
   readonly links: NodeLinks;
   readonly store: VmsStore;
 };
@@ -36,8 +33,6 @@ type RefreshRequest = {
 const MAX_CHANGES_PER_SECOND = 100;
 const MAX_DETAIL_LENGTH = 1_000;
 const MAX_CONCURRENT_NODES = 16;
-/** The interval for querying nodes whose changes do not reach this replica. */
-const POLL_INTERVAL_MS = 5_000;
 
 const READY_REASONS = {
   stopped: ['Stopped', 'The VM is stopped.'],
@@ -86,20 +81,15 @@ export const toStoppedStatus = (
 /** Starts storing the statuses that connected nodes report. */
 export const startVmStatuses = (deps: StatusDeps) => {
   const { clock, links, logger, signal, store } = deps;
-  /** The nodes that announce their changes, and whose VMs have all been refreshed since the node last connected. */
+  /** The nodes whose VMs have all been refreshed since the node last connected. */
   const synchronized = new Set<string>();
 
   /** Reads statuses from a node and stores them. Throws `NODE_UNREACHABLE`, or the errors of etcd. */
   const refresh = async (request: RefreshRequest, callSignal: AbortSignal): Promise<void> => {
-    for (;;) {
-      const { isComplete, reportsChanges } = await tryRefresh(deps, request, callSignal);
-      if (!isComplete) continue;
-      if (reportsChanges && request.ids === undefined) synchronized.add(request.node);
-      return;
-    }
+    let isComplete = false;
+    while (!isComplete) isComplete = await tryRefresh(deps, request, callSignal);
+    if (request.ids === undefined) synchronized.add(request.node);
   };
-  /** Returns true if the stored statuses of a node's VMs follow their changes without polling. */
-  const isSynchronized = (node: string): boolean => synchronized.has(node) && !hasOldReplica(deps);
 
   const scheduleRefresh = startReconciler(deps, {
     name: 'vm-status',
@@ -110,14 +100,9 @@ export const startVmStatuses = (deps: StatusDeps) => {
       return undefined;
     },
   });
-  const poll = (): void => {
-    for (const node of links.connectedNodes()) if (!isSynchronized(node)) scheduleRefresh(node);
-  };
-  const startPolling = lazy(() => runLoop({ name: 'vm-status', everyMs: POLL_INTERVAL_MS, signal, logger, run: poll }));
   const onLinked = (node: string): void => {
     synchronized.delete(node);
     scheduleRefresh(node);
-    startPolling();
   };
   links.onConnected(onLinked);
   for (const node of links.connectedNodes()) onLinked(node);
@@ -144,7 +129,8 @@ export const startVmStatuses = (deps: StatusDeps) => {
   });
 
   return {
-    isSynchronized,
+    /** Returns false until this replica has refreshed all VMs of a node since the node last connected. */
+    isSynchronized: (node: string): boolean => synchronized.has(node),
     /** Stores the state `stopped` for an HA VM that was fenced on a lost node. Throws the errors of etcd. */
     storeStopped: ({ spec, node }: VmRecord, callSignal: AbortSignal): Promise<void> => {
       const update: StatusUpdate<VmResource, VmReport> = (status) =>
@@ -160,15 +146,9 @@ export const startVmStatuses = (deps: StatusDeps) => {
 };
 export type VmStatuses = ReturnType<typeof startVmStatuses>;
 
-/** A 0.3.2 replica rejects the announcements of agents, and its jobs store no status. */
-const hasOldReplica = ({ observer }: StatusDeps): boolean => {
-  const versions = observer.feed.get().members.map(({ quorateVersion }) => ({ version: quorateVersion }));
-  return findMembersWithoutFeature('vm-status', versions).some(({ version }) => version !== null);
-};
-
 /**
  * Reads the stored statuses, then queries the node, and replaces only the statuses that no other writer has changed in
- * between. A stored status is therefore never replaced by an older one. `isComplete` is false if a status was skipped.
+ * between. A stored status is therefore never replaced by an older one. Returns false if a status was skipped.
  */
 const tryRefresh = async (deps: StatusDeps, { node, ids, finishedJobId }: RefreshRequest, signal: AbortSignal) => {
   const { clock, links, store } = deps;
@@ -176,10 +156,10 @@ const tryRefresh = async (deps: StatusDeps, { node, ids, finishedJobId }: Refres
   const found = ids === undefined ? cache.find('node', node) : ids.flatMap((id) => cache.find('id', id));
   // A node is trusted only for the VMs that the records assign to it.
   const before = found.filter(({ value }) => value.node === node).map((vm) => ({ vm, stored: cache.status(vm.name) }));
-  if (ids !== undefined && before.length === 0) return { isComplete: true, reportsChanges: false };
+  if (ids !== undefined && before.length === 0) return true;
 
   const callOptions = { signal: withTimeout(signal, links.statusTimeoutMs(node)) };
-  const { vms, reportsChanges = false } = await links
+  const { vms } = await links
     .call({ node, call: vmCalls.list }, ids === undefined ? {} : { ids: [...ids] }, callOptions)
     .catch((cause: unknown) => {
       signal.throwIfAborted();
@@ -211,7 +191,7 @@ const tryRefresh = async (deps: StatusDeps, { node, ids, finishedJobId }: Refres
     });
   }
   await store.updateStatuses(updates, signal);
-  return { isComplete, reportsChanges };
+  return isComplete;
 };
 
 const toReport = (node: string, { id: _, detail, ...status }: ListedVmStatus): VmReport => ({

@@ -31,8 +31,8 @@ import type { Txn } from '../../../platform/store/txn';
 import { SeedDigestsSchema } from '../cloud-init/digests';
 
 const DELETED = keysForKind('compute/deleted');
-/** `createdAt` is that of the deleted VM. 0.3.2 did not record it. */
-const TombstoneSchema = z.object({ createdAt: z.string().optional() });
+/** `createdAt` is that of the deleted VM. */
+const TombstoneSchema = z.object({ createdAt: z.string() });
 /** The etcd key of the allocation guard, whose stored name is `compute/turn`. */
 const ALLOCATION_GUARD_KEY = keysForKind('compute/turn').getKey('all');
 
@@ -101,7 +101,7 @@ const VmRecordSchema = z.object({
   pausedByJobId: z.string().optional(),
   /** The last reboot job that shut down the guest. Later attempts of that job only start the VM. */
   shutDownByJobId: z.string().optional(),
-  /** Absent for a clone, a restored copy and a VM of 0.3.2, until its cloud-init settings change. */
+  /** Absent for a clone and a restored copy, until its cloud-init settings change. */
   seedDigests: SeedDigestsSchema.optional(),
   restoreVolumes: z.array(RestoreVolumesSchema).optional(),
   /** The last migration that was committed. */
@@ -141,8 +141,8 @@ export type VmRecord = z.infer<typeof VmRecordSchema>;
 export type StoredVm = Pick<Stored<VmRecord>, 'value' | 'modRevision'>;
 export const vmCodec = createCodec(VmRecordSchema);
 
-/** What a node reports about a VM. */
-const VmReportSchema = ListedVmStatusSchema.omit({ id: true }).extend({ node: z.string() });
+/** What a node reports about a VM. `changeCount` is absent if a replica wrote the report for a lost node. */
+const VmReportSchema = ListedVmStatusSchema.omit({ id: true }).partial({ changeCount: true }).extend({ node: z.string() });
 export type VmReport = z.infer<typeof VmReportSchema>;
 export type VmResource = Resource<VmRecord>;
 
@@ -210,7 +210,7 @@ export const createVmsStore = (resources: Resources) => {
       const tombstone = await confirmedRead(etcd, () => etcd.get(DELETED.getKey(id), { signal }));
       if (tombstone === null) return false;
       const deleted = TombstoneSchema.parse(JSON.parse(Buffer.from(tombstone.value).toString()));
-      return deleted.createdAt === undefined || createdAt <= deleted.createdAt;
+      return createdAt <= deleted.createdAt;
     },
   };
 };

@@ -58,14 +58,13 @@ const readProgress = async (deps: VmsDeps, input: WaitForVmInput, signal: AbortS
   const { task, node } = record;
   const change = isConfirmed(deps, record) ? record.change : failRestoredChange(record);
   if (change !== undefined && change.generation > generation) return SUPERSEDED;
-  // A 0.3.2 replica resets the generation when it writes the record, so a job is followed whatever the generation is.
-  if (task !== null && CHANGE_JOB_KINDS.includes(task.kind))
-    return task.isDone ? APPLIED : describeJob(await getPendingJob(deps, record, signal));
   if (generation > metadata.generation)
     throw new AppError('INVALID_INPUT', {
       message: `VM ${name} has not reached generation ${generation}; its generation is ${metadata.generation}`,
       hint: 'Specify the generation from the response to a start, a stop or an edit.',
     });
+  if (task !== null && CHANGE_JOB_KINDS.includes(task.kind))
+    return task.isDone ? APPLIED : describeJob(await getPendingJob(deps, record, signal));
   if (change === undefined) return task === null ? APPLIED : SUPERSEDED;
   if (change.state === 'applied') return APPLIED;
   if (change.error !== null) {

@@ -30,7 +30,6 @@ import type { VmsContext, VmsServiceDeps } from '../deps';
 import { startVmsService } from '../service';
 
 export const SHARED_POOL = { name: 'nas', type: 'dir', path: '/srv/nas' } as const;
-export const MEMBER_ID = '8e9e05c52164694d';
 /** The lease TTL. It is longer than any test, so a lease ends only when the test revokes it. */
 export const LEASE_SECONDS = 120;
 const SAMPLE = {
@@ -56,10 +55,6 @@ export type FakeNode = {
   /** True if the node does not see the file locks of other hosts. */
   hasLocalLocks?: boolean;
   readonly vms: Map<string, FakeVm>;
-  /** True if the node announces status changes. Otherwise it behaves like a 0.3.2 node. */
-  readonly reportsChanges?: boolean;
-  /** The node's Quorate version. Default: 0.4.0. */
-  readonly version?: string;
   /** Runs before the node applies a desired state. If it throws, the change fails. */
   beforeApply?: ((desired: DesiredVm) => unknown) | undefined;
   /** Runs before the node resizes a disk, with the fencing token of the job. */
@@ -75,15 +70,13 @@ type ReplicaOptions = {
   readonly nodes: readonly FakeNode[];
   /** Above 1, the cluster has been restored or recovered. */
   readonly generation?: number;
-  /** The oldest Quorate version among the replicas, or null if the replica `MEMBER_ID` does not respond. */
-  readonly version?: string | null;
   /** Runs after a task has been planned and before its transaction. */
   readonly beforeCommit?: () => Promise<unknown>;
 };
 
 /** Starts a replica that stops with the test. */
 export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOptions) => {
-  const { generation = 1, version = '0.4.0', beforeCommit } = options;
+  const { generation = 1, beforeCommit } = options;
   const stopping = new AbortController();
   const { signal } = stopping;
   setMaxListeners(0, signal);
@@ -112,7 +105,7 @@ export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOpt
     events: { toPut, record: () => undefined },
     failpoint: () => undefined,
     logger: silentLogger,
-    observer: { feed: { get: () => ({ members: [{ id: MEMBER_ID, quorateVersion: version }] }) } },
+    observer: { feed: { get: () => ({ members: [] }) } },
     clusterKey: () => null,
     untilServing: async () => undefined,
   };
@@ -185,9 +178,8 @@ export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOpt
 /** Fakes the node, pool and network services. Every node has the shared pool. */
 const createFakeServices = (nodes: readonly FakeNode[]) => ({
   nodes: async () =>
-    nodes.map(({ name, isAlive, since, memoryBytes, haProblem, labels = {}, version = '0.4.0' }) => ({
+    nodes.map(({ name, isAlive, since, memoryBytes, haProblem, labels = {} }) => ({
       haUnsafePools: haProblem === undefined ? [] : [SHARED_POOL.name],
-      quorateVersion: version,
       labels,
       cpus: 4,
       name,
@@ -196,7 +188,7 @@ const createFakeServices = (nodes: readonly FakeNode[]) => ({
       memoryBytes,
       state: isAlive ? 'ready' : 'not-ready',
       qemuVersion: '7.2.0',
-      capabilities: version === '0.4.0' ? ['projects'] : undefined,
+      capabilities: ['projects'],
     })),
   pools: {
     known: async () => [
@@ -241,7 +233,7 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
   const reporter = createStatusReporter(agent.context, listStatuses);
   handle(vmCalls.list, async (input) => {
     requireAlive();
-    const response = node.reportsChanges ? reporter.list(input) : { vms: listStatuses() };
+    const response = reporter.list(input);
     await node.afterList?.();
     return response;
   });
