@@ -4,8 +4,8 @@ import { VmChangeProgressSchema, VmChangeSchema } from '@quorate/core/api/vms';
 import type { Replica } from './replica';
 import { StopWaitingError, waitFor } from './wait-for';
 
-/** A start, a stop and an edit return a generation. Every other request, and a 0.3.2 replica, returns only a job. */
-const ResponseSchema = VmChangeSchema.partial({ name: true, node: true });
+/** A start, a stop and an edit return a generation. Every other request returns only a job. */
+const ResponseSchema = VmChangeSchema.partial({ name: true, node: true, generation: true });
 const LONG_POLL_MS = 2_000;
 
 /** Waits until a job has succeeded. Throws if the job fails, is canceled or takes longer than `timeoutMs`. */
@@ -30,7 +30,7 @@ export const runVmRequest = async (
   timeoutMs = 90_000,
 ): Promise<void> => {
   const { name, generation, jobId } = ResponseSchema.parse(await replica.mutate(procedure, input));
-  if (generation === 0) return waitForJob(replica, jobId ?? '', timeoutMs);
+  if (generation === undefined) return waitForJob(replica, jobId ?? '', timeoutMs);
   const isApplied = async (): Promise<boolean> => {
     const response = await replica.query('vms.wait', { name, generation, waitMs: LONG_POLL_MS });
     const progress = VmChangeProgressSchema.parse(response);

@@ -56,7 +56,7 @@ export const runChange = async (session: Session, options: RunChangeOptions): Pr
     return printResult(session, change, () => `${jobId ?? requested}\n`);
   }
   try {
-    // A job reports detailed progress. A 0.3.2 replica returns a job and no generation.
+    // A job reports detailed progress.
     if (jobId !== null) await followTask(session, client, jobId);
     else await waitForChange(session, client, { name, generation });
   } catch (error) {

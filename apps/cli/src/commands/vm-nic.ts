@@ -29,11 +29,11 @@ const SLOT_ARGUMENT = ['<slot>', 'slot of the NIC, as shown by "quorate vm nic l
 const INLINE_OPTIONS = ['mac', 'model', 'vlan', 'rate', 'security-groups', 'anti-spoofing'];
 
 const COLUMNS: readonly Column<Vm['nics'][number]>[] = [
-  { title: 'SLOT', cell: ({ slot }) => String(slot ?? '-') },
+  { title: 'SLOT', cell: ({ slot }) => String(slot) },
   { title: 'NETWORK', cell: ({ network }) => network },
   { title: 'ADDRESSES', cell: (nic) => listNicAddresses(nic).join(' ') || '-' },
   { title: 'MAC', cell: ({ mac }) => mac },
-  { title: 'MODEL', cell: ({ model }) => model ?? 'virtio' },
+  { title: 'MODEL', cell: ({ model }) => model },
   { title: 'VLAN', cell: ({ vlan }) => String(vlan ?? '-') },
   { title: 'RATE LIMIT', cell: ({ rateLimitMbps }) => (rateLimitMbps ? `${rateLimitMbps} Mbit/s` : '-') },
   {
@@ -116,12 +116,6 @@ const getVm = async (session: Session, name: string): Promise<Vm> =>
 
 const editNics = async (session: Session, { name, verb, change, wait }: NicEdit): Promise<void> => {
   const input = validateInput(EditVmInputSchema, { name, ...change }, `vm nic ${verb}`);
-  // A 0.3.2 replica would ignore the change and report success.
-  if ((await getVm(session, name)).hasGuestAgent === undefined)
-    throw new AppError('CONFLICT', {
-      message: `"vm nic ${verb}" requires Quorate 0.4.0 on the replicas`,
-      hint: `Finish the upgrade, or use "quorate vm set ${name} --network".`,
-    });
   await runChange(session, {
     wait,
     request: (api, callOptions) => api.vms.edit.mutate(input, callOptions),

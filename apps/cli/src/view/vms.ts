@@ -136,7 +136,7 @@ const formatNicLine = ({
   ipv6Address,
   dnsName,
   forwards,
-  model = 'virtio',
+  model,
   vlan,
   rateLimitMbps,
   securityGroups,
@@ -155,7 +155,7 @@ const formatNicLine = ({
       ({ protocol, hostPort, guestPort }) => `node port ${hostPort}/${protocol} → guest port ${guestPort}`,
     ),
     ...(dnsName === undefined ? [] : [`DNS name ${dnsName}`]),
-    ...(ipv6Address === undefined || guestAddresses?.includes(ipv6Address) ? [] : [`IPv6 ${ipv6Address}`]),
+    ...(ipv6Address === undefined || guestAddresses.includes(ipv6Address) ? [] : [`IPv6 ${ipv6Address}`]),
   ].join(', ');
 
 const formatStateLine = (vm: Vm, nowMs: number): string => {
@@ -200,7 +200,7 @@ export const formatVm = (vm: Vm, nowMs: number): string =>
     ['vCPUs', String(vm.cpus)],
     ['Memory', formatBytes(vm.memoryBytes)],
     ...getStorageLines(vm),
-    ...vm.nics.map((nic, index) => [`NIC ${nic.slot ?? index}`, formatNicLine(nic)] as const),
+    ...vm.nics.map((nic) => [`NIC ${nic.slot}`, formatNicLine(nic)] as const),
     ...vm.snapshots.map(
       ({ name, createdAt, hasMemory }) =>
         ['Snapshot', `${name}, ${formatTimeAgo(createdAt, nowMs)}${hasMemory ? ', includes memory' : ''}`] as const,

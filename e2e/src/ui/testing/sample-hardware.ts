@@ -10,6 +10,7 @@ const buildDisk = (vmName: string, slot: number): Vm['disks'][number] => ({
   volume: `${vmName}-00000000-disk${slot}.qcow2`,
   serial: `quorate-disk${slot}`,
   bus: 'virtio',
+  isPending: false,
   sizeBytes: (slot + 1) * 10 * 2 ** 30,
   image: slot === 0 ? 'debian-13' : null,
 });
@@ -30,13 +31,15 @@ const addHardware = (vm: Vm): Vm => {
     nics: [
       {
         ...nic,
+        slot: 0,
+        guestAddresses: [],
         network: 'default',
         mac: '52:54:00:00:01:01',
         address: '10.0.2.16',
         ipv6Address: 'fd12:3456:789a:1:5054:ff:fe00:101',
         dnsName: `${vm.name}.default.internal`,
       },
-      { ...nic, network: 'office', mac: '52:54:00:00:01:02', vlan: 20, rateLimitMbps: 100, guestAddresses },
+      { ...nic, slot: 1, network: 'office', mac: '52:54:00:00:01:02', vlan: 20, rateLimitMbps: 100, guestAddresses },
     ],
   };
 };

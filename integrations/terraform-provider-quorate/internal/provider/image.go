@@ -129,13 +129,13 @@ func readImage(ctx context.Context, op *operation, prior imageModel) (imageModel
 		return prior, err
 	}
 	image := response.JSON200
-	defaults := deref(image.Defaults)
+	defaults := image.Defaults
 	current := prior
 	current.Metadata = prior.refreshed(image.Name, image.Labels, image.Description)
 	current.File = fromNullable(image.File)
 	current.VM = resourceNames.toReference(prior.VM, image.SourceVm)
 	current.SHA256 = fromNullable(image.Sha256)
-	current.Public = new(deref(image.IsPublic))
+	current.Public = &image.IsPublic
 	current.Arch = defaults.Arch
 	current.Firmware = defaults.Firmware
 	current.Profile = defaults.Profile

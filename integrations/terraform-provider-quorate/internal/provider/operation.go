@@ -18,7 +18,7 @@ const pollSeconds = 10
 // operation is the API client for one operation on one resource.
 type operation struct {
 	*api.ClientWithResponses
-	// name is the full name. A 0.3.2 replica ignores the project header, but rejects a name that contains a project.
+	// name is the full name. Outside the project default, it contains the project.
 	name        string
 	diagnostics *diag.Diagnostics
 	// isCreated is set when Quorate has accepted a create. The resource then enters the state even if a later step fails.

@@ -65,14 +65,14 @@ func (d diskModel) toRequest() api.DiskRequest {
 func toDiskModels(prior map[string]diskModel, disks []api.VmDisk) map[string]diskModel {
 	models := map[string]diskModel{}
 	for _, disk := range disks {
-		slot := strconv.FormatInt(deref(disk.Slot), 10)
+		slot := strconv.FormatInt(disk.Slot, 10)
 		// A disk that was restored from a backup no longer names its image. That must not cause a replacement.
 		image := cmp.Or(imageNames.toReference(prior[slot].Image, fromNullable(disk.Image)), prior[slot].Image)
 		models[slot] = diskModel{
 			Image:          image,
 			SizeMiB:        new(disk.SizeBytes / mib),
 			Pool:           &disk.Pool,
-			Bus:            disk.Bus,
+			Bus:            &disk.Bus,
 			IOPS:           deref(disk.Limits).Iops,
 			BytesPerSecond: deref(disk.Limits).BytesPerSecond,
 			Serial:         disk.Serial,

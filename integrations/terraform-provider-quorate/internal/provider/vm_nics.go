@@ -116,7 +116,7 @@ func toNICModels(prior []nicModel, nics []api.VmNic) []nicModel {
 			Network:        resourceNames.toReference(models[index].Network, &nic.Network),
 			Address:        fromNullable(nic.Address),
 			MAC:            &nic.Mac,
-			Model:          nic.Model,
+			Model:          &nic.Model,
 			VLAN:           new(deref(nic.Vlan)),
 			RateLimitMbps:  nic.RateLimitMbps,
 			SecurityGroups: new(isOverlay || deref(nic.SecurityGroups)),
@@ -124,7 +124,7 @@ func toNICModels(prior []nicModel, nics []api.VmNic) []nicModel {
 			Forwards:       forwards,
 			IPv6Address:    nic.Ipv6Address,
 			DNSName:        nic.DnsName,
-			GuestAddresses: orEmpty(deref(nic.GuestAddresses)),
+			GuestAddresses: orEmpty(nic.GuestAddresses),
 		}
 	}
 	return models

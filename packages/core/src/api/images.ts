@@ -54,8 +54,8 @@ const IsPublicSchema = z
 export const ImageSchema = z.object({
   name: z.string(),
   ...LABEL_FIELDS,
-  /** True if all projects can use the image. Replicas older than 0.4.0 omit the field. */
-  isPublic: z.boolean().optional(),
+  /** True if all projects can use the image. */
+  isPublic: z.boolean(),
   /**
    * `failed` means that the job was canceled or ran out of attempts. The image can then be created again or deleted. A
    * rejected image is not listed, and its job reports the reason.
@@ -68,8 +68,8 @@ export const ImageSchema = z.object({
   virtualBytes: z.number().int().nullable(),
   /** The checksum of the source. Null during an import that was requested without it. */
   sha256: z.string().nullable(),
-  /** The default settings of VMs. Replicas older than 0.4.0 omit them. */
-  defaults: ImageDefaultsSchema.optional(),
+  /** The default settings of VMs. */
+  defaults: ImageDefaultsSchema,
   /** The name of the VM from which the image was saved. */
   sourceVm: z.string().optional(),
   /** The name of the replicated file that is the source. Null if the image is stored only in storage pools. */

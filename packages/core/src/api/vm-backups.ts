@@ -228,6 +228,4 @@ export const findBackupsOnlyOnNode = (
   { backups }: ListVmBackupsOutput,
   sharedPools: readonly string[],
 ): VmBackup[] =>
-  backups.filter(
-    ({ place }) => place.kind === 'node' && place.node === node && !sharedPools.includes(place.pool),
-  );
+  backups.filter(({ place }) => place.kind === 'node' && place.node === node && !sharedPools.includes(place.pool));

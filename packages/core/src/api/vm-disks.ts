@@ -12,20 +12,19 @@ export const DiskBytesSchema = z
   .max(64 * 2 ** 20 * MIB)
   .multipleOf(MIB, 'must be a multiple of 1 MiB, specified in bytes');
 
-/** A disk of a VM. The optional fields are missing in the responses of 0.3.2 replicas. */
+/** A disk of a VM. */
 export const VmDiskInfoSchema = z.object({
-  /** If this is missing, the slot is the disk's index in the list. */
-  slot: z.number().int().optional(),
+  slot: z.number().int(),
   pool: z.string(),
   volume: z.string(),
   sizeBytes: z.number().int(),
   image: z.string().nullable(),
-  bus: DiskBusSchema.optional(),
+  bus: DiskBusSchema,
   /** The serial number that the guest sees. Disks of hardware version 1 have none. */
   serial: z.string().optional(),
   limits: DiskLimitsSchema.optional(),
   /** True if the running guest does not have this attached disk yet, or has not released this unused disk yet. */
-  isPending: z.boolean().optional(),
+  isPending: z.boolean(),
 });
 export type VmDiskInfo = z.infer<typeof VmDiskInfoSchema>;
 

@@ -51,31 +51,30 @@ const VmUsageSchema = z.object({
   memoryBytes: z.number(),
 });
 
-/** A VM. The fields that have a default are missing in the responses of 0.3.2 replicas. */
 export const VmSchema = z.object({
   id: z.string(),
   name: z.string(),
-  labels: z.record(z.string(), z.string()).default({}),
-  description: z.string().default(''),
+  labels: z.record(z.string(), z.string()),
+  description: z.string(),
   node: z.string(),
   /** The state that the VM's node last reported. */
   state: VmStateSchema,
   /** True if the VM's node is not responding. `state` is then the last known state. */
-  isStale: z.boolean().default(false),
+  isStale: z.boolean(),
   /**
    * When the node last reported a change, or null if it has not reported the VM. For a stale VM, this is when the node
    * was found to be not responding, which gives the age of the last known state.
    */
-  reportedAt: z.string().nullable().default(null),
-  conditions: z.array(ConditionSchema).default([]),
+  reportedAt: z.string().nullable(),
+  conditions: z.array(ConditionSchema),
   /** The latest usage sample. Null if the VM has no process or no recent sample is available. */
-  usage: VmUsageSchema.nullable().default(null),
+  usage: VmUsageSchema.nullable(),
   since: z.string().nullable(),
   detail: z.string().nullable(),
   pid: z.number().int().nullable(),
   isRestartNeeded: z.boolean(),
   /** True if the QEMU guest agent in the VM responds. */
-  hasGuestAgent: z.boolean().optional(),
+  hasGuestAgent: z.boolean(),
   cpus: z.number().int(),
   memoryBytes: z.number().int(),
   disks: z.array(VmDiskInfoSchema),
@@ -86,7 +85,7 @@ export const VmSchema = z.object({
   secondIso: z.string().optional(),
   /** Present while the VM runs from an ISO image that was given for one start. */
   bootIso: z.string().optional(),
-  /** Absent if the VM has no seed, was created by 0.3.2 or was restored from a backup. */
+  /** Absent if the VM has no seed or was restored from a backup. */
   cloudInit: CloudInitSummarySchema.omit({ changeId: true }).optional(),
   nics: z.array(
     z.object({
@@ -97,11 +96,10 @@ export const VmSchema = z.object({
       ipv6Address: z.string().optional(),
       dnsName: z.string().optional(),
       /** The addresses that the guest agent reports for this NIC. The guest can report any address. */
-      guestAddresses: z.array(z.string()).optional(),
+      guestAddresses: z.array(z.string()),
       forwards: z.array(ForwardSchema),
-      /** `slot` and `model` are missing in the responses of 0.3.2 replicas. */
-      slot: z.number().int().optional(),
-      model: NicModelSchema.optional(),
+      slot: z.number().int(),
+      model: NicModelSchema,
       /** The VLAN of the NIC or of its network. */
       vlan: z.number().int().optional(),
       rateLimitMbps: z.number().int().optional(),
@@ -113,10 +111,7 @@ export const VmSchema = z.object({
   /** The guest's default user. Absent if it is unknown. */
   loginUser: z.string().optional(),
   /** How to log in, or null if the VM has no forward to port 22 and no known address on a bridge. */
-  ssh: z
-    .object({ user: z.string().nullable(), host: z.string(), port: z.number(), command: z.string() })
-    .nullable()
-    .default(null),
+  ssh: z.object({ user: z.string().nullable(), host: z.string(), port: z.number(), command: z.string() }).nullable(),
   ha: z.boolean(),
   ...VM_SETTING_FIELDS,
   startOrder: z.number().int(),
@@ -196,8 +191,8 @@ export type VmTask = z.infer<typeof VmTaskSchema>;
 export const VmChangeSchema = z.object({
   name: z.string(),
   node: z.string(),
-  /** The generation of the spec that contains the change. It is 0 in the response of a 0.3.2 replica. */
-  generation: z.number().int().default(0),
+  /** The generation of the spec that contains the change. */
+  generation: z.number().int(),
   /** The job that applies the change, or null if the change needs no job. */
   jobId: JobIdSchema.nullable(),
   warnings: WarningsSchema,

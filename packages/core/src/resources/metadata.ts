@@ -25,13 +25,13 @@ export const LabelsSchema = z
 export type Labels = z.infer<typeof LabelsSchema>;
 export const DescriptionSchema = z.string().max(1_024);
 
-/** The fields that the API adds to a node, pool, image or network. Replicas older than 0.4.0 omit them. */
+/** The fields that the API adds to a node, pool, image or network. */
 export const LABEL_FIELDS = {
-  labels: z.record(z.string(), z.string()).default({}),
-  description: z.string().default(''),
+  labels: z.record(z.string(), z.string()),
+  description: z.string(),
 };
 
-/** Returns the labels and the description of a record. Built-in resources and records of 0.3.2 have neither. */
+/** Returns the labels and the description of a record. Built-in resources have neither. */
 export const getLabelFields = (metadata?: {
   readonly labels?: Labels | undefined;
   readonly description?: string | undefined;

@@ -3,12 +3,12 @@ import type { VmDiskInfo } from '../api/vm-disks';
 import type { Vm } from '../api/vms';
 import { formatBytes } from './format';
 
-export type ListedDisk = VmDiskInfo & { readonly slot: number; readonly isAttached: boolean };
+export type ListedDisk = VmDiskInfo & { readonly isAttached: boolean };
 
 /** Returns the attached and the unused disks, ordered by slot. */
 export const listVmDisks = ({ disks, unusedDisks = [] }: Pick<Vm, 'disks' | 'unusedDisks'>): ListedDisk[] =>
   [...disks, ...unusedDisks]
-    .map((disk, index) => ({ ...disk, slot: disk.slot ?? index, isAttached: index < disks.length }))
+    .map((disk, index) => ({ ...disk, isAttached: index < disks.length }))
     .sort((a, b) => a.slot - b.slot);
 
 /** Describes whether the guest has the disk, such as "attached" or "detach pending (waiting for the guest)". */

@@ -141,6 +141,8 @@ export const fakeImages = (hasSampleData = false, job = defaultJob): ApiServices
       virtualBytes: 3 * GIB,
       sha256: '5f1c2d3e4a5b6c7d'.repeat(4),
     },
+    isPublic: false,
+    defaults: {},
     ...{ file: `${name}.image`, url: null, vms: [], jobId: null, ...creationFields(), ...overrides },
   });
   const tiny = buildImage('tiny', {

@@ -17,11 +17,14 @@ const updateDisk = (vm: Vm, slot: number, changes: Partial<ListedDisk>): Partial
 
 /** Creates the operations. `change` turns a function that returns changed fields into an API method. */
 export const fakeDiskOperations = <Result>(change: Change<Result>) => ({
-  addDisk: change((vm, { sizeBytes = 2 ** 30, pool = 'local', bus }: AddVmDiskInput) => {
+  addDisk: change((vm, { sizeBytes = 2 ** 30, pool = 'local', bus = 'virtio' }: AddVmDiskInput) => {
     const disks = listVmDisks(vm);
     const slot = (disks.at(-1)?.slot ?? -1) + 1;
     const names = { volume: `${vm.name}-disk${slot}.qcow2`, serial: `quorate-disk${slot}` };
-    return toFields([...disks, { ...names, slot, pool, bus, sizeBytes, image: null, isAttached: true }]);
+    return toFields([
+      ...disks,
+      { ...names, slot, pool, bus, sizeBytes, image: null, isPending: false, isAttached: true },
+    ]);
   }),
   attachDisk: change((vm, { disk }: VmDiskInput) => updateDisk(vm, disk, { isAttached: true })),
   detachDisk: change((vm, { disk }: VmDiskInput) => updateDisk(vm, disk, { isAttached: false })),

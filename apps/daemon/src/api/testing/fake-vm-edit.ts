@@ -4,6 +4,7 @@ import type { Network } from '@quorate/core/api/networks';
 import type { EditVmInput, Vm } from '@quorate/core/api/vms';
 import { createAddressIndex, type NetworkPlan, planNics } from '@quorate/core/compute/network';
 import { mergePlacementRules } from '@quorate/core/compute/placement-rules';
+import { getSlot } from '@quorate/core/compute/vm';
 import { pickVmSettings } from '@quorate/core/compute/vm-settings';
 import { toNicRequests } from '../../modules/compute/vms/edit-nics';
 
@@ -52,5 +53,11 @@ const editNics = async ({ name, node, nics }: Vm, input: EditVmInput, getNetwork
     addresses: createAddressIndex(),
     newMac: () => `52:54${randomBytes(4).toString('hex').replace(/../g, ':$&')}`,
   });
-  return planned.map((nic) => ({ ...nic, network: nic.network.name }));
+  return planned.map((nic, index) => ({
+    ...nic,
+    network: nic.network.name,
+    slot: getSlot(nic, index),
+    model: nic.model ?? 'virtio',
+    guestAddresses: [],
+  }));
 };

@@ -18,15 +18,12 @@ const NO_STATUS = { report: null, reportedAtMs: null, observedGeneration: 0, con
 
 const open = () => {
   const { store, signal, write } = openItemStore(server.client);
-  const api = createResourceApi(
-    server.client,
-    {
-      kind: 'network',
-      store,
-      toView: ({ value: { size } }, status) => ({ spec: { size }, status }),
-      builtIn: { listNames: () => ['built-in'], getView: () => ({ spec: {}, status: NO_STATUS }) },
-    },
-  );
+  const api = createResourceApi(server.client, {
+    kind: 'network',
+    store,
+    toView: ({ value: { size } }, status) => ({ spec: { size }, status }),
+    builtIn: { listNames: () => ['built-in'], getView: () => ({ spec: {}, status: NO_STATUS }) },
+  });
   const audit = { change: vi.fn() };
   const update = (input: UpdateResourceInput, isRetry = false) =>
     api.update(input, {

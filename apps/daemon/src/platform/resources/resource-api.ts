@@ -238,7 +238,7 @@ const mergeLabels = (current: Labels, changes: UpdateResourceInput['labels']): L
 
 /** Merges the changes into the current record, and repeats that after a concurrent write. */
 const updateMetadata = async <R extends ResourceRecord, Report, Index extends string>(
-  { etcd, kind, store, prepareUpdate }: ResourceApiDefinition<R, Report, Index> & Pick<ResourceApiDeps, 'etcd'>,
+  { etcd, kind, store, prepareUpdate }: ResourceApiDefinition<R, Report, Index> & Pick<Resources, 'etcd'>,
   input: UpdateResourceInput,
   { audit, idempotency, signal }: AuditedMutationContext,
 ): Promise<Resource<R>> => {

@@ -21,9 +21,7 @@ type Storage = {
 
 /** Describes where a backup or a repository is stored. */
 export const describeLocation = (place: VmBackup['place']): string =>
-  place.kind === 'node'
-    ? `Pool ${place.pool} on ${place.node}`
-    : 'Object store (S3)';
+  place.kind === 'node' ? `Pool ${place.pool} on ${place.node}` : 'Object store (S3)';
 
 /**
  * Lists the destinations for a backup of a VM that runs on `vmNode`, safest first. The first destination is the

@@ -62,15 +62,13 @@ export const BackupRow = ({ backup, showVmName, onAction }: RowProps) => {
       )}
       <Cell>
         <span className="whitespace-nowrap">{formatBytes(backup.sizeBytes)}</span>
-          <span className={`${DETAIL_CLASSES} whitespace-nowrap`}>
-            {backup.isIncremental ? 'Incremental' : 'Full'}, {formatBytes(readBytes)} read
-          </span>
+        <span className={`${DETAIL_CLASSES} whitespace-nowrap`}>
+          {backup.isIncremental ? 'Incremental' : 'Full'}, {formatBytes(readBytes)} read
+        </span>
       </Cell>
       <Cell>
         <span className="block min-w-40">{describeLocation(place)}</span>
-        <span className={DETAIL_CLASSES}>
-          restic snapshot {snapshotId.slice(0, 8)}
-        </span>
+        <span className={DETAIL_CLASSES}>restic snapshot {snapshotId.slice(0, 8)}</span>
       </Cell>
       <Cell>
         <VerificationMark backup={backup} />
@@ -85,12 +83,7 @@ export const BackupRow = ({ backup, showVmName, onAction }: RowProps) => {
         )}
       </Cell>
       <ActionsCell>
-        <RowButton
-          verb="Restore…"
-          name={name}
-          disabledReason={disabledReason}
-          onClick={() => onAction('restore')}
-        />
+        <RowButton verb="Restore…" name={name} disabledReason={disabledReason} onClick={() => onAction('restore')} />
         <ActionMenu
           name={name}
           actions={[

@@ -99,12 +99,6 @@ export const describeRunningJob = (kind: string): string => getJobLabels(kind)[0
 /** Returns the title for a failed job, such as "Failed to start the VM" for `vm.start`. */
 export const describeFailedJob = (kind: string): string => `Failed to ${getJobLabels(kind)[1]}`;
 
-/** The fields that a 0.3.2 replica omits. The dashboard can fail over to such a replica during a rolling upgrade. */
-const VM_DEFAULTS = { labels: {}, description: '', isStale: false, reportedAt: null, conditions: [], usage: null };
-
-/** Adds the fields that are missing in the response of an older replica. */
-export const withVmDefaults = (vm: Vm): Vm => ({ ...VM_DEFAULTS, ...vm });
-
 /** Returns whether the VM is stopped, powered off or crashed. */
 export const isOff = ({ state }: Pick<Vm, 'state'>): boolean =>
   state === 'stopped' || state === 'powered-off' || state === 'crashed';

@@ -21,10 +21,7 @@ import { Skeleton } from '../../ui/skeleton';
 type Props = { readonly backup: VmBackup; readonly onClose: () => void };
 
 /** A dialog that previews an in-place restore, asks for confirmation, and then opens the page of the VM. */
-export const RestoreInPlaceDialog = ({
-  backup: { id, vm, takenAt, verification },
-  onClose,
-}: Props) => {
+export const RestoreInPlaceDialog = ({ backup: { id, vm, takenAt, verification }, onClose }: Props) => {
   const api = useApi();
   const query = useQuery(useTRPC().vmBackups.planRestoreInPlace.queryOptions({ id }, { refetchInterval: POLL_MS }));
   const plan = query.data;

@@ -10,7 +10,6 @@ import { useApi, useTRPC } from '../../lib/api-context';
 import { POLL_MS } from '../../lib/compute-queries';
 import { useProject } from '../../lib/project-context';
 import { derivedQueryKey } from '../../lib/query-options';
-import { withVmDefaults } from './describe-vm';
 import { useDeadline, useVmStream } from './use-vm-stream';
 import { hasInvalidSelector, type VmFilter } from './vm-filters';
 import { applyVmsMessage } from './vm-list-page';
@@ -52,10 +51,7 @@ export const useVmList = (filter: VmFilter) => {
   });
   const query = useQuery({
     queryKey,
-    queryFn: async ({ signal }): Promise<ListVmsOutput> => {
-      const page = await api.vms.list.query(input, { signal, context: { project } });
-      return { ...page, vms: page.vms.map(withVmDefaults) };
-    },
+    queryFn: ({ signal }): Promise<ListVmsOutput> => api.vms.list.query(input, { signal, context: { project } }),
     enabled: !hasInvalidSelector(filter),
     placeholderData: keepPreviousData,
     refetchInterval: ({ state }) => (isLive && state.status !== 'error' ? USAGE_POLL_MS : POLL_MS),

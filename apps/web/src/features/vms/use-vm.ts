@@ -5,7 +5,6 @@ import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { POLL_BUSY_MS, POLL_MS, vmKey } from '../../lib/compute-queries';
-import { withVmDefaults } from './describe-vm';
 import { useDeadline, useVmStream } from './use-vm-stream';
 
 /** The delay before a changed VM is requested again. All changes within this time share one request. */
@@ -13,7 +12,7 @@ const REFETCH_DELAY_MS = 50;
 
 /**
  * Returns the query for one VM, whose data is null if the VM does not exist. The VM is requested again whenever
- * `vms.watch` reports a change. The query polls only while the stream is down, for example on a 0.3.2 replica.
+ * `vms.watch` reports a change. The query polls only while the stream is down.
  */
 export const useVm = (name: string) => {
   const api = useApi();
@@ -30,7 +29,7 @@ export const useVm = (name: string) => {
   return useQuery({
     queryKey,
     queryFn: async ({ signal }) => {
-      const vm = await api.vms.get.query({ name }, { signal }).then(withVmDefaults, nullIfNotFound);
+      const vm = await api.vms.get.query({ name }, { signal }).catch(nullIfNotFound);
       // For a member of one project, the replica resolves a name of the project `default` in the member's project.
       return vm !== null && isSameProject(vm.name, name) ? vm : null;
     },

@@ -69,7 +69,7 @@ export const AddDiskDialog = ({ vm, onClose }: Props) => {
 };
 
 /** Changes the limits and the bus of a disk. */
-export const EditDiskDialog = ({ vm, disk: { slot, bus = 'virtio', limits }, onClose }: DiskProps) => {
+export const EditDiskDialog = ({ vm, disk: { slot, bus, limits }, onClose }: DiskProps) => {
   const api = useApi();
   const { form, control } = useApiForm({
     schema: EditVmDiskInputSchema,

@@ -172,7 +172,7 @@ const CreateVm = ({ onCreated, ...dialog }: CreateVmProps) => {
     onCreated(createdVm);
   };
   if (!images.data || !images.isFetchedAfterMount) return <ReadFailure error={images.error} subject="The images" />;
-  // The dialog also opens without the catalogs, which a 0.3.2 replica does not have.
+  // The dialog also opens if the catalogs cannot be read.
   if (!catalogs.isFetched) return null;
   return (
     <CreateVmDialog

@@ -16,15 +16,7 @@ import type { RepositoriesStore, VmBackupsStore } from './store';
 /** The part of the service context that the VM backup service uses. */
 export type VmBackupsContext = Pick<
   ServiceContext,
-  | 'ca'
-  | 'clock'
-  | 'failpoint'
-  | 'clusterKey'
-  | 'etcd'
-  | 'resources'
-  | 'events'
-  | 'gate'
-  | 'logger'
+  'ca' | 'clock' | 'failpoint' | 'clusterKey' | 'etcd' | 'resources' | 'events' | 'gate' | 'logger'
 > &
   Pick<SnapshotContext, 'suspension'> &
   WithJobsStores;

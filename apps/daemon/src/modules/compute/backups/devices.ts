@@ -44,9 +44,7 @@ export const toBackupDevices = ({ disks, nics, ha, ...spec }: VmSpec): BackupDev
 export const getGuestFields = (devices: BackupDevices) => GuestSchema.parse(devices.guest);
 
 /** Returns the fields of a backed-up disk that a restored disk gets, such as its slot, bus and serial number. */
-export const getDiskOptions = (devices: BackupDevices, index: number) =>
-  DiskOptionsSchema.parse(devices.disks[index]);
+export const getDiskOptions = (devices: BackupDevices, index: number) => DiskOptionsSchema.parse(devices.disks[index]);
 
 /** Returns the fields of a backed-up NIC. */
-export const getNicOptions = (devices: BackupDevices, index: number) =>
-  NicOptionsSchema.parse(devices.nics[index]);
+export const getNicOptions = (devices: BackupDevices, index: number) => NicOptionsSchema.parse(devices.nics[index]);

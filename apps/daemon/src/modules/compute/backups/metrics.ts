@@ -26,8 +26,7 @@ const render = async ({ index, repositories, vms }: BackupsDeps, signal: AbortSi
   );
   const latestMs = new Map<string, number>();
   for (const { vmId, takenAtMs, phase, hasFailedVerification } of backups)
-    if (phase === 'kept' && !hasFailedVerification)
-      latestMs.set(vmId, Math.max(takenAtMs, latestMs.get(vmId) ?? 0));
+    if (phase === 'kept' && !hasFailedVerification) latestMs.set(vmId, Math.max(takenAtMs, latestMs.get(vmId) ?? 0));
   for (const { name, value } of cache.all()) latest.labels(name).set((latestMs.get(value.spec.id) ?? 0) / 1_000);
   for (const { value } of records) {
     size.labels(value.id).set(value.sizeBytes);

@@ -12,14 +12,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import type { BackupsDeps } from './deps';
-import {
-  claimLocation,
-  getBucket,
-  getPool,
-  listNodesOfPool,
-  locationExists,
-  noAccessError,
-} from './locations';
+import { claimLocation, getBucket, getPool, listNodesOfPool, locationExists, noAccessError } from './locations';
 import { decryptPassword, encryptPassword, PASSWORD_PREFIX } from './manifest';
 import type { RepositoryRecord } from './store';
 

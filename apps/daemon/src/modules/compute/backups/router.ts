@@ -98,7 +98,7 @@ export const vmBackupsRouter = t.router({
     .meta({ project: { ...BY_BACKUP_ID, names: ['as'], findRestricted: findRestrictedNicSetting } })
     .input(RestoreVmBackupInputSchema.strict())
     .output(VmTaskSchema)
-    .mutation(async ({ ctx, input, signal }) => 
+    .mutation(async ({ ctx, input, signal }) =>
       ctx.services.vms.restore(await withAntiSpoofing(input, ctx), toMutationContext(ctx, signal)),
     ),
   copy: taskProcedure('POST', `${BACKUP_PATH}/copy`, 'Copy a VM backup to another destination')

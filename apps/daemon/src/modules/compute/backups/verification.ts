@@ -22,9 +22,7 @@ const MAX_NODES = 3;
 /** Prefers nodes with direct access to the repository, and then the VM's node, which spreads the tests over the nodes. */
 const listTestNodes = async (deps: BackupsDeps, { record, repository }: Subject, signal: AbortSignal) => {
   // The test VM uses the CPU of its node, and is emulated if necessary, so it needs only the firmware.
-  const firmware = getRequiredCapabilities(record.vm.settings).filter((name) =>
-    /^(uefi-|secure-boot|tpm)/.test(name),
-  );
+  const firmware = getRequiredCapabilities(record.vm.settings).filter((name) => /^(uefi-|secure-boot|tpm)/.test(name));
   const vmNode = (await deps.vms.get(record.vm.name, signal))?.value.node;
   const score = (name: string): number => 2 * Number(repository.directNodes.includes(name)) + Number(name === vmNode);
   return (await deps.nodes(signal))

@@ -14,16 +14,7 @@ import type { PoolRecord, PoolsStore } from './store';
 /** The part of the service context that the storage pool service uses. */
 export type PoolsContext = Pick<
   ServiceContext,
-  | 'clock'
-  | 'clusterKey'
-  | 'config'
-  | 'etcd'
-  | 'resources'
-  | 'events'
-  | 'gate'
-  | 'logger'
-  | 'proxySettings'
-  | 'signal'
+  'clock' | 'clusterKey' | 'config' | 'etcd' | 'resources' | 'events' | 'gate' | 'logger' | 'proxySettings' | 'signal'
 >;
 
 /** The other services that the storage pool service uses. */

@@ -72,7 +72,7 @@ export const createImagesApi = (deps: PoolsDeps) => {
     const tiny: Image = {
       ...tinyImage(),
       ...getLabelFields(),
-      defaults: tinyImage().defaults ?? {},
+      defaults: {},
       isPublic: true,
       phase: 'ready',
       url: null,

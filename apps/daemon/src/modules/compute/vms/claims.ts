@@ -11,10 +11,7 @@ import { createClaimsStore } from './claims-store';
 import { createNodeLeases, type Requester } from './node-lease';
 import type { VmRecord, VmsStore } from './store';
 
-type Deps = Pick<
-  ServiceContext,
-  'clock' | 'config' | 'etcd' | 'gate' | 'generation' | 'logger' | 'signal'
-> & {
+type Deps = Pick<ServiceContext, 'clock' | 'config' | 'etcd' | 'gate' | 'generation' | 'logger' | 'signal'> & {
   readonly store: VmsStore;
 };
 

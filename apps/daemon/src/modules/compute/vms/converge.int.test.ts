@@ -41,8 +41,7 @@ const readRecord = async () => (await store().get('web', signal))?.value;
 const writeRecord = (record: VmRecord) => server.client.txn({ compares: [], then: [store().put(record)] }, { signal });
 const readEventTypes = async () =>
   (await createEventsStore(server.client).page({ limit: 100 })).events.map(({ type }) => type).sort();
-const start = (options: { generation?: number } = {}) =>
-  startReplica(server.client, { nodes: [n1, n2], ...options });
+const start = (options: { generation?: number } = {}) => startReplica(server.client, { nodes: [n1, n2], ...options });
 const waitFor = ({ vms }: Replica, { name, generation }: Pick<VmChange, 'name' | 'generation'>, waitMs = 45_000) =>
   vms.wait({ name, generation, waitMs }, { signal });
 const readConverged = async ({ vms }: Replica) =>

@@ -80,7 +80,7 @@ export const toStoppedStatus = (
 
 /** Starts storing the statuses that connected nodes report. */
 export const startVmStatuses = (deps: StatusDeps) => {
-  const { clock, links, logger, signal, store } = deps;
+  const { clock, links, signal, store } = deps;
   /** The nodes whose VMs have all been refreshed since the node last connected. */
   const synchronized = new Set<string>();
 

@@ -142,7 +142,9 @@ export type StoredVm = Pick<Stored<VmRecord>, 'value' | 'modRevision'>;
 export const vmCodec = createCodec(VmRecordSchema);
 
 /** What a node reports about a VM. `changeCount` is absent if a replica wrote the report for a lost node. */
-const VmReportSchema = ListedVmStatusSchema.omit({ id: true }).partial({ changeCount: true }).extend({ node: z.string() });
+const VmReportSchema = ListedVmStatusSchema.omit({ id: true })
+  .partial({ changeCount: true })
+  .extend({ node: z.string() });
 export type VmReport = z.infer<typeof VmReportSchema>;
 export type VmResource = Resource<VmRecord>;
 
