@@ -289,7 +289,8 @@ test.describe('the VM and node pages', () => {
     });
 
     test('warns about missing fencing, and sends only the changed fields of an edit', async ({ page, vmsPage }) => {
-      const disks = [{ pool: 'shared', volume: 'web1.qcow2', sizeBytes: 2 ** 30, image: null }];
+      const disk = { slot: 0, pool: 'shared', volume: 'web1.qcow2', sizeBytes: 2 ** 30, image: null };
+      const disks: Vm['disks'] = [{ ...disk, bus: 'virtio', isPending: false }];
       await showPage(page, '/vms?name=web1', { vm: { ha: true, disks } });
       await expectText(page, /File locking does not work between nodes on pool shared.*no power or storage fencing/);
       await vmsPage.press('Edit…');
