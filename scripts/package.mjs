@@ -170,8 +170,9 @@ async function makeClient(dir, version) {
   writeFileSync(join(dir, 'index.d.ts'), `${published}\n${renderClientTypes()}`);
   copyFileSync(join(root, 'deploy/client/README.md'), join(dir, 'README.md'));
   copyFileSync(join(root, 'LICENSE'), join(dir, 'LICENSE'));
-  // The bundle contains tRPC, whose MIT license must be distributed with it.
+  // The bundle contains tRPC and eventsource-parser, whose MIT licenses must be distributed with it.
   copyFileSync(join(root, 'node_modules/@trpc/client/LICENSE'), join(dir, 'LICENSE-trpc'));
+  copyFileSync(join(root, 'node_modules/eventsource-parser/LICENSE'), join(dir, 'LICENSE-eventsource-parser'));
   const manifest = {
     name: 'quorate-client',
     version,

@@ -8,10 +8,10 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import type { Problem } from '@quorate/core/errors/problem';
 import { currentErrorCode } from '@quorate/core/versions/legacy-names';
+import { createParser } from 'eventsource-parser';
 import { classifyFetchError, describeReason } from './failure-reason';
 import { readErrorBody, readErrorShape, readResult, tryParseJson } from './parse-response';
 import type { ClientPorts, FetchInit } from './ports';
-import { createSseParser, type ServerEvent } from './server-events';
 
 /** `core/resources/names` has the same constant, but importing that file would load zod. */
 const PROJECT_HEADER = 'quorate-project';
@@ -33,6 +33,13 @@ export type RequestTarget = {
   /** The value of the `Quorate-Project` header, if any. */
   readonly project?: string | null | undefined;
   readonly signal: AbortSignal;
+};
+export type ServerEvent = {
+  /** The event type, which defaults to "message". */
+  readonly type: string;
+  readonly data: string;
+  /** The last ID that the stream has sent, or an empty string before the first one. */
+  readonly lastEventId: string;
 };
 
 /**
@@ -86,13 +93,21 @@ export async function* openStream(
   if (!response.ok || !isStream || response.body === null)
     throw toResponseError(response, await readBody(response, target), target.url);
   stream.onOpen();
-  const parser = createSseParser();
+  const events: ServerEvent[] = [];
+  let lastEventId = '';
+  const parser = createParser({
+    onEvent: ({ event: type = 'message', data, id }) => {
+      lastEventId = id ?? lastEventId;
+      events.push({ type, data, lastEventId });
+    },
+  });
   const reader = response.body.getReader();
   const decoder = new TextDecoder();
   try {
     for (let chunk = await readChunk(reader, target); chunk !== null; chunk = await readChunk(reader, target)) {
       stream.onBytes();
-      for (const event of parser.push(decoder.decode(chunk, { stream: true }))) {
+      parser.feed(decoder.decode(chunk, { stream: true }));
+      for (const event of events.splice(0)) {
         if (event.type === 'serialized-error') throw toStreamError(event.data, target.url);
         yield event;
       }

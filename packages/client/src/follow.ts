@@ -4,11 +4,10 @@
  */
 import { type AppError, toAppError } from '@quorate/core/errors/app-error';
 import { backoffMs, type CallDeps, ensureFreshToken, getFailureReason } from './call';
-import { openStream, unreachableError } from './exchange';
+import { openStream, type ServerEvent, unreachableError } from './exchange';
 import { readReplicas } from './parse-response';
 import { SILENT } from './replica-selector';
 import { blamesEndpoint, decideRetry } from './retry';
-import type { ServerEvent } from './server-events';
 
 /** The daemon sends a ping every 10 s. This timeout detects a dead stream that a proxy keeps open. */
 const SILENCE_TIMEOUT_MS = 25_000;
