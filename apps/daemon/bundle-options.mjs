@@ -8,16 +8,20 @@ import { smallProgramsForEsbuild } from './small-programs.mjs';
  * Returns a plugin that embeds large packages in compressed form and loads each one on first use. Node.js keeps a
  * bundle's source text in memory, and most daemons never use these packages.
  *
- * @param {Record<string, string[]>} packages The exports to keep, by package name. Only dynamic imports are affected.
+ * @param {Record<string, string[]>[]} groups The exports to keep, by package name. The packages of one group are
+ *   embedded together, so they share their code. Only dynamic imports are affected.
  */
-const lazyPackagesPlugin = (packages) => ({
+const lazyPackagesPlugin = (groups) => ({
   name: 'packed',
   setup(build) {
-    build.onResolve({ filter: anyOf(Object.keys(packages)) }, ({ path, kind }) =>
-      kind === 'dynamic-import' ? { path, namespace: 'packed' } : undefined,
+    const findGroup = (name) => groups.find((group) => name in group);
+    build.onResolve({ filter: anyOf(groups.flatMap(Object.keys)) }, ({ path, kind }) =>
+      kind === 'dynamic-import' ? { path: Object.keys(findGroup(path))[0], namespace: 'packed' } : undefined,
     );
     build.onLoad({ filter: /.*/, namespace: 'packed' }, async ({ path }) => {
-      const exportNames = packages[path].join(', ');
+      const group = findGroup(path);
+      const exportNames = Object.values(group).flat().join(', ');
+      const exports = Object.entries(group).map(([name, names]) => `export { ${names} } from ${JSON.stringify(name)};`);
       const { outputFiles } = await bundle({
         ...baseOptions,
         format: 'cjs',
@@ -26,7 +30,7 @@ const lazyPackagesPlugin = (packages) => ({
         // Code that is compiled from a string has no module loader to resolve a dynamic import.
         supported: { 'dynamic-import': false },
         stdin: {
-          contents: `export { ${exportNames} } from ${JSON.stringify(path)};\n`,
+          contents: exports.join('\n'),
           resolveDir: import.meta.dirname,
         },
         write: false,
@@ -77,26 +81,26 @@ export const bundleOptions = {
   ...baseOptions,
   plugins: [
     smallProgramsForEsbuild,
-    lazyPackagesPlugin({
+    lazyPackagesPlugin([
       // Used for VM consoles.
-      ws: ['WebSocket', 'WebSocketServer'],
+      { ws: ['WebSocket', 'WebSocketServer'] },
       // Used for email alerts.
-      nodemailer: ['createTransport'],
+      { nodemailer: ['createTransport'] },
       // Used for backups in an object store. This is 0.6 MB of code that other replicas never load.
-      '@aws-sdk/client-s3': [
-        'AbortMultipartUploadCommand',
-        'CompleteMultipartUploadCommand',
-        'CreateMultipartUploadCommand',
-        'DeleteObjectCommand',
-        'GetObjectCommand',
-        'HeadObjectCommand',
-        'ListMultipartUploadsCommand',
-        'ListObjectsV2Command',
-        'PutObjectCommand',
-        'S3Client',
-        'UploadPartCommand',
-      ],
-    }),
+      {
+        '@aws-sdk/client-s3': [
+          'AbortMultipartUploadCommand',
+          'DeleteObjectCommand',
+          'GetObjectCommand',
+          'HeadObjectCommand',
+          'ListMultipartUploadsCommand',
+          'ListObjectsV2Command',
+          'PutObjectCommand',
+          'S3Client',
+        ],
+        '@aws-sdk/lib-storage': ['Upload'],
+      },
+    ]),
   ],
   banner: { js: banner },
 };

@@ -91,7 +91,8 @@ const TEXT_MAX_BYTES = 1_048_576;
 /** Creates a client for a bucket. No request is sent until the first operation. The caller must call `close`. */
 export const openObjectStore = async (options: ObjectStoreOptions): Promise<ObjectStore> => {
   const { bucket: Bucket } = options;
-  const sdk = await import('@aws-sdk/client-s3');
+  const { Upload } = await import('@aws-sdk/lib-storage');
+  const sdk = { ...(await import('@aws-sdk/client-s3')), Upload };
   const closed = new AbortController();
   const proxy = options.proxySettings.proxyFor(getRequestUrl(options));
   const client = createClient(sdk, options, { proxy, closed: closed.signal });

@@ -74,6 +74,8 @@ describe('the daemon bundle', () => {
         const { signal } = new AbortController();
         const objects = await openObjectStore({ ...${JSON.stringify(storeOptions)}, pathStyle: true, caPem: null, proxySettings: DIRECT });
         await objects.putText('a/b', 'as it was', signal);
+        const stream = { content: [Buffer.alloc(9_000_000)], sizeBytes: 9_000_000 };
+        await objects.putStream('multipart', stream, { pace: async () => undefined, signal });
         console.log(await objects.getText('a/b', signal), (await objects.list('a/', signal)).length, await objects.getText('a/c', signal));
         objects.close();`;
       await build({ ...bundleOptions, stdin: { contents, resolveDir: import.meta.dirname }, outfile: program });
