@@ -1,4 +1,4 @@
-/** Renders and publishes the parts of a report that the library and the in-process job benchmarks share. */
+/** Renders and publishes the report of the job benchmark. The fleet benchmark uses some of these functions too. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
@@ -8,8 +8,6 @@ import { childEnv, repoRoot } from '../harness/paths';
 import { benchJobsDir, redisProgram } from './paths';
 
 type Destination = {
-  /** The name in the markers that enclose the results in the documentation. */
-  readonly section: 'library' | 'in-process';
   /** True if the run used the default settings. Only such a run updates the documentation. */
   readonly isFullRun: boolean;
   /** The file from `--out`. */
@@ -63,11 +61,11 @@ export const renderTargets = (rows: readonly ResultRow[]): readonly string[] => 
 };
 
 /** Prints the results, writes them to their file, and removes the data of the run. */
-export const publishResults = (text: string, { section, isFullRun, out }: Destination): void => {
+export const publishResults = (text: string, { isFullRun, out }: Destination): void => {
   const file = out ?? (isFullRun ? path.join(repoRoot(), 'docs/benchmarks/job-queue.md') : benchJobsDir('results.md'));
   mkdirSync(path.dirname(file), { recursive: true });
   const hasContent = existsSync(file) && (out !== undefined || isFullRun);
-  writeFileSync(file, insertResults(hasContent ? readFileSync(file, 'utf8') : '', section, text));
+  writeFileSync(file, insertResults(hasContent ? readFileSync(file, 'utf8') : '', 'library', text));
   rmSync(benchJobsDir('data'), { recursive: true, force: true });
   process.stdout.write(`\n${text}\nwritten to ${path.relative(process.cwd(), file)}\n`);
 };

@@ -1,12 +1,8 @@
-// `npm run bench:jobs` compares Quorate's job queue with BullMQ through their public client libraries. With
-// `--in-process`, it measures Quorate's job engine without HTTP instead.
+// `npm run bench:jobs` compares Quorate's job queue with BullMQ through their public client libraries.
 import { inspect } from 'node:util';
-import { runInProcessBenchmark } from '../bench-jobs/in-process/command';
 import { runLibraryBenchmark } from '../bench-jobs/library/command';
 
-const runBenchmark = process.argv.includes('--in-process') ? runInProcessBenchmark : runLibraryBenchmark;
-
-runBenchmark().then(
+runLibraryBenchmark().then(
   (status) => process.exit(status),
   (error: unknown) => {
     process.stderr.write(`${inspect(error)}\n`);

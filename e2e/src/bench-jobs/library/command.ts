@@ -36,7 +36,6 @@ A producer and a worker run in separate processes. The default run takes about t
                     The clients use daemon-0. A profile includes the startup and the warm-up.
   --out FILE        Output file (default .quorate/bench-jobs/results.md, or docs/benchmarks/job-queue.md for a run
                     without options)
-  --in-process      Measure the job engine without HTTP instead. Add --help for the options of that benchmark.
 
 The command downloads Redis and BullMQ into .quorate/tools. Servers listen on 127.0.50.x and stop after each run.
 Exit status: 0 if all runs completed, even if a target was missed, 1 if a run failed, 64 for invalid options.
@@ -97,7 +96,7 @@ export const runLibraryBenchmark = async (): Promise<number> => {
     renderResults(runs),
   ].join('\n');
   const isFullRun = Object.keys(options).length === 0 && contenders.length === CONTENDERS.length;
-  publishResults(text, { section: 'library', isFullRun, out: options.out });
+  publishResults(text, { isFullRun, out: options.out });
   return 0;
 };
 

@@ -11,10 +11,10 @@ import { type HttpRequest, parseJsonBody } from '../../harness/http';
 import { childEnv } from '../../harness/paths';
 import type { Replica } from '../../harness/replica';
 import { waitFor } from '../../harness/wait-for';
-import { type DaemonParts, loadDaemonParts } from '../in-process/daemon-parts';
 import { benchJobsDir } from '../paths';
 import { startRedis } from '../peers/redis-server';
 import { log } from '../report';
+import { type DaemonParts, loadDaemonParts } from './daemon-parts';
 import { openBullMqQueue, QUEUE_NAME, type QueueTarget } from './queue-clients';
 
 type Env = Readonly<Record<string, string>>;
@@ -46,7 +46,7 @@ const LOG_LINES = 30;
 
 /** Provides a Redis server that syncs each write to disk before it responds, as etcd does. */
 export const withRedis: WithServers = async (_daemonEnv, use) => {
-  const redis = await startRedis('always');
+  const redis = await startRedis();
   const target = { product: 'bullmq', connection: redis.target } as const;
   const queue = await openBullMqQueue(target);
   try {

@@ -5,19 +5,20 @@ import { createProcessGroup } from '../../harness/processes';
 import { waitFor } from '../../harness/wait-for';
 import { benchJobsDir, redisProgram } from '../paths';
 
-/** A running database server. `target` holds the connection options for the queue's client. */
-export type Server = { readonly target: Readonly<Record<string, unknown>>; readonly close: () => Promise<void> };
+/** A running Redis server. `target` holds the connection options for BullMQ. */
+type Server = {
+  readonly target: Readonly<Record<string, unknown>>;
+  readonly pid: number;
+  readonly close: () => Promise<void>;
+};
 
 const HOST = '127.0.50.30';
 const PORT = 6390;
 
-/**
- * Starts a single Redis server with an append-only file for the job benchmark. With `always`, Redis syncs each write to
- * disk before it responds.
- */
-export const startRedis = async (fsync: 'always' | 'everysec'): Promise<Server & { readonly pid: number }> => {
+/** Starts a single Redis server for the job benchmark. Redis syncs each write to disk before it responds. */
+export const startRedis = async (): Promise<Server> => {
   const group = createProcessGroup();
-  const dir = benchJobsDir('data', `redis-${fsync}`);
+  const dir = benchJobsDir('data', 'redis');
   rmSync(dir, { recursive: true, force: true });
   mkdirSync(dir, { recursive: true });
   const flags = {
@@ -26,7 +27,7 @@ export const startRedis = async (fsync: 'always' | 'everysec'): Promise<Server &
     dir,
     save: '',
     appendonly: 'yes',
-    appendfsync: fsync,
+    appendfsync: 'always',
     'maxmemory-policy': 'noeviction',
     daemonize: 'no',
   };
