@@ -86,6 +86,8 @@ export const bundleOptions = {
       { ws: ['WebSocket', 'WebSocketServer'] },
       // Used for email alerts.
       { nodemailer: ['createTransport'] },
+      // Used for encrypted backups and recovery kits.
+      { 'age-encryption': ['Decrypter', 'Encrypter', 'Stanza', 'armor', 'identityToRecipient'] },
       // Used for backups in an object store. This is 0.6 MB of code that other replicas never load.
       {
         '@aws-sdk/client-s3': [

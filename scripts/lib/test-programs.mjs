@@ -32,6 +32,9 @@ export const vmTestPrograms = {
 /** The shells whose completion scripts are tested. */
 export const shellPrograms = { fish: 'fish', zsh: 'zsh' };
 
+/** The stock program that must be able to decrypt cluster backups and recovery kits. */
+export const agePrograms = { age: 'age' };
+
 /** The additional programs of the extended tests and the drills. */
 export const extendedPrograms = {
   '/usr/share/AAVMF': 'qemu-efi-aarch64',

@@ -180,7 +180,7 @@ describe('quorate backup', () => {
     } as const;
     backupService = fakeBackupService(snapshot({ encoding }));
     expect((await quorate(['show', NAME])).out).toMatch(
-      /encoding +gzip, AES-256-GCM with cluster key 0123456789abcdef; 4\.0 MiB when decoded/,
+      /encoding +gzip, age with cluster key 0123456789abcdef; 4\.0 MiB when decoded/,
     );
     expect(await quorate(['show', 'quorate-20260102T030401Z.db'])).toMatchObject({
       status: 65,

@@ -20,7 +20,7 @@ let fake: FakeServices;
 let socket: AdminSocket;
 beforeEach(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
-  file = path.join(directory, 'kit.json');
+  file = path.join(directory, 'kit.age');
   state = { last: null, problem: 'never' };
   const services = fakeServices();
   fake = { ...services, recoveryKit: { ...services.recoveryKit, state: async () => state } };
@@ -42,9 +42,9 @@ describe('quorate recovery-kit create', () => {
     const { status, out, questions } = await quorate(['create', '--to', file], { answer: PASSPHRASE });
     expect([status, questions]).toEqual([0, ['Passphrase for the new recovery kit: ', 'Retype passphrase: ']]);
     expect(out).toContain(`quorated recovery-kit open ${file}`);
-    expect(JSON.parse(await readFile(file, 'utf8'))).toEqual(recoveryKit({ createdBy: 'local administrator' }));
+    expect(await readFile(file, 'utf8')).toBe(recoveryKit().text);
     expect((await stat(file)).mode & 0o777).toBe(0o600);
-    expect([kitRequests(), await listFiles()]).toEqual([[{ passphrase: PASSPHRASE }], ['kit.json']]);
+    expect([kitRequests(), await listFiles()]).toEqual([[{ passphrase: PASSPHRASE }], ['kit.age']]);
   });
 
   it('reads the passphrase from a file or from standard input', async () => {
@@ -77,7 +77,7 @@ describe('quorate recovery-kit create', () => {
       'does not exist',
     );
     expect((await quorate(['create', '--to', `${file}2`], { answer: 'short' })).status).toBe(64);
-    expect([kitRequests(), await listFiles()]).toEqual([[], ['kit.json']]);
+    expect([kitRequests(), await listFiles()]).toEqual([[], ['kit.age']]);
   });
 
   it('signs in temporarily over the network, and creates nothing for a wrong password', async () => {

@@ -182,7 +182,7 @@ const automation: readonly Step[] = [
     before: 'quorate login --endpoint $url --ca-fingerprint $PIN --token-file api-token --context lab',
   }),
   runUntilOutput(3, 'quorate cluster status --watch', /3 of 3/),
-  run(3, 'quorate recovery-kit create --to kit.json', { after: '[ -s kit.json ]' }),
+  run(3, 'quorate recovery-kit create --to kit.age', { after: '[ -s kit.age ]' }),
   run(3, ['quorate config list', 'quorate logout'], { expectedOutput: /production/ }),
 ];
 
@@ -239,7 +239,7 @@ const disasterRecovery: readonly Step[] = [
   oneReplica,
   run(0, ['quorate recovery-kit create --to /media', 'quorate recovery-kit show'], {
     before: `mkdir /media/usb; ${CREATE_NIGHTLY}; ${CREATE_AND_DOWNLOAD_BACKUP}`,
-    after: 'cp /media/usb/kit.json .',
+    after: 'cp /media/usb/kit.age .',
   }),
   run(0, 'quorated backup verify /var', { before: 'cp $SNAPSHOT /var/backups/quorate/' }),
   run(0, ['PATH=', 'mv /var/lib', 'etcdutl snapshot restore', START], {

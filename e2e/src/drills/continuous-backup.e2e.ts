@@ -70,7 +70,7 @@ describe('continuous backup', () => {
         'recovery-kit',
         'create',
         '--to',
-        testFile('kit.json'),
+        testFile('kit.age'),
         '--passphrase-file',
         testFile('passphrase'),
       ]),
@@ -117,7 +117,7 @@ describe('continuous backup', () => {
       '--set',
       `workers.backup.s3.${key}=${value}`,
     ]);
-    const kit = ['--kit', testFile('kit.json'), '--passphrase-file', testFile('passphrase')];
+    const kit = ['--kit', testFile('kit.age'), '--passphrase-file', testFile('passphrase')];
     const restored = await fresh.quorated([
       'restore',
       '--from-bucket',

@@ -65,7 +65,7 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
       `backup policy set --s3-endpoint ${objects.config.endpoint} --s3-bucket drill --s3-access-key-id S3RVER --s3-secret-stdin`,
     );
     writeFileSync(localPath('passphrase'), 'a passphrase that is long enough for a kit\n');
-    await runCli(`recovery-kit create --to ${localPath('kit.json')} ${getPassphraseOption()}`);
+    await runCli(`recovery-kit create --to ${localPath('kit.age')} ${getPassphraseOption()}`);
     for (const pool of ['shared', 'nas', 'ssd']) {
       mkdirSync(localPath(pool));
       await helpers().createSharedPool(pool, { path: localPath(pool), nodes: ['old'] });
@@ -120,7 +120,7 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
   it('restores the control plane, and lists what is missing', async () => {
     replica().ensureConfig();
     const bucket = Object.entries(objects.config).map(([key, value]) => `--set workers.backup.s3.${key}=${value}`);
-    const command = `restore --from-bucket --kit ${localPath('kit.json')} ${getPassphraseOption()} ${bucket.join(' ')} --take-over --config ${replica().configFile}`;
+    const command = `restore --from-bucket --kit ${localPath('kit.age')} ${getPassphraseOption()} ${bucket.join(' ')} --take-over --config ${replica().configFile}`;
     expectSuccess('quorated restore', await replica().quorated(command.split(' ')));
     replica().start();
     await replica().waitReady();

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { decodeSnapshot, type Encoding, encodeSnapshot, formatHeaderLine, parseSnapshotFormat } from './snapshot-codec';
+import { decodeSnapshot, type Encoding, encodeSnapshot, parseSnapshotFormat } from './snapshot-codec';
 import {
   collect,
   createFakeSnapshot,
@@ -83,8 +83,8 @@ describe('decoding a corrupt file', () => {
         60,
         100,
         130,
-        stored.indexOf('\n'),
-        stored.indexOf('\n') + 1,
+        stored.indexOf('\n---') + 10,
+        stored.indexOf('\n---') + 50,
         70_000,
         200_000,
         stored.length - 16,
@@ -108,7 +108,7 @@ describe('decoding a corrupt file', () => {
         message: expect.stringContaining('truncated'),
       });
     const stored = await encrypt('gzip');
-    for (const length of [30, stored.indexOf('\n') + 1, stored.length - 1])
+    for (const length of [30, 100, stored.indexOf('\n---') + 49, stored.length - 1])
       await expect((async () => decode(stored.subarray(0, length)))()).rejects.toMatchObject({
         code: 'SNAPSHOT_CORRUPT',
       });
@@ -120,16 +120,15 @@ describe('decoding a corrupt file', () => {
     await expect(decode(changed)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
   });
 
-  it('rejects the header of another file', async () => {
-    const stored = await encrypt('none');
-    const other = formatHeaderLine({
-      compression: 'none',
-      keyId: fileKey.keyId,
-      wrapped: fileKey.wrapped,
-      databaseBytes: 7,
-    });
-    const mixed = Buffer.concat([other, stored.subarray(stored.indexOf('\n') + 1)]);
-    await expect(decode(mixed)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT', data: { chunk: 0 } });
+  it('rejects a modified database size', async () => {
+    const stored = (await encrypt('none')).toString('latin1');
+    const changed = Buffer.from(stored.replace(' none 500000\n', ' none 7\n'), 'latin1');
+    expect(parseSnapshotFormat(changed.subarray(0, 1_024))).toMatchObject({ header: { databaseBytes: 7 } });
+    await expect(decode(changed)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
+  });
+
+  it('names the version that wrote an unsupported format', () => {
+    expect(() => parseSnapshotFormat(Buffer.from('quorate-snapshot-v1 {}\n'))).toThrow('Quorate 0.4.0 or older');
   });
 });
 
@@ -158,7 +157,7 @@ describe('a 128 MiB snapshot', () => {
     const baselineMemory = measureRetainedBuffers();
     let maxBufferedBytes = 0;
     let retainedBytes: number | null = null;
-    // The first chunk contains only the header line.
+    // The first chunk contains only the header.
     const line = Buffer.from((await stored.next()).value ?? []);
     const withHeader = async function* () {
       yield line;

@@ -4,28 +4,24 @@
  * The first bytes identify a file's format, regardless of its name:
  * - A plain snapshot starts with a database page (zeros).
  * - A compressed snapshot is a standard gzip file, which starts with 1f 8b 08.
- * - An encrypted snapshot starts with the line `quorate-snapshot-v1 {…}`, followed by the encrypted chunks
- *   (`chunk-encryption.ts`) of the plain or gzip data. The line is an input to key derivation, so decryption fails if
- *   the line is modified.
+ * - An encrypted snapshot is an age file that contains the plain or gzip data. Its first stanza is
+ *   `-> quorate KEY_ID COMPRESSION DATABASE_BYTES`. Decryption fails if that stanza is modified.
  */
 
-import { hkdfSync } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
 import { createGunzip, gzip } from 'node:zlib';
 import { type EncodingOptions, SNAPSHOT_COMPRESSIONS } from '@quorate/core/backup/encoding';
 import { AppError } from '@quorate/core/errors/app-error';
-import { decryptChunks, encryptChunks } from '@quorate/kit/chunk-encryption';
+import { decryptStream, encryptStream } from '@quorate/kit/age';
 import { open } from '@quorate/kit/isolated-fs';
 import { z } from 'zod';
 
-/** The key of one file, created by the pki package. `wrapped` is `fileKey` encrypted with the cluster key `keyId`. */
-export type SnapshotFileKey = { readonly keyId: string; readonly fileKey: Uint8Array; readonly wrapped: string };
-/** Decrypts the wrapped key in a file's header. The pki package implements this. */
-export type FileKeyDecryptor = {
-  readonly open: (wrapped: { readonly keyId: string; readonly wrapped: string }) => Promise<Uint8Array>;
-};
+/** The age identity that the pki package derives from the cluster key `keyId`. */
+export type SnapshotFileKey = { readonly keyId: string; readonly identity: string };
+/** Finds the age identity of a cluster key. The pki package implements this. */
+export type IdentityLookup = { readonly getIdentity: (keyId: string) => Promise<string> };
 
 export type Encoding = {
   readonly compression: EncodingOptions['compression'];
@@ -52,9 +48,7 @@ export async function* encodeSnapshot(
 ): AsyncGenerator<Uint8Array> {
   const body = compression === 'gzip' ? gzipStream(plain, databaseBytes) : plain;
   if (key === null) return yield* body;
-  const line = formatHeaderLine({ compression, keyId: key.keyId, wrapped: key.wrapped, databaseBytes });
-  yield line;
-  yield* encryptChunks(derivePayloadKey(key.fileKey, line), body);
+  yield* encryptStream(body, key.identity, ['quorate', key.keyId, compression, String(databaseBytes)]);
 }
 
 /**
@@ -64,12 +58,12 @@ export async function* encodeSnapshot(
 export async function* decodeSnapshot(
   stored: AsyncIterable<Uint8Array>,
   format: SnapshotFormat,
-  keys: FileKeyDecryptor,
+  keys: IdentityLookup,
 ): AsyncGenerator<Uint8Array> {
   if (format.kind === 'plain') return yield* stored;
   if (format.kind === 'gzip') return yield* gunzipStream(stored);
-  const { header, line } = format;
-  const decrypted = decryptChunks(derivePayloadKey(await keys.open(header), line), skipBytes(stored, line.length));
+  const { header } = format;
+  const decrypted = decryptStream(stored, await keys.getIdentity(header.keyId));
   yield* header.compression === 'gzip' ? gunzipStream(decrypted) : decrypted;
 }
 
@@ -127,45 +121,40 @@ async function* gunzipStream(stored: AsyncIterable<Uint8Array>): AsyncGenerator<
   }
 }
 
-async function* skipBytes(stream: AsyncIterable<Uint8Array>, skipped: number): AsyncGenerator<Uint8Array> {
-  let bytesToSkip = skipped;
-  for await (const chunk of stream) {
-    const rest = chunk.subarray(Math.min(bytesToSkip, chunk.length));
-    bytesToSkip -= chunk.length - rest.length;
-    if (rest.length > 0) yield rest;
-  }
-}
-
 /** The maximum number of bytes that are read to detect a file's format. */
 const HEAD_BYTES = 1_024;
 
 const HeaderSchema: z.ZodType<SnapshotHeader> = z.object({
   compression: z.enum(SNAPSHOT_COMPRESSIONS),
   keyId: z.string().regex(/^[0-9a-f]{16}$/),
-  wrapped: z.string(),
-  databaseBytes: z.number().int().nonnegative(),
+  databaseBytes: z.coerce.number().int().nonnegative(),
 });
 
 export type SnapshotFormat =
   | { readonly kind: 'plain' }
   /** `databaseBytes` is the approximate database size, or null if another tool or an earlier version wrote the file. */
   | { readonly kind: 'gzip'; readonly databaseBytes: number | null }
-  /** An encrypted file. `line` is the raw header line, including its newline. */
-  | { readonly kind: 'sealed'; readonly header: SnapshotHeader; readonly line: Buffer };
+  | { readonly kind: 'encrypted'; readonly header: SnapshotHeader };
 
 /**
  * Detects the format from the first kilobyte of a file.
- * @throws AppError `SNAPSHOT_CORRUPT` if the header of an encrypted file is invalid.
+ * @throws AppError `SNAPSHOT_CORRUPT` if the header of an encrypted file is invalid or unsupported.
  */
 export const parseSnapshotFormat = (head: Buffer): SnapshotFormat => {
   const kind = detectSnapshotKind(head);
   if (kind === 'gzip') return { kind, databaseBytes: parseDatabaseBytes(head) };
   if (kind === 'plain') return { kind };
-  const end = head.indexOf('\n');
-  const header = HeaderSchema.safeParse(parseJson(head.subarray(MAGIC.length, Math.max(end, 0)).toString('utf8')));
-  if (end !== -1 && header.success)
-    return { kind: 'sealed', header: header.data, line: Buffer.from(head.subarray(0, end + 1)) };
-  throw new AppError('SNAPSHOT_CORRUPT', { message: 'the header of the encrypted file is corrupt or truncated' });
+  const text = head.toString('latin1');
+  if (text.startsWith(UNSUPPORTED_MAGIC))
+    throw new AppError('SNAPSHOT_CORRUPT', {
+      message: 'the backup was encrypted by Quorate 0.4.0 or older, whose format is not supported',
+      hint: 'Use a backup that was created by Quorate 0.5.0 or later.',
+    });
+  const header = HeaderSchema.safeParse(QUORATE_STANZA.exec(text)?.groups);
+  if (header.success) return { kind, header: header.data };
+  throw new AppError('SNAPSHOT_CORRUPT', {
+    message: 'the header of the encrypted file is corrupt or truncated, or Quorate did not encrypt the file',
+  });
 };
 
 /**
@@ -200,34 +189,27 @@ export const readSnapshotFormat = async (file: string): Promise<SnapshotFormat> 
 const isMissing = (error: unknown): boolean =>
   error instanceof Error && 'code' in error && (error.code === 'ENOENT' || error.code === 'ENOTDIR');
 
-const parseJson = (text: string): unknown => {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
-};
-
-const MAGIC = 'quorate-snapshot-v1 ';
+const AGE_MAGIC = 'age-encryption.org/v1\n';
+const QUORATE_STANZA = /^.*\n-> quorate (?<keyId>\w+) (?<compression>\w+) (?<databaseBytes>\d+)\n/;
+/** The start of a file that a development version encrypted. It is recognized only to report a clear error. */
+const UNSUPPORTED_MAGIC = 'quorate-snapshot-v1 ';
 const GZIP_MAGIC = Buffer.from([0x1f, 0x8b, 0x08]);
-const KEY_BYTES = 32;
 
-/** The JSON in the first line of an encrypted file. */
+/** The fields of Quorate's stanza in an encrypted file. */
 type SnapshotHeader = {
   readonly compression: EncodingOptions['compression'];
   readonly keyId: string;
-  /** The file's key, encrypted with the cluster key `keyId`. */
-  readonly wrapped: string;
   /** The database size when the snapshot started, which is used to estimate the required disk space. */
   readonly databaseBytes: number;
 };
 
-type SnapshotKind = 'plain' | 'gzip' | 'sealed';
+type SnapshotKind = 'plain' | 'gzip' | 'encrypted';
 
-/** Detects from its first bytes whether a file is plain, compressed or encrypted ('sealed'). */
+/** Detects from its first bytes whether a file is plain, compressed or encrypted. */
 export const detectSnapshotKind = (head: Buffer): SnapshotKind => {
   if (head.subarray(0, GZIP_MAGIC.length).equals(GZIP_MAGIC)) return 'gzip';
-  return head.subarray(0, MAGIC.length).equals(Buffer.from(MAGIC)) ? 'sealed' : 'plain';
+  const text = head.toString('latin1');
+  return text.startsWith(AGE_MAGIC) || text.startsWith(UNSUPPORTED_MAGIC) ? 'encrypted' : 'plain';
 };
 
 /** The size of the fixed gzip header. Quorate appends an extra field to the first one (RFC 1952, section 2.3.1.1). */
@@ -253,10 +235,3 @@ const parseDatabaseBytes = (head: Buffer): number | null => {
     head.subarray(GZIP_HEADER_BYTES, offset).equals(SIZE_FIELD_PREFIX);
   return hasSizeField ? Number(head.readBigUInt64LE(offset)) : null;
 };
-
-/** Formats the first line of an encrypted file. */
-export const formatHeaderLine = (header: SnapshotHeader): Buffer => Buffer.from(`${MAGIC}${JSON.stringify(header)}\n`);
-
-/** Derives the key that encrypts the chunks from the file key and the header line. */
-const derivePayloadKey = (fileKey: Uint8Array, line: Uint8Array): Buffer =>
-  Buffer.from(hkdfSync('sha256', fileKey, line, 'quorate snapshot payload v1', KEY_BYTES));

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { decodeSnapshotFile } from './decode-snapshot';
-import type { FileKeyDecryptor } from './snapshot-codec';
+import type { IdentityLookup } from './snapshot-codec';
 import {
   describeStoredSnapshot,
   inspectSnapshotFile,
@@ -26,13 +26,13 @@ const signal = new AbortController().signal;
 const plain = createFakeSnapshot();
 const ENCRYPTED = { compression: 'gzip', key: fileKey } as const;
 const hex = (bytes: Buffer): string => sha256(bytes).toString('hex');
-const otherKeys: FileKeyDecryptor = {
-  open: async ({ keyId }) => {
+const otherKeys: IdentityLookup = {
+  getIdentity: async (keyId) => {
     throw new AppError('SNAPSHOT_KEY_UNKNOWN', { message: `there is no cluster key ${keyId} here` });
   },
 };
-const noKeys: FileKeyDecryptor = {
-  open: async () => {
+const noKeys: IdentityLookup = {
+  getIdentity: async () => {
     throw new AppError('CLUSTER_KEY_MISSING', { message: 'there is none' });
   },
 };

@@ -11,7 +11,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { createReadStream, type FileHandle, open, rm, stat } from '@quorate/kit/isolated-fs';
 import { type Etcdutl, type RestoreTarget, restoreSnapshot } from './etcdutl';
-import { decodeSnapshot, type FileKeyDecryptor, readSnapshotFormat, type SnapshotFormat } from './snapshot-codec';
+import { decodeSnapshot, type IdentityLookup, readSnapshotFormat, type SnapshotFormat } from './snapshot-codec';
 import { createSnapshotHasher, type SnapshotDigest } from './snapshot-hasher';
 
 export type StoredSnapshot = SnapshotFile & {
@@ -21,7 +21,7 @@ export type StoredSnapshot = SnapshotFile & {
   readonly undecodable: AppError | null;
 };
 export type SnapshotDecodeDeps = {
-  readonly keys: FileKeyDecryptor;
+  readonly keys: IdentityLookup;
   readonly freeBytes: (directory: string) => Promise<number>;
 };
 
@@ -36,7 +36,7 @@ const WAL_RESERVE_BYTES = 160 * 1024 * 1024;
  */
 export const inspectStoredSnapshot = async (
   file: string,
-  keys: FileKeyDecryptor,
+  keys: IdentityLookup,
   signal: AbortSignal,
 ): Promise<StoredSnapshot> => {
   const describeUndecodable = async (error: unknown): Promise<StoredSnapshot> => {
@@ -60,7 +60,7 @@ export const inspectStoredSnapshot = async (
  */
 export const describeStoredSnapshot = (
   file: string,
-  keys: FileKeyDecryptor,
+  keys: IdentityLookup,
   signal: AbortSignal,
 ): Promise<SnapshotFile & { readonly encoding: SnapshotEncoding | null }> =>
   inspectStoredSnapshot(file, keys, signal).catch(async (error: unknown) => {
@@ -68,7 +68,7 @@ export const describeStoredSnapshot = (
     return { ...(await inspectSnapshotFile(file, signal)), encoding: null };
   });
 
-type DecodeOptions = { readonly form: SnapshotFormat; readonly keys: FileKeyDecryptor };
+type DecodeOptions = { readonly form: SnapshotFormat; readonly keys: IdentityLookup };
 
 const inspectDecoded = async (
   file: string,
@@ -89,9 +89,9 @@ const inspectDecoded = async (
 };
 
 const toEncoding = (form: SnapshotFormat, { sizeBytes, sha256 }: SnapshotDigest): SnapshotEncoding => ({
-  compression: form.kind === 'sealed' ? form.header.compression : 'gzip',
-  encryption: form.kind === 'sealed' ? 'cluster-key' : 'none',
-  keyId: form.kind === 'sealed' ? form.header.keyId : null,
+  compression: form.kind === 'encrypted' ? form.header.compression : 'gzip',
+  encryption: form.kind === 'encrypted' ? 'cluster-key' : 'none',
+  keyId: form.kind === 'encrypted' ? form.header.keyId : null,
   plainSizeBytes: sizeBytes,
   plainSha256: sha256,
 });
@@ -195,7 +195,7 @@ const requireFreeSpace = async (
 /** Estimates the decoded size in bytes. A gzip file without Quorate's size field is assumed to hold less than 4 GiB. */
 export const estimatePlainBytes = async (file: string, form: SnapshotFormat): Promise<number> => {
   const { size } = await stat(file);
-  if (form.kind === 'sealed') return Math.max(form.header.databaseBytes, form.header.compression === 'none' ? size : 0);
+  if (form.kind === 'encrypted') return Math.max(form.header.databaseBytes, form.header.compression === 'none' ? size : 0);
   if (form.kind === 'gzip' && form.databaseBytes !== null) return Math.max(form.databaseBytes, size);
   const handle = await open(file, 'r');
   try {

@@ -21,7 +21,7 @@ const encrypt = async (plain: Buffer): Promise<Buffer> => {
 };
 
 const decrypt = (stored: Buffer, secret = object.secret): Promise<Buffer> => {
-  // The first part ends inside the salt.
+  // The first part ends inside the header.
   const get = async function* () {
     yield* [stored.subarray(0, 7), stored.subarray(7)];
   };

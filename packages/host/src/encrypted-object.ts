@@ -1,21 +1,10 @@
-/**
- * Stores a stream as one encrypted object. The object is a random 32-byte salt followed by the output of
- * `encryptChunks`. As in age (https://c2sp.org/age), the stream's key is derived from the caller's key and the salt with
- * HKDF-SHA-256, so the caller can use the same key when it repeats an upload.
- */
-import { hkdfSync, randomBytes } from 'node:crypto';
-import { CHUNK_BYTES, decryptChunks, encryptChunks, TAG_BYTES } from '@quorate/kit/chunk-encryption';
+/** Stores a stream as one object in the age format. The same secret can be used again when an upload is repeated. */
+import { decryptStream, encryptStream, getEncryptedSize, toAgeIdentity } from '@quorate/kit/age';
 import type { ObjectStore } from './object-store';
 import type { UploadOptions, UploadStream } from './object-upload';
 
 /** `key` is the object's name in the bucket, and `secret` is its 32-byte encryption key. */
 export type EncryptedObject = { readonly key: string; readonly secret: Uint8Array };
-
-const SALT_BYTES = 32;
-
-/** Returns the size in bytes of the object that stores `sizeBytes` of content. */
-export const getEncryptedSize = (sizeBytes: number): number =>
-  SALT_BYTES + sizeBytes + TAG_BYTES * Math.max(1, Math.ceil(sizeBytes / CHUNK_BYTES));
 
 /** Encrypts and uploads a stream. If the stream fails, no object is created. Throws the errors of `putStream`. */
 export const putEncrypted = (
@@ -23,12 +12,8 @@ export const putEncrypted = (
   { key, secret, content, sizeBytes }: EncryptedObject & UploadStream,
   options: UploadOptions,
 ): Promise<void> => {
-  const salt = randomBytes(SALT_BYTES);
-  const encrypt = async function* () {
-    yield salt;
-    yield* encryptChunks(deriveStreamKey(secret, salt), content);
-  };
-  return store.putStream(key, { content: encrypt(), sizeBytes: getEncryptedSize(sizeBytes) }, options);
+  const encrypted = encryptStream(content, toAgeIdentity(secret));
+  return store.putStream(key, { content: encrypted, sizeBytes: getEncryptedSize(sizeBytes) }, options);
 };
 
 /**
@@ -36,28 +21,8 @@ export const putEncrypted = (
  *
  * @throws AppError `NOT_FOUND`, or `SNAPSHOT_CORRUPT` if the object was modified or has another key.
  */
-export async function* getEncrypted(
+export const getEncrypted = (
   store: Pick<ObjectStore, 'get'>,
   { key, secret }: EncryptedObject,
   signal: AbortSignal,
-): AsyncGenerator<Uint8Array> {
-  const parts = store.get(key, signal);
-  try {
-    let start = Buffer.alloc(0);
-    while (start.length < SALT_BYTES) {
-      const next = await parts.next();
-      if (next.done) break;
-      start = Buffer.concat([start, next.value]);
-    }
-    const readAfterSalt = async function* () {
-      yield start.subarray(SALT_BYTES);
-      yield* parts;
-    };
-    yield* decryptChunks(deriveStreamKey(secret, start.subarray(0, SALT_BYTES)), readAfterSalt());
-  } finally {
-    await parts.return(undefined);
-  }
-}
-
-const deriveStreamKey = (secret: Uint8Array, salt: Uint8Array): Uint8Array =>
-  new Uint8Array(hkdfSync('sha256', secret, salt, 'quorate encrypted object v1', 32));
+): AsyncGenerator<Uint8Array> => decryptStream(store.get(key, signal), toAgeIdentity(secret));

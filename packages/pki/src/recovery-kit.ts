@@ -1,111 +1,73 @@
 /**
- * Encrypts and decrypts recovery kits. The key is derived from the passphrase with scrypt (N=2^17, r=8), which costs
- * 128 MiB and about half a second per guess. The cipher is AES-256-GCM, which also authenticates all plaintext fields
- * of the file. A wrong passphrase and a modified file are indistinguishable and give the same error.
+ * Encrypts and decrypts recovery kits. A kit is JSON in an ASCII-armored age file with a passphrase, so `age --decrypt`
+ * opens it. Deriving the key with scrypt costs 128 MiB and about half a second per guess. A wrong passphrase and a
+ * modified file give the same error.
  */
-import {
-  createCipheriv,
-  createDecipheriv,
-  randomBytes,
-  type ScryptOptions,
-  scrypt,
-  X509Certificate,
-} from 'node:crypto';
+import { createCipheriv, randomBytes, scrypt, X509Certificate } from 'node:crypto';
 import { normalizePassword } from '@quorate/core/access/password';
 import { AppError } from '@quorate/core/errors/app-error';
-import {
-  KIT_LIMIT_BYTES,
-  type RecoveryKit,
-  type RecoveryKitContent,
-  RecoveryKitContentSchema,
-  RecoveryKitSchema,
-} from '@quorate/core/recovery/kit';
+import { KIT_LIMIT_BYTES, type RecoveryKitContent, RecoveryKitContentSchema } from '@quorate/core/recovery/kit';
+import type { Stanza } from 'age-encryption';
 import { parseClusterCa } from './ca';
 import { parseClusterKey } from './cluster-key';
 
-type KitMetadata = Pick<RecoveryKit, 'caFingerprint' | 'createdAt' | 'createdBy'>;
-type Kdf = RecoveryKit['kdf'];
+/** `workFactor` is the base-2 logarithm of scrypt's N. Tests lower it. */
+type KitSecret = { readonly passphrase: string; readonly workFactor?: number };
 
-const CIPHER = 'aes-256-gcm';
-const DEFAULT_SCRYPT_COST = { ln: 17, r: 8, p: 1 } as const;
-const SALT_BYTES = 32;
-const NONCE_BYTES = 12;
-const TAG_BYTES = 16;
-const KEY_BYTES = 32;
+const DEFAULT_WORK_FACTOR = 17;
 
-/**
- * Encrypts a recovery kit. The `sealed` field of the result holds the ciphertext and the authentication tag. Tests set
- * `cost` to make the key derivation faster.
- */
-export const encryptKit = async (
-  content: RecoveryKitContent,
-  metadata: KitMetadata,
-  {
-    passphrase,
-    cost = DEFAULT_SCRYPT_COST,
-  }: { readonly passphrase: string; readonly cost?: Omit<Kdf, 'name' | 'salt'> },
-): Promise<RecoveryKit> => {
-  const nonce = randomBytes(NONCE_BYTES);
-  const header: Omit<RecoveryKit, 'sealed'> = {
-    format: 'quorate-recovery-kit',
-    v: 1,
-    clusterId: content.clusterId,
-    caFingerprint: metadata.caFingerprint,
-    generation: content.generation,
-    createdAt: metadata.createdAt,
-    createdBy: metadata.createdBy,
-    kdf: { name: 'scrypt', ...cost, salt: randomBytes(SALT_BYTES).toString('base64') },
-    cipher: { name: CIPHER, nonce: nonce.toString('base64') },
-  };
-  const cipher = createCipheriv(CIPHER, await deriveKey(passphrase, header.kdf), nonce, {
-    authTagLength: TAG_BYTES,
-  }).setAAD(toAuthenticatedData(header));
-  const ciphertext = Buffer.concat([cipher.update(JSON.stringify(content)), cipher.final(), cipher.getAuthTag()]);
-  return { ...header, sealed: ciphertext.toString('base64') };
+/** Returns the text of a kit file. */
+export const encryptKit = async (content: RecoveryKitContent, secret: KitSecret): Promise<string> => {
+  const { Encrypter, armor } = await import('age-encryption');
+  const encrypter = new Encrypter();
+  encrypter.addRecipient({ wrapFileKey: async (fileKey) => [await createScryptStanza(fileKey, secret)] });
+  return armor.encode(await encrypter.encrypt(`${JSON.stringify(content, null, 2)}\n`));
 };
 
 /**
- * Parses the text of a kit file without decrypting it.
+ * Converts the text of a kit file to the encrypted bytes, so that a wrong file is rejected before the passphrase prompt.
  *
  * @param source - Names the file in the error.
- * @throws AppError `RECOVERY_KIT_UNREADABLE` if the text is not a kit of a supported version.
+ * @throws AppError `RECOVERY_KIT_UNREADABLE` if the text is not an armored age file.
  */
-export const parseKit = (text: string, source: string): RecoveryKit => {
-  const json = text.length > KIT_LIMIT_BYTES ? null : parseJson(text);
-  const kit = RecoveryKitSchema.safeParse(json);
-  if (kit.success) return kit.data;
-  const { v } = typeof json === 'object' && json !== null && 'v' in json ? json : { v: null };
-  const problem =
-    typeof v === 'number' && v > 1
-      ? `uses format version ${v}, which requires a newer Quorate release`
-      : 'is not a recovery kit, or is corrupt';
-  throw new AppError('RECOVERY_KIT_UNREADABLE', { message: `${source} ${problem}`, data: { source } });
-};
-
-/**
- * Decrypts a recovery kit.
- *
- * @throws AppError `RECOVERY_KIT_REFUSED` if the passphrase is wrong or the file was modified.
- */
-export const decryptKit = async (kit: RecoveryKit, passphrase: string): Promise<RecoveryKitContent> => {
-  const { sealed: ciphertext, ...header } = kit;
-  const body = Buffer.from(ciphertext, 'base64');
-  const key = await deriveKey(passphrase, kit.kdf);
+export const parseKit = async (text: string, source: string): Promise<Uint8Array> => {
+  if (text.includes('"quorate-recovery-kit"'))
+    throw new AppError('RECOVERY_KIT_UNREADABLE', {
+      message: `${source} was created by Quorate 0.4.0 or older, whose format is not supported`,
+      hint: 'Use a recovery kit that was created by Quorate 0.5.0 or later.',
+      data: { source },
+    });
+  const { armor } = await import('age-encryption');
   try {
-    const decipher = createDecipheriv(CIPHER, key, Buffer.from(kit.cipher.nonce, 'base64'), {
-      authTagLength: TAG_BYTES,
-    }).setAAD(toAuthenticatedData(header));
-    decipher.setAuthTag(body.subarray(-TAG_BYTES));
-    const text = Buffer.concat([decipher.update(body.subarray(0, -TAG_BYTES)), decipher.final()]).toString('utf8');
-    return RecoveryKitContentSchema.parse(JSON.parse(text));
+    // The limit cuts off the last line of an oversized file, which makes the file invalid.
+    return armor.decode(text.slice(0, KIT_LIMIT_BYTES));
   } catch {
-    return throwDecryptionError();
+    throw new AppError('RECOVERY_KIT_UNREADABLE', {
+      message: `${source} is not a recovery kit, or is corrupt`,
+      data: { source },
+    });
   }
 };
 
-/** The error has no cause, so that it does not reveal which step of the decryption failed. */
-const throwDecryptionError = (): never => {
-  throw new AppError('RECOVERY_KIT_REFUSED', { message: 'the passphrase is wrong, or the recovery kit was modified' });
+/**
+ * Decrypts the result of `parseKit`. The key derivation blocks the process, so a running daemon must not call this.
+ *
+ * @throws AppError `RECOVERY_KIT_REFUSED` if the passphrase is wrong or the file was modified, or
+ *   `RECOVERY_KIT_UNREADABLE` if the file has other content.
+ */
+export const decryptKit = async (encrypted: Uint8Array, passphrase: string): Promise<RecoveryKitContent> => {
+  const { Decrypter } = await import('age-encryption');
+  const decrypter = new Decrypter();
+  decrypter.addPassphrase(normalizePassword(passphrase));
+  const text = await decrypter.decrypt(encrypted, 'text').catch(() => {
+    // The error has no cause, so that it does not reveal which step of the decryption failed.
+    throw new AppError('RECOVERY_KIT_REFUSED', { message: 'the passphrase is wrong, or the recovery kit was modified' });
+  });
+  const content = RecoveryKitContentSchema.safeParse(parseJson(text));
+  if (content.success) return content.data;
+  throw new AppError('RECOVERY_KIT_UNREADABLE', {
+    message: 'the decrypted file is not a recovery kit, or requires a newer Quorate release',
+  });
 };
 
 /**
@@ -127,46 +89,27 @@ export const checkKit = ({
 };
 
 /**
- * Serializes the plaintext fields as additional authenticated data. The order is fixed, because editors and tools may
- * reorder the fields in the file.
+ * Wraps the file key as age's scrypt recipient does (https://c2sp.org/age#the-scrypt-recipient-type). The library's own
+ * recipient runs scrypt on the main thread, which would stall the replica's heartbeats for seconds.
  */
-const toAuthenticatedData = ({
-  format,
-  v,
-  clusterId,
-  caFingerprint,
-  generation,
-  createdAt,
-  createdBy,
-  kdf,
-  cipher,
-}: Omit<RecoveryKit, 'sealed'>): Buffer =>
-  Buffer.from(
-    JSON.stringify([
-      format,
-      v,
-      clusterId,
-      caFingerprint,
-      generation,
-      createdAt,
-      createdBy,
-      kdf.name,
-      kdf.ln,
-      kdf.r,
-      kdf.p,
-      kdf.salt,
-      cipher.name,
-      cipher.nonce,
-    ]),
-  );
-
-const deriveKey = (passphrase: string, { ln, r, p, salt }: Kdf): Promise<Buffer> =>
-  new Promise((resolve, reject) => {
-    const options: ScryptOptions = { N: 2 ** ln, r, p, maxmem: 2 * 128 * 2 ** ln * r };
-    scrypt(normalizePassword(passphrase), Buffer.from(salt, 'base64'), KEY_BYTES, options, (error, key) =>
-      error ? reject(error) : resolve(key),
+const createScryptStanza = async (
+  fileKey: Uint8Array,
+  { passphrase, workFactor = DEFAULT_WORK_FACTOR }: KitSecret,
+): Promise<Stanza> => {
+  const salt = randomBytes(16);
+  const labeledSalt = Buffer.concat([Buffer.from('age-encryption.org/v1/scrypt'), salt]);
+  const cost = { N: 2 ** workFactor, r: 8, p: 1, maxmem: 2 * 1024 * 2 ** workFactor };
+  const key = await new Promise<Buffer>((resolve, reject) => {
+    scrypt(normalizePassword(passphrase), labeledSalt, 32, cost, (error, derived) =>
+      error ? reject(error) : resolve(derived),
     );
   });
+  const cipher = createCipheriv('chacha20-poly1305', key, Buffer.alloc(12), { authTagLength: 16 });
+  return {
+    args: ['scrypt', salt.toString('base64').replaceAll('=', ''), String(workFactor)],
+    body: Buffer.concat([cipher.update(fileKey), cipher.final(), cipher.getAuthTag()]),
+  };
+};
 
 const parseJson = (text: string): unknown => {
   try {

@@ -1,42 +1,36 @@
 /**
- * Envelope encryption for snapshots. Each file is encrypted with its own random 32-byte key, which is stored in the
- * file, wrapped with the cluster key. The cluster key therefore encrypts only a few bytes per file, and a file key
- * gives access to only that file.
+ * Derives the age identity that encrypts cluster backups from the cluster key. The identity gives access to the backups,
+ * but not to the cluster key or to the encrypted secrets inside a backup.
  */
-import { randomBytes } from 'node:crypto';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { AppError } from '@quorate/core/errors/app-error';
+import { toAgeIdentity } from '@quorate/kit/age';
 import type { ClusterKeyring } from './cluster-keyring';
 import type { ClusterKey } from './secret-cipher';
 
-/** The key of one file. `wrapped` is its encrypted form, and `keyId` identifies the cluster key that wrapped it. */
-export type FileKey = { readonly keyId: string; readonly fileKey: Buffer; readonly wrapped: string };
-/** The key information that is stored in a file's header. */
-type WrappedKey = Omit<FileKey, 'fileKey'>;
+/** The age identity of the cluster key `keyId`. */
+export type SnapshotKey = { readonly keyId: string; readonly identity: string };
 export type SnapshotKeys = {
   /**
-   * Unwraps a file key.
+   * Returns the age identity of a current or former cluster key.
    *
-   * @throws AppError `CLUSTER_KEY_MISSING` if this host has no cluster key, `SNAPSHOT_KEY_UNKNOWN` if it has only other
-   *   keys, or `SNAPSHOT_CORRUPT` if the wrapped key was modified.
+   * @throws AppError `CLUSTER_KEY_MISSING` if this host has no cluster key, or `SNAPSHOT_KEY_UNKNOWN` if it has only
+   *   other keys.
    */
-  readonly open: (wrapped: WrappedKey) => Promise<Buffer>;
+  readonly getIdentity: (keyId: string) => Promise<string>;
 };
 
-const CONTEXT = 'snapshot file';
-const KEY_BYTES = 32;
-
-/** Generates a key for one file and wraps it with the cluster key. */
-export const createFileKey = ({ keyId, cipher }: Pick<ClusterKey, 'keyId' | 'cipher'>): FileKey => {
-  const fileKey = randomBytes(KEY_BYTES);
-  return { keyId, fileKey, wrapped: cipher.encrypt(fileKey, CONTEXT) };
-};
+/** Derives the key that encrypts and decrypts the backups of a cluster key. */
+export const deriveSnapshotKey = ({ keyId, deriveKey }: Pick<ClusterKey, 'keyId' | 'deriveKey'>): SnapshotKey => ({
+  keyId,
+  identity: toAgeIdentity(deriveKey('cluster backup age identity')),
+});
 
 /**
- * Creates the unwrapper for file keys. `readKeyring` is called each time, because the cluster key can arrive later or
+ * Creates the lookup for backup keys. `readKeyring` is called each time, because the cluster key can arrive later or
  * be rotated.
  */
 export const createSnapshotKeys = (readKeyring: () => Promise<ClusterKeyring>): SnapshotKeys => ({
-  open: async ({ keyId, wrapped }) => {
+  getIdentity: async (keyId) => {
     const { current, former } = await readKeyring();
     const keys = [...(current === null ? [] : [current]), ...former].map(({ key }) => key);
     if (keys.length === 0)
@@ -50,18 +44,6 @@ export const createSnapshotKeys = (readKeyring: () => Promise<ClusterKeyring>): 
         message: `the backup is encrypted with cluster key ${keyId}, which this cluster does not have (available keys: ${keys.map((key) => key.keyId).join(', ')})`,
         data: { keyId, here: keys.map((key) => key.keyId) },
       });
-    return unwrapFileKey(clusterKey, wrapped);
+    return deriveSnapshotKey(clusterKey).identity;
   },
 });
-
-const unwrapFileKey = ({ cipher }: ClusterKey, wrapped: string): Buffer => {
-  try {
-    const fileKey = cipher.decrypt(wrapped, CONTEXT);
-    if (fileKey.length === KEY_BYTES) return fileKey;
-  } catch (cause) {
-    if (!isAppError(cause, 'DECRYPTION_FAILED')) throw cause;
-  }
-  throw new AppError('SNAPSHOT_CORRUPT', {
-    message: 'the header of the encrypted file was modified, so the file key cannot be decrypted',
-  });
-};

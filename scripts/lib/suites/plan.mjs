@@ -99,6 +99,7 @@ export const testClasses = [
 /** The tools that are slow to provide, with the files that need them when their extended tests run. */
 const filesByNeed = {
   extended: /\.(int\.test|drill\.test|e2e)\.ts$/,
+  age: /stock-age\.test/,
   shells: /completion\.test/,
   ceph: /(ceph|rbd)[^/]*\.(e2e|drill)/,
   debianGuest: /(real-guests|guest-access|vlans|seed-guest)\.(e2e|drill)/,

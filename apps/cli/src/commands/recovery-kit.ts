@@ -51,15 +51,15 @@ full access to the cluster. Store the kit and the passphrase separately, and do 
 To test a kit, run "quorated recovery-kit open FILE".
 
 Examples:
-  quorate recovery-kit create --to kit.json --user ada         # from any computer
-  sudo quorate recovery-kit create --to /media/usb/kit.json    # on a replica, through the admin socket`,
+  quorate recovery-kit create --to kit.age --user ada         # from any computer
+  sudo quorate recovery-kit create --to /media/usb/kit.age     # on a replica, through the admin socket`,
     )
     .action(
       run(async (session, options: CreateOptions) => {
         const { to: outputFile } = options;
         const { kit } = await deliverSecret(secretFile(outputFile, 'reject'), {
           create: () => createKit(session, options),
-          format: (created) => `${JSON.stringify(created.kit, null, 2)}\n`,
+          format: (created) => created.kit.text,
           recover: () =>
             'The cluster recorded a new recovery kit, but the kit was not saved. Run the command again with a different path for --to.',
         });

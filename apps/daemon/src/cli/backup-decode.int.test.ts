@@ -93,11 +93,10 @@ describe('a compressed and encrypted cluster backup', () => {
     await running?.exited;
   });
 
-  it('has a plaintext header line, and is rejected by etcdutl', async () => {
-    const head = (await readFile(join(backups, name))).subarray(0, 400).toString('latin1').split('\n')[0] ?? '';
-    const [, json = ''] = /^quorate-snapshot-v1 (\{.*\})$/.exec(head) ?? [];
+  it('names its cluster key in an age header, and is rejected by etcdutl', async () => {
+    const head = (await readFile(join(backups, name))).subarray(0, 400).toString('latin1');
     const clusterKey = await readFile(join(host.dataDir, 'ca', 'cluster.key'), 'utf8');
-    expect(JSON.parse(json)).toMatchObject({ compression: 'gzip', keyId: clusterKey.trim().split('.').at(-1) });
+    expect(head).toContain(`age-encryption.org/v1\n-> quorate ${clusterKey.trim().split('.').at(-1)} gzip `);
     expect(() => totalKeys(join(backups, name))).toThrow();
   });
 
@@ -106,7 +105,7 @@ describe('a compressed and encrypted cluster backup', () => {
     const verified = await runInProcess('backup', 'verify', file, '--config', host.configFile);
     expect([verified.code, verified.stdout]).toEqual([
       0,
-      expect.stringMatching(/^decode +passed .*gzip, AES-256-GCM with cluster key [0-9a-f]{16}/),
+      expect.stringMatching(/^decode +passed .*gzip, age with cluster key [0-9a-f]{16}/),
     ]);
     const to = join(quorated.directory, 'plain.db');
     const decoded = await runInProcess('backup', 'decode', file, '--to', to, '--config', host.configFile);

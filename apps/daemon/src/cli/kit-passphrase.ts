@@ -2,13 +2,12 @@
 
 import { readFile } from 'node:fs/promises';
 import { AppError } from '@quorate/core/errors/app-error';
-import { KIT_LIMIT_BYTES, type RecoveryKit, type RecoveryKitContent } from '@quorate/core/recovery/kit';
+import type { RecoveryKitContent } from '@quorate/core/recovery/kit';
 import { decryptKit, parseKit } from '@quorate/pki/recovery-kit';
 import type { Command } from 'commander';
 import { promptSecret, readPasswordFromInput } from './read-password';
 
 export type PassphraseOptions = { readonly passphraseFile?: string; readonly passphraseStdin?: boolean };
-export type DecryptedKit = { readonly kit: RecoveryKit; readonly content: RecoveryKitContent };
 
 /** Adds the options that supply the recovery kit's passphrase to a command. */
 export const withPassphraseOptions = (command: Command): Command =>
@@ -20,10 +19,9 @@ export const withPassphraseOptions = (command: Command): Command =>
  * Reads and decrypts a recovery kit file.
  * @throws AppError `INVALID_INPUT`, `RECOVERY_KIT_UNREADABLE`, or `RECOVERY_KIT_REFUSED` if decryption fails.
  */
-export const decryptKitFile = async (file: string, options: PassphraseOptions): Promise<DecryptedKit> => {
-  const text = await readInputFile(file, 'the recovery kit');
-  const kit = parseKit(text.slice(0, KIT_LIMIT_BYTES + 1), file);
-  return { kit, content: await decryptKit(kit, await readPassphrase(file, options)) };
+export const decryptKitFile = async (file: string, options: PassphraseOptions): Promise<RecoveryKitContent> => {
+  const encrypted = await parseKit(await readInputFile(file, 'the recovery kit'), file);
+  return decryptKit(encrypted, await readPassphrase(file, options));
 };
 
 const readPassphrase = async (

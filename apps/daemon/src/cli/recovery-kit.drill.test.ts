@@ -59,7 +59,7 @@ const openKit = (...args: readonly string[]) => quorated.run('recovery-kit', 'op
 beforeAll(async () => {
   quorated = await createQuoratedHarness();
   passphraseFile = join(quorated.directory, 'passphrase');
-  kitFile = join(quorated.directory, 'kit.json');
+  kitFile = join(quorated.directory, 'kit.age');
   snapshot = join(quorated.directory, 'last.db');
   await writeFile(passphraseFile, `${PASSPHRASE}\n`);
   const host = await createHost(quorated.directory, { name: 'n0', address: ADDRESS });
@@ -80,9 +80,9 @@ beforeAll(async () => {
   const created = await post('/v1/recovery-kit', { passphrase: PASSPHRASE, password: PASSWORD }, token);
   expect(created).toMatchObject({
     status: 201,
-    json: { fileName: expect.stringMatching(/^quorate-recovery-kit-[0-9a-f]{16}-\d{8}\.json$/) },
+    json: { fileName: expect.stringMatching(/^quorate-recovery-kit-[0-9a-f]{16}-\d{8}\.age$/) },
   });
-  await writeFile(kitFile, JSON.stringify(created.json.kit, null, 2));
+  await writeFile(kitFile, (created.json.kit as { text: string }).text);
   const audit = (await host.call('query', 'audit.list', { limit: 50 })) as {
     entries: { action: string; input: string; result: string }[];
   };
@@ -148,9 +148,9 @@ describe('quorated recovery-kit open', () => {
       kitFile,
       '--passphrase-stdin',
     );
-    const kit = JSON.parse(await readFile(kitFile, 'utf8')) as { createdBy: string };
-    const changed = join(quorated.directory, 'changed.json');
-    await writeFile(changed, JSON.stringify({ ...kit, createdBy: 'eve' }));
+    const lines = (await readFile(kitFile, 'utf8')).split('\n');
+    const changed = join(quorated.directory, 'changed.age');
+    await writeFile(changed, lines.toSpliced(10, 1).join('\n'));
     const tampered = await openKit(changed, '--passphrase-file', passphraseFile);
     expect([wrong.code, wrong.stderr]).toEqual([getErrorDefinition('RECOVERY_KIT_REFUSED').exit, tampered.stderr]);
     expect((await openKit(passphraseFile, '--passphrase-file', passphraseFile)).code).toBe(

@@ -3,11 +3,12 @@
 import { mkdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { RecoveryKitContent } from '@quorate/core/recovery/kit';
 import { formatTime } from '@quorate/core/text/format';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { checkKit } from '@quorate/pki/recovery-kit';
 import { Command } from 'commander';
-import { type DecryptedKit, decryptKitFile, type PassphraseOptions, withPassphraseOptions } from './kit-passphrase';
+import { decryptKitFile, type PassphraseOptions, withPassphraseOptions } from './kit-passphrase';
 import { runCommand } from './print-error';
 
 type OpenOptions = PassphraseOptions & { readonly to?: string; readonly json?: boolean };
@@ -36,8 +37,8 @@ export const recoveryKitCommand = (): Command => {
 Test a recovery kit after you create it, and test it again once a year. To restore a cluster with it, run "quorated restore --from BACKUP --kit FILE".
 
 Examples:
-  quorated recovery-kit open quorate-recovery-kit-4f0c0a6f1d7a9b52-20261121.json
-  quorated recovery-kit open kit.json --passphrase-file /root/passphrase --to /root/ca`,
+  quorated recovery-kit open quorate-recovery-kit-4f0c0a6f1d7a9b52-20261121.age
+  quorated recovery-kit open kit.age --passphrase-file /root/passphrase --to /root/ca`,
       )
       .action((file: string, options: OpenOptions) => runCommand(() => open(resolve(file), options))),
   );
@@ -45,20 +46,19 @@ Examples:
 };
 
 const open = async (file: string, options: OpenOptions): Promise<void> => {
-  const decrypted = await decryptKitFile(file, options);
-  const { clusterKeyId, caUntil } = checkKit(decrypted.content);
-  const written = options.to === undefined ? [] : await writeFiles(resolve(options.to), decrypted);
-  const { kit, content } = decrypted;
+  const content = await decryptKitFile(file, options);
+  const { clusterKeyId, caUntil } = checkKit(content);
+  const written = options.to === undefined ? [] : await writeFiles(resolve(options.to), content);
   const summary = {
     file,
-    clusterId: kit.clusterId,
-    caFingerprint: kit.caFingerprint,
+    clusterId: content.clusterId,
+    caFingerprint: content.caFingerprint,
     caUntil,
     clusterKeyId,
     generation: content.generation,
     clusterToken: content.clusterToken,
-    createdAt: kit.createdAt,
-    createdBy: kit.createdBy,
+    createdAt: content.createdAt,
+    createdBy: content.createdBy,
     replicas: content.replicas,
     written,
   };
@@ -74,7 +74,7 @@ type KitSummary = {
   readonly clusterToken: string;
   readonly createdAt: string;
   readonly createdBy: string;
-  readonly replicas: DecryptedKit['content']['replicas'];
+  readonly replicas: RecoveryKitContent['replicas'];
   readonly written: readonly string[];
 };
 
@@ -99,7 +99,7 @@ const formatSummary = (summary: KitSummary): string => {
  * Writes the CA certificate, CA key and cluster key to a directory.
  * @throws AppError `CONFLICT`, before anything is written, if one of the files exists.
  */
-const writeFiles = async (directory: string, { content }: DecryptedKit): Promise<readonly string[]> => {
+const writeFiles = async (directory: string, content: RecoveryKitContent): Promise<readonly string[]> => {
   const texts: readonly (readonly [string, string])[] = [
     ['cluster-ca.crt', content.caCert],
     ['cluster-ca.key', content.caKey],

@@ -89,7 +89,7 @@ Examples:
   sudo systemctl start quorated
 
   # Restore on a new host after all replicas were lost
-  sudo quorated restore --from last.db --kit quorate-recovery-kit-4f0c0a6f1d7a9b52-20261121.json --take-over
+  sudo quorated restore --from last.db --kit quorate-recovery-kit-4f0c0a6f1d7a9b52-20261121.age --take-over
 
   # Test a backup while the original cluster is running
   sudo quorated restore --from last.db --drill`,
@@ -104,8 +104,7 @@ const restore = async (options: RestoreOptions): Promise<void> => {
       hint: 'Use --from FILE or --from-bucket. To undo a full-cluster restore, run "quorated restore undo".',
     });
   const { config } = await loadConfigFromOptions(options);
-  const decrypted = options.kit === undefined ? null : await decryptKitFile(resolve(options.kit), options);
-  const kit = decrypted && { ...decrypted.content, createdAt: decrypted.kit.createdAt };
+  const kit = options.kit === undefined ? null : await decryptKitFile(resolve(options.kit), options);
   const env = readEnvironment();
   const paths = resolvePaths(config);
   const searchPath = env.PATH ?? '';

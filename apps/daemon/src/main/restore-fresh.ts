@@ -42,7 +42,7 @@ export type RestoreOptions = Pick<RunOptions, 'config' | 'paths' | 'searchPath' 
   /** If true, existing data is set aside. If false, existing data makes the restore fail. */
   readonly force: boolean;
   /** A recovery kit's content and creation time. Its CA and cluster key replace those on disk. */
-  readonly kit: (RecoveryKitContent & { readonly createdAt: string }) | null;
+  readonly kit: RecoveryKitContent | null;
   /** If true, the restore discards encrypted records whose cluster key is not available. */
   readonly dropsEncrypted?: boolean;
   /**
@@ -143,7 +143,7 @@ export const restoreAtBoot = async (
  */
 const requireSnapshotKey = async ({ file, kit, paths }: RestoreOptions, takenAt: string | null): Promise<void> => {
   const format = await readSnapshotFormat(file);
-  if (format.kind !== 'sealed') return;
+  if (format.kind !== 'encrypted') return;
   const requiredKeyId = format.header.keyId;
   const availableKeys = [parseKitKey(kit), await readClusterKey(paths.clusterKeyFile)].filter((key) => key !== null);
   if (availableKeys.some((key) => listKeyIds(key).includes(requiredKeyId))) return;

@@ -28,9 +28,9 @@ const manifest = {
 
 describe('snapshot encoding', () => {
   it('is formatted with the key ID, never the key', () => {
-    expect(formatEncoding(encoding)).toBe(`gzip, AES-256-GCM with cluster key ${KEY}`);
+    expect(formatEncoding(encoding)).toBe(`gzip, age with cluster key ${KEY}`);
     expect(formatEncoding({ compression: 'gzip', keyId: null })).toBe('gzip');
-    expect(formatEncoding({ compression: 'none', keyId: KEY })).toBe(`AES-256-GCM with cluster key ${KEY}`);
+    expect(formatEncoding({ compression: 'none', keyId: KEY })).toBe(`age with cluster key ${KEY}`);
   });
 
   it('rejects an unknown compression or an invalid key ID', () => {

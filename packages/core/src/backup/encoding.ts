@@ -3,7 +3,7 @@ import { z } from 'zod';
 
 /** Limited to what Node.js can stream natively. A file that is compressed but not encrypted is a regular gzip file. */
 export const SNAPSHOT_COMPRESSIONS = ['none', 'gzip'] as const;
-/** `cluster-key` means AES-256-GCM with a per-file key, which is itself encrypted with the cluster key. */
+/** `cluster-key` means the age format, with an identity that is derived from the cluster key. */
 export const SNAPSHOT_ENCRYPTIONS = ['none', 'cluster-key'] as const;
 
 const encodingFields = {

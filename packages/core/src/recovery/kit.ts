@@ -7,50 +7,36 @@
  */
 import { z } from 'zod';
 
-const Base64 = z.string().regex(/^[A-Za-z0-9+/]+={0,2}$/);
 const ClusterId = z.string().regex(/^[0-9a-f]{16}$/);
 
 /** The size limit for a kit file. A typical kit is about 10 KiB. */
 export const KIT_LIMIT_BYTES = 1024 * 1024;
 
-/**
- * The kit file. `sealed` is the encrypted content. The other fields are plaintext, and are authenticated together with
- * it.
- */
-export const RecoveryKitSchema = z.object({
-  format: z.literal('quorate-recovery-kit'),
-  v: z.literal(1),
+const KitSummarySchema = z.object({
   clusterId: ClusterId,
   caFingerprint: z.string(),
+  /** The generation when the kit was created. A rebuilt cluster gets a higher one. */
   generation: z.number().int().positive(),
   createdAt: z.string(),
   createdBy: z.string(),
-  /**
-   * The parameters for deriving the key from the passphrase. The limits keep an untrusted file from exhausting memory.
-   */
-  kdf: z.object({
-    name: z.literal('scrypt'),
-    ln: z.number().int().min(14).max(20),
-    r: z.number().int().min(1).max(16),
-    p: z.number().int().min(1).max(4),
-    salt: Base64.max(128),
-  }),
-  cipher: z.object({ name: z.literal('aes-256-gcm'), nonce: Base64.max(64) }),
-  sealed: Base64,
+});
+
+/** A new kit as the API returns it. Only `text` is saved. */
+export const RecoveryKitSchema = KitSummarySchema.extend({
+  text: z.string().describe('Content of the kit file, in the ASCII-armored age format.'),
 });
 export type RecoveryKit = z.infer<typeof RecoveryKitSchema>;
 
 /** The decrypted content of a kit. Certificates and keys have the same format as in a voter's `ca/` directory. */
-export const RecoveryKitContentSchema = z.object({
+export const RecoveryKitContentSchema = KitSummarySchema.extend({
   v: z.literal(1),
-  clusterId: ClusterId,
-  /** The generation when the kit was created. A rebuilt cluster gets a higher one. */
-  generation: z.number().int().positive(),
   clusterToken: z.string(),
   caCert: z.string(),
   caKey: z.string(),
   /** The cluster keys, one per line, including previous keys. */
   clusterKey: z.string(),
+  /** The age identities of the cluster keys, with which the stock `age` program decrypts cluster backups. */
+  backupIdentities: z.array(z.string()),
   /** The fingerprints of previous CAs. Snapshots taken under those CAs also belong to this cluster. */
   formerCas: z.array(z.string()),
   /** The replicas' addresses, as a reference for the administrator. */
@@ -65,9 +51,9 @@ export const RecoveryKitContentSchema = z.object({
 });
 export type RecoveryKitContent = z.infer<typeof RecoveryKitContentSchema>;
 
-/** Returns the default file name, such as quorate-recovery-kit-4f0c0a6f1d7a9b52-20261121.json. */
+/** Returns the default file name, such as quorate-recovery-kit-4f0c0a6f1d7a9b52-20261121.age. */
 export const kitFileName = ({ clusterId, createdAt }: Pick<RecoveryKit, 'clusterId' | 'createdAt'>): string =>
-  `quorate-recovery-kit-${clusterId}-${createdAt.slice(0, 10).replaceAll('-', '')}.json`;
+  `quorate-recovery-kit-${clusterId}-${createdAt.slice(0, 10).replaceAll('-', '')}.age`;
 
 /** Identifies the CA and the cluster key that a kit contains. */
 export type KitKeys = { readonly caFingerprint: string; readonly clusterKeyId: string };

@@ -2,7 +2,8 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
-import { type Encoding, encodeSnapshot, type FileKeyDecryptor, type SnapshotFileKey } from '../snapshot-codec';
+import { toAgeIdentity } from '@quorate/kit/age';
+import { type Encoding, encodeSnapshot, type IdentityLookup, type SnapshotFileKey } from '../snapshot-codec';
 import type { SnapshotDecodeDeps } from '../stored-snapshot';
 
 /** Returns the SHA-256 hash of the bytes. */
@@ -25,14 +26,13 @@ export const collect = async (stream: AsyncIterable<Uint8Array>): Promise<Buffer
   return Buffer.concat(parts);
 };
 
-/** A fake file key. `keys` below decrypts only this key. */
-export const fileKey: SnapshotFileKey = { keyId: '0123456789abcdef', fileKey: randomBytes(32), wrapped: 'sealed.key' };
-export const keys: FileKeyDecryptor = {
-  open: async ({ keyId, wrapped }) => {
+/** A fake file key. `keys` below finds only this key. */
+export const fileKey: SnapshotFileKey = { keyId: '0123456789abcdef', identity: toAgeIdentity(randomBytes(32)) };
+export const keys: IdentityLookup = {
+  getIdentity: async (keyId) => {
     if (keyId !== fileKey.keyId)
       throw new AppError('SNAPSHOT_KEY_UNKNOWN', { message: `there is no cluster key ${keyId} here` });
-    if (wrapped !== fileKey.wrapped) throw new AppError('SNAPSHOT_CORRUPT', { message: 'its key was changed' });
-    return fileKey.fileKey;
+    return fileKey.identity;
   },
 };
 /** Dependencies that can decode plain snapshots and snapshots that are encrypted with `fileKey`. */

@@ -4,16 +4,12 @@ import type { RecoveryKitService } from '../../modules/cluster/certificates/reco
 
 /** Builds a recovery kit with placeholder ciphertext. */
 export const recoveryKit = (overrides: Partial<RecoveryKit> = {}): RecoveryKit => ({
-  format: 'quorate-recovery-kit',
-  v: 1,
   clusterId: 'c0ffee00c0ffee00',
   caFingerprint: `sha256:${'ab'.repeat(32)}`,
   generation: 1,
   createdAt: '2026-01-02T03:04:05.000Z',
   createdBy: 'ada',
-  kdf: { name: 'scrypt', ln: 17, r: 8, p: 1, salt: 'c2FsdA==' },
-  cipher: { name: 'aes-256-gcm', nonce: 'bm9uY2U=' },
-  sealed: 'c2VhbGVk',
+  text: '-----BEGIN AGE ENCRYPTED FILE-----\nZW5jcnlwdGVk\n-----END AGE ENCRYPTED FILE-----\n',
   ...overrides,
 });
 

@@ -42,7 +42,7 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
     run: (input: { readonly passphrase: string; readonly password?: string }, idempotency) =>
       api.recoveryKit.create.mutate(input, idempotency),
     onSuccess: ({ fileName, kit }) => {
-      saveJsonFile(fileName, `${JSON.stringify(kit, null, 2)}\n`);
+      saveFile(fileName, new Blob([kit.text], { type: 'application/octet-stream' }));
       return queryClient.invalidateQueries(trpc.recoveryKit.state.queryFilter());
     },
   });
@@ -149,6 +149,3 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
     </Dialog>
   );
 };
-
-const saveJsonFile = (name: string, text: string): void =>
-  saveFile(name, new Blob([text], { type: 'application/json' }));

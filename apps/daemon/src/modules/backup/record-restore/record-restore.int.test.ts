@@ -110,7 +110,7 @@ beforeAll(async () => {
     tools: async () => ({ etcd: findEtcdTool('etcd'), etcdutl: findEtcdTool('etcdutl') }),
     path: testPath(),
     freeBytes: async () => 1e12,
-    keys: { open: () => Promise.reject(new Error('nothing is encrypted here')) },
+    keys: { getIdentity: () => Promise.reject(new Error('nothing is encrypted here')) },
     logger: silentLogger,
   });
   snapshotPool = createSnapshotPool(

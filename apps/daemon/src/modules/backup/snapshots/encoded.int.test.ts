@@ -187,7 +187,7 @@ describe('an encoded snapshot that is corrupt or has no usable key', () => {
       const file = join(dir, name);
       const original = await readFile(file);
       const manifest = await readFile(join(dir, manifestFileName(name)));
-      const headerEnd = encoding.encryption === 'none' ? 10 : original.indexOf('\n');
+      const headerEnd = encoding.encryption === 'none' ? 10 : original.indexOf('\n', original.indexOf('\n--- ') + 1);
       // Flip bits at the start, around the end of the header, in the middle, in the last chunk and in the last byte.
       for (const offset of [
         0,

@@ -34,7 +34,7 @@ describe('checks of an encoded file', () => {
   it('report the encoding and decoded size, and omit the decode check for a plain file', () => {
     expect(checkDecoding(stored)).toEqual({
       outcome: 'passed',
-      detail: 'gzip, AES-256-GCM with cluster key 0123456789abcdef: 100 B stored, 400 B decoded',
+      detail: 'gzip, age with cluster key 0123456789abcdef: 100 B stored, 400 B decoded',
     });
     expect(checkDecoding({ ...stored, encoding: null })).toBeNull();
     expect(checkFooter(stored).detail).toContain('400 B');

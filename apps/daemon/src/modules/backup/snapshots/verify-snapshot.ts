@@ -11,7 +11,7 @@ import type { RecordEvent } from '@quorate/core/events/event';
 import { formatElapsed, pluralize } from '@quorate/core/text/format';
 import { isEtcdFailure } from '@quorate/etcd/errors';
 import type { OpenedSnapshot, OpenSnapshot } from '@quorate/etcd/snapshot-api';
-import type { FileKeyDecryptor } from '@quorate/etcd/snapshot-codec';
+import type { IdentityLookup } from '@quorate/etcd/snapshot-codec';
 import { inspectStoredSnapshot } from '@quorate/etcd/stored-snapshot';
 import { writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
@@ -44,7 +44,7 @@ export type VerifyDeps = {
   readonly open: OpenSnapshot;
   readonly clock: Pick<Clock, 'now' | 'monotonic'>;
   /** Provides the key of an encrypted file. */
-  readonly keys: FileKeyDecryptor;
+  readonly keys: IdentityLookup;
   /** The key that verifies manifest signatures. If null, the signature check is skipped. */
   readonly clusterKey: Pick<ClusterKey, 'deriveKey' | 'former' | 'keyId'> | null;
   /** This cluster's ID, or null if it is unknown. */

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import type { SnapshotHasher } from '@quorate/etcd/snapshot-hasher';
 import { systemClock } from '@quorate/kit/clock';
-import { createFileKey } from '@quorate/pki/snapshot-keys';
+import { deriveSnapshotKey } from '@quorate/pki/snapshot-keys';
 import { beforeEach, expect, it } from 'vitest';
 import { TEST_KEY } from './testing/snapshot-helpers';
 import { writeSnapshotFromEtcd } from './write-snapshot';
@@ -34,7 +34,7 @@ const write = async (content: Buffer, isEncrypted = false) => {
   const request = {
     temporary,
     compression: 'gzip',
-    key: isEncrypted ? createFileKey(TEST_KEY) : null,
+    key: isEncrypted ? deriveSnapshotKey(TEST_KEY) : null,
     databaseBytes: content.length,
     bytesPerSecond: 0,
   } as const;

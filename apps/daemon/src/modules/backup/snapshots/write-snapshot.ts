@@ -20,7 +20,7 @@ import type { Clock } from '@quorate/kit/clock';
 import { link, nullUnlessHung, open, rename, rm, stat } from '@quorate/kit/isolated-fs';
 import { createRateLimit } from '@quorate/kit/rate-limit';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
-import { createFileKey, type FileKey } from '@quorate/pki/snapshot-keys';
+import { deriveSnapshotKey, type SnapshotKey } from '@quorate/pki/snapshot-keys';
 
 /** The size of the sample that is test-compressed. If that saves less than 10%, the snapshot is not compressed. */
 const SAMPLE_BYTES = 1024 * 1024;
@@ -31,7 +31,7 @@ type WriteRequest = {
   readonly temporary: string;
   readonly compression: EncodingOptions['compression'];
   /** The encryption key, or null for no encryption. */
-  readonly key: FileKey | null;
+  readonly key: SnapshotKey | null;
   /** The size of the database at the start of the snapshot. */
   readonly databaseBytes: number;
   /** The rate limit. 0 means unlimited. */
@@ -112,16 +112,16 @@ const peekStream = async (
 };
 
 /**
- * Creates the encryption key for a new file, or returns null if encryption is disabled.
+ * Returns the encryption key for a new file, or null if encryption is disabled.
  * @throws AppError `CLUSTER_KEY_MISSING` if encryption is enabled and the cluster key is unavailable.
  */
 export const createSnapshotFileKey = (
   encoding: EncodingOptions | undefined,
   clusterKey: () => ClusterKey | null,
-): FileKey | null => {
+): SnapshotKey | null => {
   if (encoding === undefined || encoding.encryption === 'none') return null;
   const key = clusterKey();
-  if (key !== null) return createFileKey(key);
+  if (key !== null) return deriveSnapshotKey(key);
   throw new AppError('CLUSTER_KEY_MISSING', {
     message:
       'no backup was created, because backup encryption is enabled and this replica does not have the cluster key',

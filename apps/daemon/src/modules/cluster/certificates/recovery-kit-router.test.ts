@@ -44,10 +44,10 @@ describe('POST /v1/recovery-kit', () => {
     const response = await requestKit(ACCESS_TOKEN, { passphrase: PASSPHRASE, password: 'correct horse battery' });
     expect(response.status).toBe(201);
     const { fileName, kit } = CreateRecoveryKitOutputSchema.parse(await response.json());
-    expect([fileName, kit.createdBy]).toEqual(['quorate-recovery-kit-c0ffee00c0ffee00-20260102.json', 'ada']);
+    expect([fileName, kit.createdBy]).toEqual(['quorate-recovery-kit-c0ffee00c0ffee00-20260102.age', 'ada']);
     expect(served.services.calls).toEqual([{ name: 'recoveryKit', args: [{ passphrase: PASSPHRASE }, 'ada'] }]);
     expect(recordedValues).toEqual([null, fileName, expect.stringContaining('"caFingerprint"')]);
-    expect(recordedValues.join()).not.toContain(kit.sealed);
+    expect(recordedValues.join()).not.toContain(kit.text.split('\n')[1]);
   });
 
   it('rejects a wrong password, an operator and a short passphrase', async () => {

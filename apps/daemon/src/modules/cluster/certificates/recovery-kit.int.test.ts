@@ -8,7 +8,8 @@ import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-e
 import { loadOrCreateClusterCa, writeClusterCa } from '@quorate/pki/ca-files';
 import { addFormerCas } from '@quorate/pki/ca-trust';
 import { loadOrCreateClusterKey, type StoredClusterKey } from '@quorate/pki/cluster-key';
-import { decryptKit, encryptKit } from '@quorate/pki/recovery-kit';
+import { decryptKit, encryptKit, parseKit } from '@quorate/pki/recovery-kit';
+import { deriveSnapshotKey } from '@quorate/pki/snapshot-keys';
 import type { ClusterCa } from '@quorate/pki/types';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createRecoveryKitService, type RecoveryKitDeps } from './recovery-kit';
@@ -22,8 +23,7 @@ const cluster = {
   clusterToken: 'quorate',
   replicas: [{ name: 'n1', peerUrls: ['https://10.0.0.1:2380'], replicaUrl: null, publicUrl: null }],
 };
-const fastEncrypt: typeof encryptKit = (content, head, { passphrase }) =>
-  encryptKit(content, head, { passphrase, cost: { ln: 14, r: 8, p: 1 } });
+const fastEncrypt: typeof encryptKit = (content, { passphrase }) => encryptKit(content, { passphrase, workFactor: 14 });
 const makeRecord = (createdAtMs: number): RecoveryKitRecord => ({
   v: 1,
   createdAtMs,
@@ -82,13 +82,17 @@ describe('a recovery kit', () => {
       generation: 3,
       createdBy: 'ada',
     });
-    expect(await decryptKit(kit, PASSPHRASE)).toEqual({
+    expect(await decryptKit(await parseKit(kit.text, 'kit.age'), PASSPHRASE)).toEqual({
       v: 1,
       clusterId: ca.clusterId,
+      caFingerprint: ca.fingerprint,
+      createdAt: kit.createdAt,
+      createdBy: 'ada',
       ...cluster,
       caCert: ca.certPem,
       caKey: ca.keyPem,
       clusterKey: clusterKey.text,
+      backupIdentities: [deriveSnapshotKey(clusterKey.key).identity],
       formerCas: [OLD_CA],
     });
     const last = {

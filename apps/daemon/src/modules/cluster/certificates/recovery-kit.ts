@@ -10,9 +10,9 @@ import { findKitProblem, type RecoveryKit, type RecoveryKitContent } from '@quor
 import type { Clock } from '@quorate/kit/clock';
 import { type CaFiles, readClusterCa } from '@quorate/pki/ca-files';
 import { readFormerCas } from '@quorate/pki/ca-trust';
-import { readClusterKey } from '@quorate/pki/cluster-key';
+import { readClusterKey, splitKeys } from '@quorate/pki/cluster-key';
 import { encryptKit } from '@quorate/pki/recovery-kit';
-import type { ClusterCa } from '@quorate/pki/types';
+import { deriveSnapshotKey } from '@quorate/pki/snapshot-keys';
 import type { RecoveryKitRecord, RecoveryKitStore } from './recovery-kit-store';
 
 export type RecoveryKitDeps = {
@@ -70,21 +70,15 @@ export const createRecoveryKitService = (deps: RecoveryKitDeps) => {
           message: `the passphrase ${verdict.reason}`,
           hint: 'Use a passphrase of five or more randomly chosen words.',
         });
-      const { ca, clusterKeyId, content } = await readKitSources(deps);
+      const { clusterKeyId, content } = await readKitSources(deps);
       acquireSlot();
       try {
         const createdAtMs = clock.now();
-        const kit = await encrypt(
-          content,
-          { caFingerprint: ca.fingerprint, createdAt: new Date(createdAtMs).toISOString(), createdBy },
-          { passphrase },
-        );
-        const { generation } = content;
-        await store.put(
-          { v: 1, createdAtMs, createdBy, caFingerprint: ca.fingerprint, clusterKeyId, generation },
-          { signal },
-        );
-        return kit;
+        const createdAt = new Date(createdAtMs).toISOString();
+        const text = await encrypt({ ...content, createdAt, createdBy }, { passphrase });
+        const { clusterId, caFingerprint, generation } = content;
+        await store.put({ v: 1, createdAtMs, createdBy, caFingerprint, clusterKeyId, generation }, { signal });
+        return { clusterId, caFingerprint, generation, createdAt, createdBy, text };
       } finally {
         isEncrypting = false;
       }
@@ -111,7 +105,7 @@ const toKitSummary = ({
   generation,
 });
 
-type KitSources = { readonly ca: ClusterCa; readonly clusterKeyId: string; readonly content: RecoveryKitContent };
+type KitSources = { readonly clusterKeyId: string; readonly content: Omit<RecoveryKitContent, 'createdAt' | 'createdBy'> };
 
 /**
  * Reads the contents of a kit from disk and not from memory, so that the kit matches what the next start would read.
@@ -132,11 +126,13 @@ const readKitSources = async ({ files, cluster }: RecoveryKitDeps): Promise<KitS
   const content = {
     v: 1 as const,
     clusterId: ca.clusterId,
+    caFingerprint: ca.fingerprint,
     ...cluster(),
     caCert,
     caKey: ca.keyPem,
     clusterKey: clusterKey.text,
+    backupIdentities: splitKeys(clusterKey).map(({ key }) => deriveSnapshotKey(key).identity),
     formerCas,
   };
-  return { ca, clusterKeyId: clusterKey.key.keyId, content };
+  return { clusterKeyId: clusterKey.key.keyId, content };
 };

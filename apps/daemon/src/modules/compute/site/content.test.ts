@@ -1,4 +1,4 @@
-import { getEncryptedSize } from '@quorate/host/encrypted-object';
+import { getEncryptedSize } from '@quorate/kit/age';
 import { expect, it } from 'vitest';
 import { tinyImage } from '../pools/ready-image';
 import { type Content, withContentBucket } from './content';

@@ -5,7 +5,8 @@
 import type { FileContent } from '@quorate/core/api/files';
 import { baseImageName } from '@quorate/core/compute/image-calls';
 import { AppError } from '@quorate/core/errors/app-error';
-import { type EncryptedObject, getEncryptedSize } from '@quorate/host/encrypted-object';
+import type { EncryptedObject } from '@quorate/host/encrypted-object';
+import { getEncryptedSize } from '@quorate/kit/age';
 import type { StoredObject } from '@quorate/host/object-store';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import { type ReadyImage, toReadyImage } from '../pools/ready-image';
