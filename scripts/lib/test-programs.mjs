@@ -32,8 +32,8 @@ export const vmTestPrograms = {
 /** The shells whose completion scripts are tested. */
 export const shellPrograms = { fish: 'fish', zsh: 'zsh' };
 
-/** The stock program that must be able to decrypt cluster backups and recovery kits. */
-export const agePrograms = { age: 'age' };
+/** The stock programs with which users decrypt cluster backups and recovery kits. */
+export const agePrograms = { age: 'age', jq: 'jq' };
 
 /** The additional programs of the extended tests and the drills. */
 export const extendedPrograms = {

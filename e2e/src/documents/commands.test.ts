@@ -9,6 +9,8 @@ import { SCENARIOS } from './scenarios';
  * `npm start`, and `documents.e2e.ts` starts by building the packages. The drill `opentofu` runs OpenTofu.
  */
 const COVERED_ELSEWHERE = ['npm test', 'npm start', 'npm run package', 'tofu init', 'tofu apply'];
+/** `packages/pki/src/stock-age.test.ts` runs the code blocks with these commands. */
+const STOCK_AGE_COMMAND = /^umask 077$|^age --decrypt |secrets\.json/;
 
 it('every documented command is run in the lab or by a step of the installation tests', () => {
   const commands = readDocumentedCommands();
@@ -26,7 +28,7 @@ it('every documented command is run in the lab or by a step of the installation 
     [goCommand, cephCommand, nfsCommand, ...COVERED_ELSEWHERE, ...labCommands, ...scenarioCommands].map(withoutSudo),
   );
   expect(
-    commands.filter(({ text }) => !covered.has(withoutSudo(text))).map(({ file, text }) => `${file}: ${text}`),
+    commands.filter(({ text }) => !covered.has(withoutSudo(text)) && !STOCK_AGE_COMMAND.test(text)).map(({ file, text }) => `${file}: ${text}`),
   ).toEqual([]);
 });
 

@@ -1,4 +1,4 @@
-/** Opens a recovery kit and cluster backups with the stock `age` program, as docs/guides/cluster-backups.md describes. */
+/** Opens a recovery kit and cluster backups with the stock `age` program, by running the commands in the guides. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -10,35 +10,40 @@ import { encryptKit } from './recovery-kit';
 import { deriveSnapshotKey } from './snapshot-keys';
 import { kitContent } from './testing/kit-content';
 
-const hasAge = spawnSync('age', ['--version']).status === 0;
+const PASSPHRASE = 'schöne Grüße daheim';
+const hasPrograms = ['age', 'jq'].every((program) => spawnSync(program, ['--version']).status === 0);
+const key = deriveSnapshotKey(createClusterKey().key);
+const backupIdentities = [deriveSnapshotKey(createClusterKey().key).identity, key.identity];
 
 let directory: string;
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'quorate-age-'));
+  const kit = await encryptKit({ ...kitContent, backupIdentities }, { passphrase: PASSPHRASE, workFactor: 14 });
+  await writeFile(join(directory, 'kit.age'), kit);
   return () => rm(directory, { recursive: true, force: true });
 });
 
-describe.skipIf(!hasAge)('stock age (skipped where age is not installed)', { tags: ['extended'] }, () => {
-  it('decrypts a recovery kit', { timeout: 60_000 }, async () => {
-    const passphrase = 'schöne Grüße daheim';
-    await writeFile(join(directory, 'kit.age'), await encryptKit(kitContent, { passphrase }));
-    // age reads a passphrase only from a terminal, which `script` provides.
-    execFileSync('script', ['--quiet', '--return', '--command', 'age --decrypt kit.age > kit.json', '/dev/null'], {
-      cwd: directory,
-      input: `${passphrase}\n`,
-      timeout: 50_000,
-    });
-    expect(JSON.parse(await readFile(join(directory, 'kit.json'), 'utf8'))).toEqual(kitContent);
+/** Runs the guide's code block that calls age. age reads a passphrase only from a terminal, which `script` provides. */
+const runGuide = async (name: string): Promise<void> => {
+  const guide = await readFile(new URL(`../../../docs/guides/${name}`, import.meta.url), 'utf8');
+  const block = guide.split(/```(?:sh)?/).find((text) => text.includes('\nage --decrypt')) ?? 'false';
+  await writeFile(join(directory, 'guide.sh'), block);
+  const args = ['--quiet', '--return', '--command', 'bash -e -o pipefail guide.sh', '/dev/null'];
+  execFileSync('script', args, { cwd: directory, input: `${PASSPHRASE}\n`, timeout: 50_000 });
+};
+
+describe.skipIf(!hasPrograms)('stock age (skipped without age or jq)', { tags: ['extended'], timeout: 60_000 }, () => {
+  it('extracts the keys from a recovery kit', async () => {
+    await runGuide('recovery-kit.md');
+    const files = ['cluster-ca.crt', 'cluster-ca.key', 'cluster.key'];
+    const texts = await Promise.all(files.map((name) => readFile(join(directory, name), 'utf8')));
+    expect(texts).toEqual([kitContent.caCert, kitContent.caKey, kitContent.clusterKey].map((text) => `${text}\n`));
   });
 
-  it.each(['gzip', 'none'] as const)('decrypts a backup with compression %s', { timeout: 60_000 }, async (compression) => {
+  it.each(['gzip', 'none'] as const)('decrypts a backup with compression %s', async (compression) => {
     const plain = createFakeSnapshot(3_000_000);
-    const key = deriveSnapshotKey(createClusterKey().key);
-    const otherKey = deriveSnapshotKey(createClusterKey().key);
-    await writeFile(join(directory, 'identities.txt'), `${otherKey.identity}\n${key.identity}\n`);
-    await writeFile(join(directory, 'backup.db'), await encodeToBuffer(plain, { compression, key }));
-    const command = 'age --decrypt --identity identities.txt backup.db | gzip --decompress --force > plain.db';
-    execFileSync('bash', ['-o', 'pipefail', '-c', command], { cwd: directory });
+    await writeFile(join(directory, 'quorate-20260606T031500Z.db'), await encodeToBuffer(plain, { compression, key }));
+    await runGuide('cluster-backups.md');
     expect((await readFile(join(directory, 'plain.db'))).equals(plain)).toBe(true);
   });
 });
