@@ -7,8 +7,8 @@ import { commandPath, flattenCommands, isLeaf } from './usage/tree';
 const WIDTH = 130;
 
 /** Returns the Markdown of the CLI reference: an introduction, followed by the help text of every command. */
-export const renderCliReference = (): string => {
-  const program = createProgram(() => async () => undefined, { out: () => undefined });
+export const renderCliReference = async (): Promise<string> => {
+  const program = await createProgram(() => async () => undefined, { out: () => undefined });
   const sections = flattenCommands(program)
     .filter(isLeaf)
     .map((command) =>

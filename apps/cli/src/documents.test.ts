@@ -32,7 +32,7 @@ const withoutActions = (program: Command): Command => {
   return program;
 };
 const programs = {
-  quorate: withoutActions(createClient(() => async () => undefined, { out: () => undefined })),
+  quorate: withoutActions(await createClient(() => async () => undefined, { out: () => undefined })),
   quorated: withoutActions(createDaemon()),
 };
 const isQuorateProgram = (name: string): name is keyof typeof programs => name in programs;

@@ -3,7 +3,7 @@ import { createProgram } from './program';
 import { runCommand } from './testing/run-command';
 import { flattenCommands } from './usage/tree';
 
-const program = createProgram(() => async () => undefined, { out: () => undefined });
+const program = await createProgram(() => async () => undefined, { out: () => undefined });
 const commandWords = (command: (typeof program)['commands'][number]): string[] =>
   command.parent === null ? [] : [...commandWords(command.parent), command.name()];
 const commands = flattenCommands(program).filter((command) => command.commands.length === 0);

@@ -2,98 +2,126 @@
 
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { accountCommand } from './commands/account';
-import { alertCommand } from './commands/alert';
-import { auditCommand } from './commands/audit';
-import { backupCommand } from './commands/backup';
-import { caCommand } from './commands/ca';
-import { certificateCommand } from './commands/certificate';
-import { clusterCommand } from './commands/cluster';
-import { clusterKeyCommand } from './commands/cluster-key';
 import type { ActionWrapper, CommandFactory } from './commands/command';
-import { completionCommand } from './commands/completion';
-import { configCommand } from './commands/config';
-import { debugCommand } from './commands/debug';
-import { fileCommand } from './commands/file';
-import { imageCommand } from './commands/image';
-import { inventoryCommand } from './commands/inventory';
-import { jobCommand } from './commands/job';
-import { kvCommand } from './commands/kv';
-import { loadBalancerCommand } from './commands/load-balancer';
-import { loginCommand } from './commands/login';
-import { logoutCommand } from './commands/logout';
-import { applyCommand, deleteCommand, diffCommand } from './commands/manifest';
-import { exportCommand, schemaCommand } from './commands/manifest-export';
-import { metricsCommand } from './commands/metrics';
-import { networkCommand } from './commands/network';
-import { nodeCommand } from './commands/node';
-import { poolCommand } from './commands/pool';
-import { portForwardCommand } from './commands/port-forward';
-import { projectCommand } from './commands/project';
-import { queueCommand } from './commands/queue';
-import { recoverCommand } from './commands/recover';
-import { recoveryKitCommand } from './commands/recovery-kit';
-import { resourceCommand } from './commands/resource';
-import { restoreCommand } from './commands/restore';
-import { scheduleCommand } from './commands/schedule';
-import { securityGroupCommand } from './commands/security-group';
-import { sessionCommand } from './commands/session';
-import { settingsCommand } from './commands/settings';
-import { siteCommand } from './commands/site';
-import { sshCommand, sshConfigCommand } from './commands/ssh';
-import { sshKeyCommand } from './commands/ssh-key';
-import { statusCommand } from './commands/status';
-import { tokenCommand } from './commands/token';
-import { upgradeCommand } from './commands/upgrade';
-import { userCommand } from './commands/user';
-import { versionCommand } from './commands/version';
-import { vmCommand } from './commands/vm';
-import { whoamiCommand } from './commands/whoami';
-import { workerCommand } from './commands/worker';
 import { OUTPUT_FORMATS } from './output';
 import { applyConventions } from './usage/conventions';
 import { HELP_LAYOUT, helpFooter } from './usage/help';
 import { flattenCommands } from './usage/tree';
 
-/** The top-level commands, grouped and ordered as in the help text. */
-const GROUPS: Readonly<Record<string, readonly CommandFactory[]>> = {
-  'Getting started:': [statusCommand, loginCommand, logoutCommand, whoamiCommand, configCommand],
-  'Compute:': [
-    vmCommand,
-    nodeCommand,
-    imageCommand,
-    poolCommand,
-    networkCommand,
-    securityGroupCommand,
-    projectCommand,
-    loadBalancerCommand,
-    sshKeyCommand,
-    resourceCommand,
-  ],
-  'Manifests:': [applyCommand, diffCommand, deleteCommand, exportCommand, schemaCommand],
-  'Access to VMs:': [sshCommand, sshConfigCommand, portForwardCommand, inventoryCommand],
-  'Cluster:': [clusterCommand, upgradeCommand, settingsCommand, certificateCommand, caCommand, clusterKeyCommand],
-  'Backup and recovery:': [backupCommand, restoreCommand, recoverCommand, recoveryKitCommand, siteCommand],
-  'Jobs and data:': [jobCommand, queueCommand, scheduleCommand, workerCommand, kvCommand, fileCommand],
-  'Monitoring:': [alertCommand, metricsCommand, auditCommand, debugCommand],
-  'Access control:': [userCommand, sessionCommand, tokenCommand, accountCommand],
+type CommandLoader = () => Promise<CommandFactory>;
+
+/**
+ * The top-level commands by name, grouped and ordered as in the help text. They are imported on demand, because
+ * creating the schemas of all commands takes most of the time of a short command.
+ */
+const GROUPS: Readonly<Record<string, Readonly<Record<string, CommandLoader>>>> = {
+  'Getting started:': {
+    status: async () => (await import('./commands/status')).statusCommand,
+    login: async () => (await import('./commands/login')).loginCommand,
+    logout: async () => (await import('./commands/logout')).logoutCommand,
+    whoami: async () => (await import('./commands/whoami')).whoamiCommand,
+    config: async () => (await import('./commands/config')).configCommand,
+  },
+  'Compute:': {
+    vm: async () => (await import('./commands/vm')).vmCommand,
+    node: async () => (await import('./commands/node')).nodeCommand,
+    image: async () => (await import('./commands/image')).imageCommand,
+    pool: async () => (await import('./commands/pool')).poolCommand,
+    network: async () => (await import('./commands/network')).networkCommand,
+    'security-group': async () => (await import('./commands/security-group')).securityGroupCommand,
+    project: async () => (await import('./commands/project')).projectCommand,
+    'load-balancer': async () => (await import('./commands/load-balancer')).loadBalancerCommand,
+    'ssh-key': async () => (await import('./commands/ssh-key')).sshKeyCommand,
+    resource: async () => (await import('./commands/resource')).resourceCommand,
+  },
+  'Manifests:': {
+    apply: async () => (await import('./commands/manifest')).applyCommand,
+    diff: async () => (await import('./commands/manifest')).diffCommand,
+    delete: async () => (await import('./commands/manifest')).deleteCommand,
+    export: async () => (await import('./commands/manifest-export')).exportCommand,
+    schema: async () => (await import('./commands/manifest-export')).schemaCommand,
+  },
+  'Access to VMs:': {
+    ssh: async () => (await import('./commands/ssh')).sshCommand,
+    'ssh-config': async () => (await import('./commands/ssh')).sshConfigCommand,
+    'port-forward': async () => (await import('./commands/port-forward')).portForwardCommand,
+    inventory: async () => (await import('./commands/inventory')).inventoryCommand,
+  },
+  'Cluster:': {
+    cluster: async () => (await import('./commands/cluster')).clusterCommand,
+    upgrade: async () => (await import('./commands/upgrade')).upgradeCommand,
+    settings: async () => (await import('./commands/settings')).settingsCommand,
+    certificate: async () => (await import('./commands/certificate')).certificateCommand,
+    ca: async () => (await import('./commands/ca')).caCommand,
+    'cluster-key': async () => (await import('./commands/cluster-key')).clusterKeyCommand,
+  },
+  'Backup and recovery:': {
+    backup: async () => (await import('./commands/backup')).backupCommand,
+    restore: async () => (await import('./commands/restore')).restoreCommand,
+    recover: async () => (await import('./commands/recover')).recoverCommand,
+    'recovery-kit': async () => (await import('./commands/recovery-kit')).recoveryKitCommand,
+    site: async () => (await import('./commands/site')).siteCommand,
+  },
+  'Jobs and data:': {
+    job: async () => (await import('./commands/job')).jobCommand,
+    queue: async () => (await import('./commands/queue')).queueCommand,
+    schedule: async () => (await import('./commands/schedule')).scheduleCommand,
+    worker: async () => (await import('./commands/worker')).workerCommand,
+    kv: async () => (await import('./commands/kv')).kvCommand,
+    file: async () => (await import('./commands/file')).fileCommand,
+  },
+  'Monitoring:': {
+    alert: async () => (await import('./commands/alert')).alertCommand,
+    metrics: async () => (await import('./commands/metrics')).metricsCommand,
+    audit: async () => (await import('./commands/audit')).auditCommand,
+    debug: async () => (await import('./commands/debug')).debugCommand,
+  },
+  'Access control:': {
+    user: async () => (await import('./commands/user')).userCommand,
+    session: async () => (await import('./commands/session')).sessionCommand,
+    token: async () => (await import('./commands/token')).tokenCommand,
+    account: async () => (await import('./commands/account')).accountCommand,
+  },
+  'Other commands:': {
+    completion: async () => (await import('./commands/completion')).completionCommand,
+    version: async () => (await import('./commands/version')).versionCommand,
+  },
+};
+const COMMAND_NAMES = Object.values(GROUPS).flatMap((group) => Object.keys(group));
+
+/**
+ * Returns the names of the top-level commands that a command line needs. That is one command, none for `--version`, or
+ * all of them for the main help, for shell completion and for anything that is not recognized.
+ */
+export const findNeededCommands = (args: readonly string[]): readonly string[] => {
+  const [word = '', ...rest] = args;
+  if (word === '--version' || word === '-V') return [];
+  if (word !== 'completion' && COMMAND_NAMES.includes(word)) return [word];
+  const [flag, inlineValue] = word.split('=');
+  const option = withGlobalOptions(new Command()).options.find(({ long, short }) => flag === long || flag === short);
+  if (option === undefined) return COMMAND_NAMES;
+  return findNeededCommands(option.required && inlineValue === undefined ? rest.slice(1) : rest);
 };
 
 /**
  * Creates the program. `run` wraps the action of each command, and `write` receives the help text. The program throws
  * parse errors instead of exiting the process.
+ *
+ * @param names - The top-level commands to load.
  */
-export const createProgram = (run: ActionWrapper, write: { readonly out: (text: string) => void }): Command => {
+export const createProgram = async (
+  run: ActionWrapper,
+  write: { readonly out: (text: string) => void },
+  names: readonly string[] = COMMAND_NAMES,
+): Promise<Command> => {
   const program = withGlobalOptions(new Command('quorate'))
     .description('Manage a Quorate cluster, its VMs and its jobs.')
     .version(QUORATE_VERSION, '-V, --version', 'print the version')
     .addHelpText('after', EXAMPLES);
-  for (const [heading, commands] of Object.entries(GROUPS)) {
+  for (const [heading, loaders] of Object.entries(GROUPS)) {
     program.commandsGroup(heading);
-    for (const add of commands) program.addCommand(add(run));
+    for (const [name, load] of Object.entries(loaders)) if (names.includes(name)) program.addCommand((await load())(run));
   }
-  program.commandsGroup('Other commands:');
-  program.addCommand(completionCommand(run, () => program)).addCommand(versionCommand(run));
   applyConventions(program);
   // A global option may be repeated, so that the command line can override a shell alias.
   const isGlobal = ({ long }: Option): boolean => program.options.some((option) => option.long === long);

@@ -1,13 +1,15 @@
+/**
+ * Runs a command line. Everything except the parser is imported on demand, so that a command loads only the code that
+ * it needs.
+ */
 import { toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { type Command, CommanderError } from 'commander';
-import { type ActionWrapper, ExitStatus } from './commands/command';
-import { findManifestAction } from './commands/manifest-export';
-import { COMPLETE_COMMAND, printCandidates } from './completion/candidates';
+import type { ActionWrapper } from './commands/command';
+import { COMPLETE_COMMAND } from './completion/tree';
 import { getOutputFormat } from './output';
-import { formatErrorJson, formatErrorText } from './print-error';
-import { createProgram } from './program';
-import { createSession, type GlobalOptions, type SessionDeps } from './session';
+import { createProgram, findNeededCommands } from './program';
+import type { GlobalOptions, SessionDeps } from './session';
 import { descend, findSubcommand } from './usage/tree';
 import { usageError } from './usage/usage-error';
 
@@ -17,45 +19,64 @@ import { usageError } from './usage/usage-error';
  * @param args - The arguments after `quorate`.
  */
 export const runQuorate = async (args: readonly string[], deps: SessionDeps): Promise<number> => {
-  const { terminal } = deps;
   if (args[0] === COMPLETE_COMMAND) {
+    const { printCandidates } = await import('./completion/candidates');
     await printCandidates(args, deps);
     return 0;
   }
-  const run: ActionWrapper =
-    (action) =>
-    async (...actionArgs) => {
-      // Commander passes the positional arguments, then the options, then the command.
-      const command = actionArgs.at(-1) as Command;
-      const globals = command.optsWithGlobals<GlobalOptions>();
-      const session = createSession(deps, globals);
-      await (findManifestAction(command) ?? action)(session, command.opts(), command.args);
-      await session.saveDiscoveredReplicas();
-    };
-  const program = createProgram(run, { out: terminal.out });
+  const program = await createProgram(createActionWrapper(deps), deps.terminal, findNeededCommands(args));
   try {
     await program.parseAsync([...args], { from: 'user' });
     return deps.signal.aborted ? getErrorDefinition('CANCELLED').exit : 0;
   } catch (thrown) {
     if (deps.signal.aborted) return getErrorDefinition('CANCELLED').exit;
-    if (thrown instanceof ExitStatus) return thrown.status;
     if (thrown instanceof CommanderError && thrown.exitCode === 0) return 0;
     const listArgs = thrown instanceof CommanderError ? asListCommand(thrown, program, args) : null;
-    if (listArgs !== null) return runQuorate(listArgs, deps);
-    const error = thrown instanceof CommanderError ? usageError(thrown, program) : toAppError(thrown);
-    // A usage error can stop the parser before it reaches `--json`, so also check the raw arguments.
-    const isJson = getOutputFormat(program.opts<GlobalOptions>()) === 'json' || args.includes('--json');
-    if (thrown instanceof CommanderError && thrown.code === 'commander.help' && !isJson) {
-      if (program.args.length === 0) {
-        program.outputHelp();
-        return 0;
-      }
-      const help = `${descend(program, program.args).command.helpInformation()}\n`;
-      terminal.err(help);
-    }
-    terminal.err(isJson ? formatErrorJson(error) : formatErrorText(error));
-    return getErrorDefinition(error.code).exit;
+    return listArgs === null ? reportFailure(thrown, { program, args }, deps) : runQuorate(listArgs, deps);
   }
+};
+
+const createActionWrapper =
+  (deps: SessionDeps): ActionWrapper =>
+  (action) =>
+  async (...actionArgs) => {
+    // Commander passes the positional arguments, then the options, then the command.
+    const command = actionArgs.at(-1) as Command;
+    const globals = command.optsWithGlobals<GlobalOptions>();
+    const { createSession } = await import('./session');
+    const session = createSession(deps, globals);
+    const isYaml = getOutputFormat(globals) === 'yaml';
+    const manifestAction = isYaml ? (await import('./commands/manifest-export')).findManifestAction(command) : null;
+    await (manifestAction ?? action)(session, command.opts(), command.args);
+    await session.saveDiscoveredReplicas();
+  };
+
+/** Prints what a command or the parser has thrown, and returns the exit status. */
+const reportFailure = async (
+  thrown: unknown,
+  { program, args }: { readonly program: Command; readonly args: readonly string[] },
+  deps: SessionDeps,
+): Promise<number> => {
+  const { terminal } = deps;
+  const { ExitStatus } = await import('./commands/command');
+  if (thrown instanceof ExitStatus) return thrown.status;
+  // A usage error can stop the parser before it reaches `--json`, so also check the raw arguments.
+  const isJson = getOutputFormat(program.opts<GlobalOptions>()) === 'json' || args.includes('--json');
+  if (thrown instanceof CommanderError && thrown.code === 'commander.help' && !isJson) {
+    if (program.args.length === 0) {
+      program.outputHelp();
+      return 0;
+    }
+    terminal.err(`${descend(program, program.args).command.helpInformation()}\n`);
+  }
+  // A suggestion can name any command, so a usage error needs the complete program.
+  const error =
+    thrown instanceof CommanderError
+      ? usageError(thrown, await createProgram(createActionWrapper(deps), terminal), program.args)
+      : toAppError(thrown);
+  const { formatErrorJson, formatErrorText } = await import('./print-error');
+  terminal.err(isJson ? formatErrorJson(error) : formatErrorText(error));
+  return getErrorDefinition(error.code).exit;
 };
 
 /** As in kubectl, `get` without a name lists the resources. Returns the arguments of that `list` command, or null. */

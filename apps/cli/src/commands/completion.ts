@@ -3,16 +3,14 @@ import { bashScript } from '../completion/bash';
 import { fishScript } from '../completion/fish';
 import { describeTree } from '../completion/tree';
 import { zshScript } from '../completion/zsh';
-import { type ActionWrapper, defineCommand } from './command';
+import { type CommandFactory, defineCommand } from './command';
 
 const SCRIPTS = { bash: bashScript, zsh: zshScript, fish: fishScript } as const;
 type Shell = keyof typeof SCRIPTS;
 
-/**
- * `quorate completion`: prints a shell completion script. `getProgram` is called only when the command runs, because
- * the command tree is still incomplete while this command is being built.
- */
-export const completionCommand = (run: ActionWrapper, getProgram: () => Command): Command =>
+/** `quorate completion`: prints a shell completion script for the program that the command belongs to. */
+export const completionCommand: CommandFactory = (run) => {
+  const command: Command =
   defineCommand(
     'completion',
     'Print a shell completion script. The script completes commands, options and the names of resources such as VMs and nodes.',
@@ -26,6 +24,8 @@ export const completionCommand = (run: ActionWrapper, getProgram: () => Command)
     .addArgument(new Argument('<shell>', 'shell to generate the script for').choices(Object.keys(SCRIPTS)))
     .action(
       run(async (session, _options, [shell = 'bash']) => {
-        session.terminal.out(SCRIPTS[shell as Shell](describeTree(getProgram())));
+        session.terminal.out(SCRIPTS[shell as Shell](describeTree(command.parent ?? command)));
       }),
     );
+  return command;
+};

@@ -52,13 +52,13 @@ const printManifests = async (session: Session, input: ExportInput): Promise<voi
 };
 
 /**
- * Returns the action that replaces `show` and `list` of a manifest kind if the output format is YAML, or null for any
- * other command or format.
+ * Returns the action that replaces `show` and `list` of a manifest kind when the output format is YAML, or null for
+ * any other command.
  *
  * @throws AppError `INVALID_INPUT` if the command line has an option that an export does not support.
  */
 export const findManifestAction = (command: Command): ((session: Session) => Promise<void>) | null => {
-  if (getOutputFormat(command.optsWithGlobals()) !== 'yaml' || !['show', 'list'].includes(command.name())) return null;
+  if (!['show', 'list'].includes(command.name())) return null;
   const noun = commandPath(command).slice(1, -1).join(' ');
   const kind = MANIFEST_KINDS.find((candidate) => NOUNS[candidate] === noun);
   if (kind === undefined) return null;

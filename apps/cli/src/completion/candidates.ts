@@ -17,8 +17,6 @@ import type { QuorateClient } from '../client';
 import { createSession, type SessionDeps } from '../session';
 import { CANDIDATE_KINDS, type CandidateKind } from './tree';
 
-/** The name of the hidden command that completion scripts run. */
-export const COMPLETE_COMMAND = '__complete';
 /** The timeout is short because the user is waiting after pressing Tab. */
 const TIMEOUT_MS = 1_000;
 const PAGE = { limit: 200 };

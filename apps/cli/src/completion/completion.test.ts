@@ -102,7 +102,7 @@ describe('completion in bash', () => {
   });
 
   it('completes the subcommands of every command', async () => {
-    const tree = describeTree(createProgram(() => async () => undefined, { out: () => undefined }));
+    const tree = describeTree(await createProgram(() => async () => undefined, { out: () => undefined }));
     for (const { path: commandName, subcommands } of tree.filter((entry) => entry.subcommands.length > 0)) {
       const words = commandName === '' ? [''] : [...commandName.split(' '), ''];
       expect([commandName, await bashCompletions(...words)]).toEqual([commandName, subcommands]);

@@ -4,6 +4,8 @@
  */
 import type { Argument, Command, Option } from 'commander';
 
+/** The name of the hidden command that completion scripts run. */
+export const COMPLETE_COMMAND = '__complete';
 /** The kinds of resources whose names `quorate __complete` can list. See `candidates.ts`. */
 export const CANDIDATE_KINDS = [
   'projects',

@@ -1,8 +1,13 @@
 // Test helper that runs a CLI command in the test process with a fake terminal.
 
 import type { Environment } from '@quorate/kit/environment';
+import '../completion/candidates';
+import { createProgram } from '../program';
 import { runQuorate } from '../run';
 import type { Terminal } from '../terminal';
+
+// Load all commands now. On demand, compiling them would count toward the time limit of the first test.
+await createProgram(() => async () => undefined, { out: () => undefined });
 
 /** The exit status, standard output, standard error and prompts of a command. */
 export type CommandResult = {

@@ -48,9 +48,9 @@ const OPTION_ADVICE: readonly (readonly [command: string, options: readonly stri
   ],
 ];
 
-/** Returns an `INVALID_INPUT` error for a command line that `program` has failed to parse. */
-export const usageError = (error: CommanderError, program: Command): AppError => {
-  const { command, rest } = descend(program, program.args);
+/** Returns an `INVALID_INPUT` error for a command line that failed to parse. `words` omits the global options. */
+export const usageError = (error: CommanderError, program: Command, words: readonly string[]): AppError => {
+  const { command, rest } = descend(program, words);
   const path = commandPath(command).join(' ');
   const seeHelp = `Run "${path} --help" for details.`;
   const invalid = (message: string, hint: string): AppError => new AppError('INVALID_INPUT', { message, hint });
@@ -58,7 +58,7 @@ export const usageError = (error: CommanderError, program: Command): AppError =>
   const [message = '', similar = ''] = error.message.replace(/^error: /, '').split('\n');
   if (error.code === 'commander.missingMandatoryOptionValue' && takesManifests(command)) {
     const hasNames = command.name() === 'delete' && /^[^-/][^/]*(?<!\.ya?ml)$/.test(rest[0] ?? '');
-    return invalid(`"${path}" requires -f`, hasNames ? commandHint(program, program.args) : `Run "${path} -f FILE".`);
+    return invalid(`"${path}" requires -f`, hasNames ? commandHint(program, words) : `Run "${path} -f FILE".`);
   }
   switch (error.code) {
     case 'commander.help':

@@ -6,7 +6,7 @@ import { suggest } from './suggest';
 import { commandNames, commandPath, findSubcommand, flattenCommands, isLeaf } from './tree';
 import { getImpact, IMPACTS, type Impact, SYNONYMS } from './verbs';
 
-const program = createProgram(() => async () => undefined, { out: () => undefined });
+const program = await createProgram(() => async () => undefined, { out: () => undefined });
 const leaves = flattenCommands(program).filter(isLeaf);
 const nouns = flattenCommands(program).filter((command) => !isLeaf(command));
 const fullName = (command: Command): string => commandPath(command).join(' ');
