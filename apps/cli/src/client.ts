@@ -27,7 +27,7 @@ import { upload } from './transport/upload';
 /** The typed tRPC client of the cluster's API. */
 export type Api = SharedClient<AppRouter>['api'];
 /** The tRPC options that every call must pass on. */
-type CallOptions = { readonly signal: AbortSignal; readonly context: { readonly checkOutcome?: OutcomeCheck } };
+export type CallOptions = { readonly signal: AbortSignal; readonly context: { readonly checkOutcome?: OutcomeCheck } };
 
 /** The operations that commands can perform on a cluster. */
 export type QuorateClient = {

@@ -24,6 +24,7 @@ import {
   readSecretLines,
   validateInput,
 } from './command';
+import { defineShowCommand } from './declared-commands';
 
 type PreviewInput = z.input<typeof PreviewBackupPolicyInputSchema>;
 
@@ -234,19 +235,16 @@ const parseOptionValue = (option: string, text: string, sampleValue: unknown): s
   throw new AppError('INVALID_INPUT', { message: `invalid ${option} ${JSON.stringify(text)}: must be yes or no` });
 };
 
-const backupPolicyShowCommand: CommandFactory = (run) =>
-  defineCommand('show', 'Show the backup policy, who set it, and which replicas have applied it.', [
+const backupPolicyShowCommand = defineShowCommand({
+  description: 'Show the backup policy, who set it, and which replicas have applied it.',
+  examples: [
     'quorate backup policy show',
     'quorate backup policy show --json | jq .policy.rules',
-  ]).action(
-    run(async (session) => {
-      const client = await session.connect();
-      const response = await client.request(BackupPolicyOutputSchema, (api, callOptions) =>
-        api.backups.policy.get.query(undefined, callOptions),
-      );
-      printResult(session, response, () => formatBackupPolicy(response.policy, session.terminal.now()));
-    }),
-  );
+  ],
+  output: BackupPolicyOutputSchema,
+  call: (api, _input, callOptions) => api.backups.policy.get.query(undefined, callOptions),
+  format: ({ policy }, { terminal }) => formatBackupPolicy(policy, terminal.now()),
+});
 
 /** The `quorate backup policy` command group. */
 export const backupPolicyCommand: CommandFactory = (run) =>

@@ -8,7 +8,6 @@ import {
 import { LastSeenInputSchema, LastSeenOutputSchema } from '@quorate/core/api/browse';
 import { formatBackupDeletion, formatBackupStatus, formatSnapshot, formatSnapshots } from '../view/backups';
 import { formatLastSeen } from '../view/browse';
-import { formatNextPageHint } from '../view/table';
 import { backupPolicyCommand } from './backup-policy';
 import {
   backupBrowseCommand,
@@ -26,8 +25,8 @@ import {
   printResult,
   validateInput,
 } from './command';
+import { definePagedListCommand, defineShowCommand } from './declared-commands';
 import { waitForJobs } from './job-wait';
-import { type ListOptions, printPages, withPagingAndSearch } from './paging';
 import { watchByPolling } from './watch';
 
 const backupFindCommand: CommandFactory = (run) =>
@@ -120,51 +119,26 @@ const backupDeleteCommand: CommandFactory = (run) =>
       }),
     );
 
-const backupListCommand: CommandFactory = (run) =>
-  withPagingAndSearch(
-    'name, time, state, origin or replica',
-    defineCommand('list', 'List cluster backups, newest first, with their size, verification state and copies.'),
-  )
-    .addHelpText(
-      'after',
-      `
-Examples:
-  quorate backup list
-  quorate backup list --all --json | jq -r '.snapshots[] | select(.state == "failed").name'`,
-    )
-    .action(
-      run(async (session, options: ListOptions) => {
-        const client = await session.connect();
-        return printPages(session, options, {
-          read: (page) =>
-            client.request(ListSnapshotsOutputSchema, (api, callOptions) => api.backups.list.query(page, callOptions)),
-          merge: (previous, next) => ({ ...next, snapshots: [...previous.snapshots, ...next.snapshots] }),
-          view: (page) =>
-            formatSnapshots(page.snapshots, session.terminal.now(), session.terminal) +
-            formatNextPageHint('backup list', page.nextCursor),
-        });
-      }),
-    );
+const backupListCommand = definePagedListCommand({
+  description: 'List cluster backups, newest first, with their size, verification state and copies.',
+  examples: ['quorate backup list', `quorate backup list --all --json | jq -r '.snapshots[] | select(.state == "failed").name'`],
+  searchedFields: 'name, time, state, origin or replica',
+  output: ListSnapshotsOutputSchema,
+  call: (api, page, callOptions) => api.backups.list.query(page, callOptions),
+  format: ({ snapshots }, { terminal }) => formatSnapshots(snapshots, terminal.now(), terminal),
+});
 
-const backupShowCommand: CommandFactory = (run) =>
-  defineCommand(
-    'show',
-    'Show the details of a cluster backup, including its contents, copies and verification results.',
-    [
+const backupShowCommand = defineShowCommand({
+  description: 'Show the details of a cluster backup, including its contents, copies and verification results.',
+  examples: [
       'quorate backup show quorate-20260606T031500Z.db',
       `quorate backup show quorate-20260606T031500Z.db --json | jq -r '.snapshot.copies[].replica'`,
     ],
-  )
-    .argument('<backup>', 'backup name, as shown by "quorate backup list"')
-    .action(
-      run(async (session, _options: object, [name = '']) => {
-        const client = await session.connect();
-        const response = await client.request(SnapshotOutputSchema, (api, callOptions) =>
-          api.backups.get.query({ name }, callOptions),
-        );
-        printResult(session, response, () => formatSnapshot(response.snapshot, session.terminal.now()));
-      }),
-    );
+  argument: ['<backup>', 'backup name, as shown by "quorate backup list"'],
+  output: SnapshotOutputSchema,
+  call: (api, { name }, callOptions) => api.backups.get.query({ name }, callOptions),
+  format: ({ snapshot }, { terminal }) => formatSnapshot(snapshot, terminal.now()),
+});
 
 const backupStatusCommand: CommandFactory = (run) =>
   defineCommand(

@@ -2,27 +2,20 @@
 
 import { ListCertificatesOutputSchema } from '@quorate/core/api/certificates';
 import { formatCertificates } from '../view/certificates';
-import { type CommandFactory, defineCommand, printResult } from './command';
-import { watchByPolling } from './watch';
+import { type CommandFactory, defineCommand } from './command';
+import { defineListCommand, WATCH_OPTION } from './declared-commands';
 
-const certificateListCommand: CommandFactory = (run) =>
-  defineCommand('list', 'List the TLS certificates of all replicas, sorted by expiration date.', [
+const certificateListCommand = defineListCommand({
+  description: 'List the TLS certificates of all replicas, sorted by expiration date.',
+  examples: [
     'quorate certificate list',
     `quorate certificate list --json | jq -r '.replicas[].certificates[]? | select(.isRenewed | not) | [.use, .notAfter] | @tsv'`,
-  ])
-    .option('--watch', 'keep refreshing the output until interrupted')
-    .action(
-      run(async (session, options: { watch?: boolean }) => {
-        const client = await session.connect();
-        const read = () =>
-          client.request(ListCertificatesOutputSchema, (api, callOptions) =>
-            api.certificates.list.query(undefined, callOptions),
-          );
-        if (options.watch) return watchByPolling(session, read, formatCertificates);
-        const list = await read();
-        return printResult(session, list, () => formatCertificates(list));
-      }),
-    );
+  ],
+  options: [WATCH_OPTION],
+  output: ListCertificatesOutputSchema,
+  call: (api, _input, callOptions) => api.certificates.list.query(undefined, callOptions),
+  format: (list) => formatCertificates(list),
+});
 
 /** The `quorate certificate` command group. */
 export const certificateCommand: CommandFactory = (run) =>

@@ -23,15 +23,8 @@ import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { formatBytes } from '../view/format';
 import { formatTable } from '../view/table';
-import {
-  type CommandFactory,
-  confirm,
-  defineCommand,
-  defineCommandGroup,
-  isRetryableQueryError,
-  printResult,
-  validateInput,
-} from './command';
+import { type CommandFactory, defineCommand, defineCommandGroup, isRetryableQueryError, printResult, validateInput } from './command';
+import { defineListCommand, defineDeleteCommand } from './declared-commands';
 import { OVERWRITE_OPTION, requireWritableOutput } from './output-file';
 import { createProgressReporter } from './transfer-progress';
 
@@ -246,44 +239,26 @@ const formatFileList = ({ files, usedBytes, quotaBytes }: ListFilesOutput, { ter
   return `${rows}\nFiles use ${formatBytes(usedBytes)} of the ${formatBytes(quotaBytes)} quota on each replica.\n`;
 };
 
-const listCommand: CommandFactory = (run) =>
-  defineCommand('list', 'List replicated files and the number of copies of each file.', [
+const listCommand = defineListCommand({
+  description: 'List replicated files and the number of copies of each file.',
+  examples: [
     "quorate file list --json | jq -r '.files[] | select(.isSafe | not).name'",
-  ]).action(
-    run(async (session) => {
-      const list = await (await session.connect()).request(ListFilesOutputSchema, (api, callOptions) =>
-        api.files.list.query(undefined, callOptions),
-      );
-      printResult(session, list, () => formatFileList(list, session));
-    }),
-  );
+  ],
+  output: ListFilesOutputSchema,
+  call: (api, _input, callOptions) => api.files.list.query(undefined, callOptions),
+  format: (list, session) => formatFileList(list, session),
+});
 
-const deleteCommand: CommandFactory = (run) =>
-  defineCommand(
-    'delete',
-    'Delete a file from all replicas, or cancel its upload. Files cannot be restored from a cluster backup.',
-    ['quorate file delete debian-13.iso --yes'],
-  )
-    .argument(...NAME_ARGUMENT)
-    .option('--yes', 'skip the confirmation prompt')
-    .action(
-      run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
-        validateInput(NamedFileSchema, { name }, 'file delete');
-        const client = await session.connect();
-        if (!yes)
-          await confirm(session, {
-            expected: name,
-            operation: `deleting ${name}`,
-            action: 'delete this file from all replicas',
-            pastParticiple: 'deleted',
-          });
-        printResult(
-          session,
-          await client.request(NamedFileSchema, (api, callOptions) => api.files.delete.mutate({ name }, callOptions)),
-          () => `deleted ${name}\n`,
-        );
-      }),
-    );
+const deleteCommand = defineDeleteCommand({
+  description: 'Delete a file from all replicas, or cancel its upload. Files cannot be restored from a cluster backup.',
+  examples: ['quorate file delete debian-13.iso --yes'],
+  argument: NAME_ARGUMENT,
+  nameSchema: NamedFileSchema,
+  confirmation: ({ name }) => ({ operation: `deleting ${name}`, action: 'delete this file from all replicas' }),
+  output: NamedFileSchema,
+  call: (api, { name }, callOptions) => api.files.delete.mutate({ name }, callOptions),
+  format: (_response, _session, { name }) => `deleted ${name}\n`,
+});
 
 /** The `quorate file` command group. */
 export const fileCommand = defineCommandGroup(

@@ -22,9 +22,10 @@ import { parse as parseYaml } from 'yaml';
 import type { Session } from '../session';
 import { formatBytes, formatTimeAgo } from '../view/format';
 import { formatTable } from '../view/table';
-import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { type CommandFactory, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { defineListCommand, defineDeleteCommand } from './declared-commands';
 import { defineShowManifestCommand } from './manifest-export';
-import { followTask, NO_WAIT_OPTION, type TaskOptions, YES_OPTION } from './vm-task';
+import { followTask, NO_WAIT_OPTION, type TaskOptions } from './vm-task';
 
 type Row = CatalogImage & Pick<Catalog, 'builtInUrl' | 'url'>;
 
@@ -64,18 +65,16 @@ const formatCatalogs = (catalogs: readonly Catalog[], { terminal }: Session): st
   return table + empty.map(({ name, url }) => `Catalog ${name} (${url}) has no images.\n`).join('');
 };
 
-const listCommand: CommandFactory = (run) =>
-  defineCommand('list', 'List the cloud images that Quorate downloads on first use.', [
+const listCommand = defineListCommand({
+  description: 'List the cloud images that Quorate downloads on first use.',
+  examples: [
     'quorate image catalog list',
     'quorate image catalog list -o wide',
-  ]).action(
-    run(async (session) => {
-      const list = await (await session.connect()).request(ListCatalogsOutputSchema, (api, callOptions) =>
-        api.imageCatalogs.list.query(undefined, callOptions),
-      );
-      printResult(session, list, () => formatCatalogs(list.catalogs, session));
-    }),
-  );
+  ],
+  output: ListCatalogsOutputSchema,
+  call: (api, _input, callOptions) => api.imageCatalogs.list.query(undefined, callOptions),
+  format: ({ catalogs }, session) => formatCatalogs(catalogs, session),
+});
 
 /** Reads a list of images, which the caller must validate. */
 const readImages = async (file: string): Promise<SetCatalogInput['images']> => {
@@ -116,31 +115,16 @@ const setCommand: CommandFactory = (run) =>
       }),
     );
 
-const deleteCommand: CommandFactory = (run) =>
-  defineCommand(
-    'delete',
-    'Delete a custom catalog, or remove the mirror and the custom images of a built-in catalog. Downloaded images are kept.',
-    ['quorate image catalog delete corp --yes'],
-  )
-    .argument(...NAME_ARGUMENT)
-    .option(...YES_OPTION)
-    .action(
-      run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
-        const input = validateInput(NamedCatalogSchema, { name }, 'image catalog delete');
-        const client = await session.connect();
-        if (!yes)
-          await confirm(session, {
-            expected: name,
-            operation: `deleting catalog ${name}`,
-            action: 'delete the URL and the custom images of this catalog',
-            pastParticiple: 'deleted',
-          });
-        const result = await client.request(NamedCatalogSchema, (api, callOptions) =>
-          api.imageCatalogs.delete.mutate(input, callOptions),
-        );
-        printResult(session, result, () => `Deleted the URL and the custom images of catalog ${name}.\n`);
-      }),
-    );
+const deleteCommand = defineDeleteCommand({
+  description: 'Delete a custom catalog, or remove the mirror and the custom images of a built-in catalog. Downloaded images are kept.',
+  examples: ['quorate image catalog delete corp --yes'],
+  argument: NAME_ARGUMENT,
+  nameSchema: NamedCatalogSchema,
+  confirmation: ({ name }) => ({ operation: `deleting catalog ${name}`, action: 'delete the URL and the custom images of this catalog' }),
+  output: NamedCatalogSchema,
+  call: (api, { name }, callOptions) => api.imageCatalogs.delete.mutate({ name }, callOptions),
+  format: (_response, _session, { name }) => `Deleted the URL and the custom images of catalog ${name}.\n`,
+});
 
 /** The `quorate image catalog` command group. */
 export const imageCatalogCommand = defineCommandGroup('catalog', 'Manage the catalogs of cloud images, and mirrors.', [

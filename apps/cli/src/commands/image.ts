@@ -25,6 +25,7 @@ import { formatBytes } from '../view/format';
 import { formatSelected, getLabelLines, LABELS_COLUMN } from '../view/labels';
 import { formatKeyValues, formatTable, sanitizeLine } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { defineShowCommand } from './declared-commands';
 import { uploadFile } from './file';
 import { imageCatalogCommand, imageFetchCommand } from './image-catalog';
 import { defineLabelCommand, SELECTOR_OPTION, type SelectorOptions } from './labels';
@@ -105,16 +106,15 @@ const listCommand: CommandFactory = (run) =>
       }),
     );
 
-const showCommand: CommandFactory = (run) =>
-  defineCommand('show', 'Show an image and the VMs that use it.', ['quorate image show tiny'])
-    .argument(...NAME_ARGUMENT)
-    .action(
-      run(async (session, _options, [name = '']) => {
-        validateInput(NamedImageSchema, { name }, 'image show');
-        const image = await getImage(await session.connect(), name);
-        printResult(session, image, () => formatImage(image));
-      }),
-    );
+const showCommand = defineShowCommand({
+  description: 'Show an image and the VMs that use it.',
+  examples: ['quorate image show tiny'],
+  argument: NAME_ARGUMENT,
+  nameSchema: NamedImageSchema,
+  output: ImageSchema,
+  call: (api, { name }, callOptions) => api.images.get.query({ name }, callOptions),
+  format: (image) => formatImage(image),
+});
 
 const createImage = async (
   session: Session,

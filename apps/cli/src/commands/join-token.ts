@@ -8,9 +8,8 @@ import {
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
 import { formatCreatedJoinToken, formatJoinTokens } from '../view/join-tokens';
-import { formatNextPageHint } from '../view/table';
 import { type CommandFactory, defineCommand, defineCommandGroup, printResult } from './command';
-import { type ListOptions, printPages, withPagingAndSearch } from './paging';
+import { definePagedListCommand } from './declared-commands';
 import { revokeUndelivered, showSecret } from './show-secret';
 
 type CreateOptions = {
@@ -71,34 +70,14 @@ const parseMaxUses = (text: string): number => {
   });
 };
 
-const joinTokenListCommand: CommandFactory = (run) =>
-  withPagingAndSearch(
-    'description, ID, state, creator or joined hosts',
-    defineCommand('list', 'List join tokens, newest first, with their state and the hosts that used them.'),
-  )
-    .addHelpText(
-      'after',
-      `
-Examples:
-  quorate cluster join-token list
-  quorate cluster join-token list --watch
-  quorate cluster join-token list --all --json | jq '.tokens[] | select(.state == "active")'`,
-    )
-    .action(
-      run(async (session, options: ListOptions) => {
-        const client = await session.connect();
-        return printPages(session, options, {
-          read: (page) =>
-            client.request(ListJoinTokensOutputSchema, (api, callOptions) =>
-              api.joinTokens.list.query(page, callOptions),
-            ),
-          merge: (previous, next) => ({ ...next, tokens: [...previous.tokens, ...next.tokens] }),
-          view: (page) =>
-            formatJoinTokens(page.tokens, session.terminal.now()) +
-            formatNextPageHint('cluster join-token list', page.nextCursor),
-        });
-      }),
-    );
+const joinTokenListCommand = definePagedListCommand({
+  description: 'List join tokens, newest first, with their state and the hosts that used them.',
+  examples: ['quorate cluster join-token list', 'quorate cluster join-token list --watch', `quorate cluster join-token list --all --json | jq '.tokens[] | select(.state == "active")'`],
+  searchedFields: 'description, ID, state, creator or joined hosts',
+  output: ListJoinTokensOutputSchema,
+  call: (api, page, callOptions) => api.joinTokens.list.query(page, callOptions),
+  format: ({ tokens }, { terminal }) => formatJoinTokens(tokens, terminal.now()),
+});
 
 const joinTokenRevokeCommand: CommandFactory = (run) =>
   defineCommand('revoke', 'Revoke a join token. Hosts that have already joined are not affected.', [

@@ -4,27 +4,16 @@ import { LeadershipPreviewSchema, TransferLeadershipOutputSchema } from '@quorat
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatLeadership, formatLeadershipTransfer } from '../view/leadership';
 import { type CommandFactory, confirm, defineCommand, findMember, printResult } from './command';
-import { watchByPolling } from './watch';
+import { defineShowCommand, WATCH_OPTION } from './declared-commands';
 
-const leaderShowCommand: CommandFactory = (run) =>
-  defineCommand(
-    'show',
-    'Show the current etcd leader and the voters that could take over. This is the default subcommand.',
-    ['quorate cluster leader show', `quorate cluster leader --json | jq -r '.leader.name'`],
-  )
-    .option('--watch', 'keep refreshing the output until interrupted')
-    .action(
-      run(async (session, options: { watch?: boolean }) => {
-        const client = await session.connect();
-        const read = () =>
-          client.request(LeadershipPreviewSchema, (api, callOptions) =>
-            api.cluster.previewLeadership.query({}, callOptions),
-          );
-        if (options.watch) return watchByPolling(session, read, formatLeadership);
-        const leadership = await read();
-        return printResult(session, leadership, () => formatLeadership(leadership));
-      }),
-    );
+const leaderShowCommand = defineShowCommand({
+  description: 'Show the current etcd leader and the voters that could take over. This is the default subcommand.',
+  examples: ['quorate cluster leader show', `quorate cluster leader --json | jq -r '.leader.name'`],
+  options: [WATCH_OPTION],
+  output: LeadershipPreviewSchema,
+  call: (api, _input, callOptions) => api.cluster.previewLeadership.query({}, callOptions),
+  format: (leadership) => formatLeadership(leadership),
+});
 
 const leaderTransferCommand: CommandFactory = (run) =>
   defineCommand('transfer', 'Transfer etcd leadership to another voter without waiting for an election timeout.', [

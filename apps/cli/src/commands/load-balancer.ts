@@ -13,17 +13,9 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
 import { formatSelected, getLabelLines, LABELS_COLUMN } from '../view/labels';
 import { type Column, formatKeyValues, formatTable } from '../view/table';
-import {
-  type CommandFactory,
-  confirm,
-  defineCommand,
-  defineCommandGroup,
-  parseWholeNumber,
-  printResult,
-  validateInput,
-} from './command';
-import { defineLabelCommand, SELECTOR_OPTION, type SelectorOptions } from './labels';
-import { YES_OPTION } from './vm-task';
+import { type CommandFactory, defineCommand, defineCommandGroup, parseWholeNumber, printResult, validateInput } from './command';
+import { defineListCommand, defineDeleteCommand } from './declared-commands';
+import { defineLabelCommand, SELECTOR_OPTION } from './labels';
 
 const TEXT_OPTIONS = [
   'selector',
@@ -138,22 +130,14 @@ const fetchLoadBalancer = async (session: Session, name: string): Promise<LoadBa
   return client.request(LoadBalancerSchema, (api, callOptions) => api.loadBalancers.get.query(input, callOptions));
 };
 
-const listCommand: CommandFactory = (run) =>
-  defineCommand('list', 'List load balancers.', ['quorate load-balancer list'])
-    .option(...SELECTOR_OPTION)
-    .action(
-      run(async (session, { selector }: SelectorOptions) => {
-        const list = await (await session.connect()).request(ListLoadBalancersOutputSchema, (api, callOptions) =>
-          api.loadBalancers.list.query({ selector }, callOptions),
-        );
-        const rows = list.loadBalancers;
-        printResult(session, list, () =>
-          rows.length === 0 && selector === undefined
-            ? 'No load balancers. Create one with "quorate load-balancer create".\n'
-            : formatSelected(formatTable(COLUMNS, rows, session.terminal), rows.length, selector),
-        );
-      }),
-    );
+const listCommand = defineListCommand({
+  description: 'List load balancers.',
+  examples: ['quorate load-balancer list'],
+  options: [SELECTOR_OPTION],
+  output: ListLoadBalancersOutputSchema,
+  call: (api, { selector }, callOptions) => api.loadBalancers.list.query({ selector }, callOptions),
+  format: ({ loadBalancers: rows }, { terminal }, { selector }) => rows.length === 0 && selector === undefined ? 'No load balancers. Create one with "quorate load-balancer create".\n' : formatSelected(formatTable(COLUMNS, rows, terminal), rows.length, selector),
+});
 
 const showCommand: CommandFactory = (run) =>
   defineCommand('show', 'Show a load balancer and the health of its backends.', ['quorate load-balancer show shop'])
@@ -210,29 +194,18 @@ const setCommand: CommandFactory = (run) =>
     }),
   );
 
-const deleteCommand: CommandFactory = (run) =>
-  defineCommand('delete', 'Delete a load balancer. Its backend VMs are kept.', [
+const deleteCommand = defineDeleteCommand({
+  description: 'Delete a load balancer. Its backend VMs are kept.',
+  examples: [
     'quorate load-balancer delete shop --yes',
-  ])
-    .argument(...NAME_ARGUMENT)
-    .option(...YES_OPTION)
-    .action(
-      run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
-        const input = validateInput(NamedLoadBalancerSchema, { name }, 'load-balancer delete');
-        const subject = `load balancer ${name}`;
-        if (!yes)
-          await confirm(session, {
-            expected: name,
-            operation: `deleting ${subject}`,
-            action: `delete ${subject}`,
-            pastParticiple: 'deleted',
-          });
-        const result = await (await session.connect()).request(NamedLoadBalancerSchema, (api, callOptions) =>
-          api.loadBalancers.delete.mutate(input, callOptions),
-        );
-        printResult(session, result, () => `Deleted ${subject}.\n`);
-      }),
-    );
+  ],
+  argument: NAME_ARGUMENT,
+  nameSchema: NamedLoadBalancerSchema,
+  confirmation: ({ name }) => ({ operation: `deleting load balancer ${name}`, action: `delete load balancer ${name}` }),
+  output: NamedLoadBalancerSchema,
+  call: (api, { name }, callOptions) => api.loadBalancers.delete.mutate({ name }, callOptions),
+  format: (_response, _session, { name }) => `Deleted load balancer ${name}.\n`,
+});
 
 /** The `quorate load-balancer` command group. */
 export const loadBalancerCommand = defineCommandGroup('load-balancer', 'Manage TCP load balancers for VMs.', [

@@ -14,18 +14,10 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
 import { formatSelected, getLabelLines, LABELS_COLUMN } from '../view/labels';
 import { type Column, formatKeyValues, formatTable } from '../view/table';
-import {
-  type CommandFactory,
-  confirm,
-  defineCommand,
-  defineCommandGroup,
-  parseWholeNumber,
-  printResult,
-  validateInput,
-} from './command';
-import { defineLabelCommand, SELECTOR_OPTION, type SelectorOptions } from './labels';
+import { type CommandFactory, defineCommand, defineCommandGroup, parseWholeNumber, printResult, validateInput } from './command';
+import { defineListCommand, defineDeleteCommand } from './declared-commands';
+import { defineLabelCommand, SELECTOR_OPTION } from './labels';
 import { networkExplainCommand } from './network-explain';
-import { YES_OPTION } from './vm-task';
 
 const NAME_ARGUMENT = ['<network>', 'name of the network'] as const;
 
@@ -124,19 +116,14 @@ const formatTopology = ({ network, nodes, loadBalancers }: NetworkTopology, sess
     ...(network.type === 'overlay' && nodes.length > 0 ? [formatTable(NODE_COLUMNS, nodes, session.terminal)] : []),
   ].join('\n');
 
-const listCommand: CommandFactory = (run) =>
-  defineCommand('list', 'List networks and the number of VMs on each network.', ['quorate network list'])
-    .option(...SELECTOR_OPTION)
-    .action(
-      run(async (session, { selector }: SelectorOptions) => {
-        const list = await (await session.connect()).request(ListNetworksOutputSchema, (api, callOptions) =>
-          api.networks.list.query({ selector }, callOptions),
-        );
-        printResult(session, list, () =>
-          formatSelected(formatTable(COLUMNS, list.networks, session.terminal), list.networks.length, selector),
-        );
-      }),
-    );
+const listCommand = defineListCommand({
+  description: 'List networks and the number of VMs on each network.',
+  examples: ['quorate network list'],
+  options: [SELECTOR_OPTION],
+  output: ListNetworksOutputSchema,
+  call: (api, { selector }, callOptions) => api.networks.list.query({ selector }, callOptions),
+  format: ({ networks }, { terminal }, { selector }) => formatSelected(formatTable(COLUMNS, networks, terminal), networks.length, selector),
+});
 
 const showCommand: CommandFactory = (run) =>
   defineCommand('show', 'Show a network with its VMs, load balancers and nodes.', ['quorate network show default'])
@@ -262,34 +249,16 @@ const setRulesCommand: CommandFactory = (run) =>
       }),
     );
 
-const deleteCommand: CommandFactory = (run) =>
-  defineCommand(
-    'delete',
-    'Delete a network that no VM uses. The Linux bridge of a bridge network is not removed from the nodes.',
-    ['quorate network delete backstage --yes'],
-  )
-    .argument(...NAME_ARGUMENT)
-    .option(...YES_OPTION)
-    .action(
-      run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
-        validateInput(NamedNetworkSchema, { name }, 'network delete');
-        const client = await session.connect();
-        if (!yes)
-          await confirm(session, {
-            expected: name,
-            operation: `deleting network ${name}`,
-            action: 'delete this network',
-            pastParticiple: 'deleted',
-          });
-        printResult(
-          session,
-          await client.request(NamedNetworkSchema, (api, callOptions) =>
-            api.networks.delete.mutate({ name }, callOptions),
-          ),
-          () => `Deleted network ${name}.\n`,
-        );
-      }),
-    );
+const deleteCommand = defineDeleteCommand({
+  description: 'Delete a network that no VM uses. The Linux bridge of a bridge network is not removed from the nodes.',
+  examples: ['quorate network delete backstage --yes'],
+  argument: NAME_ARGUMENT,
+  nameSchema: NamedNetworkSchema,
+  confirmation: ({ name }) => ({ operation: `deleting network ${name}`, action: 'delete this network' }),
+  output: NamedNetworkSchema,
+  call: (api, { name }, callOptions) => api.networks.delete.mutate({ name }, callOptions),
+  format: (_response, _session, { name }) => `Deleted network ${name}.\n`,
+});
 
 /** The `quorate network` command group. */
 export const networkCommand = defineCommandGroup('network', 'Manage VM networks.', [

@@ -22,8 +22,9 @@ import {
   printResult,
   validateInput,
 } from './command';
+import { defineListCommand, defineShowCommand, defineDeleteCommand } from './declared-commands';
 import { createJoinToken } from './join-token';
-import { defineLabelCommand, SELECTOR_OPTION, type SelectorOptions } from './labels';
+import { defineLabelCommand, SELECTOR_OPTION } from './labels';
 import { YES_OPTION } from './vm-task';
 
 const NAME_ARGUMENT = ['<node>', 'name of the node'] as const;
@@ -105,37 +106,27 @@ const formatDrain = ({ node, tasks }: DrainNodeOutput): string => {
   return `${heading}${jobs}To wait until these VMs are migrated or shut down, run "quorate job wait ${tasks.map(({ jobId }) => jobId).join(' ')}".\n`;
 };
 
-const listCommand: CommandFactory = (run) =>
-  defineCommand('list', 'List nodes and the resources allocated to their VMs.', [
+const listCommand = defineListCommand({
+  description: 'List nodes and the resources allocated to their VMs.',
+  examples: [
     'quorate node list -o wide',
     "quorate node list --json | jq -r '.nodes[] | select(.isAlive | not).name'",
-  ])
-    .option(
-      '--search <text>',
-      'show only nodes that contain every word of the text (searches name, state, storage pools and networks)',
-    )
-    .option(...SELECTOR_OPTION)
-    .action(
-      run(async (session, { search, selector }: SelectorOptions & { readonly search?: string }) => {
-        const list = await (await session.connect()).request(ListNodesOutputSchema, (api, callOptions) =>
-          api.nodes.list.query({ search, selector }, callOptions),
-        );
-        printResult(session, list, () => formatSelected(formatNodes(list.nodes, session), list.nodes.length, selector));
-      }),
-    );
+  ],
+  options: [['--search <text>', 'show only nodes that contain every word of the text (searches name, state, storage pools and networks)'], SELECTOR_OPTION],
+  output: ListNodesOutputSchema,
+  call: (api, { search, selector }, callOptions) => api.nodes.list.query({ search, selector }, callOptions),
+  format: ({ nodes }, session, { selector }) => formatSelected(formatNodes(nodes, session), nodes.length, selector),
+});
 
-const showCommand: CommandFactory = (run) =>
-  defineCommand('show', 'Show the state and resources of a node.', ['quorate node show rack-4'])
-    .argument(...NAME_ARGUMENT)
-    .action(
-      run(async (session, _options, [name = '']) => {
-        const input = validateInput(NamedNodeSchema, { name }, 'node show');
-        const node = await (await session.connect()).request(NodeSchema, (api, callOptions) =>
-          api.nodes.get.query(input, callOptions),
-        );
-        printResult(session, node, () => formatNode(node, session.terminal.now()));
-      }),
-    );
+const showCommand = defineShowCommand({
+  description: 'Show the state and resources of a node.',
+  examples: ['quorate node show rack-4'],
+  argument: NAME_ARGUMENT,
+  nameSchema: NamedNodeSchema,
+  output: NodeSchema,
+  call: (api, { name }, callOptions) => api.nodes.get.query({ name }, callOptions),
+  format: (node, { terminal }) => formatNode(node, terminal.now()),
+});
 
 const drainCommand: CommandFactory = (run) =>
   defineCommand(
@@ -207,42 +198,17 @@ const uncordonCommand: CommandFactory = (run) =>
       }),
     );
 
-const deleteCommand: CommandFactory = (run) =>
-  defineCommand(
-    'delete',
-    "Delete a node from the cluster. The node's certificate is revoked. No files are deleted from the host.",
-    ['quorate node delete rack-4 --yes'],
-  )
-    .argument(...NAME_ARGUMENT)
-    .option(
-      '--force',
-      'delete the node even if it has VMs or VM backups; the VMs are removed from the cluster and the backups become inaccessible',
-    )
-    .option(...YES_OPTION)
-    .action(
-      run(
-        async (session, { yes, force = false }: { readonly yes?: boolean; readonly force?: boolean }, [name = '']) => {
-          validateInput(NamedNodeSchema, { name }, 'node delete');
-          const client = await session.connect();
-          if (!yes)
-            await confirm(session, {
-              expected: name,
-              operation: `deleting node ${name}`,
-              action: `delete this node${force ? ' and remove its VMs from the cluster' : ''}`,
-              pastParticiple: 'deleted',
-            });
-          const removed = await client.request(RemoveNodeOutputSchema, (api, callOptions) =>
-            api.nodes.remove.mutate({ name, force, confirm: name }, callOptions),
-          );
-          printResult(
-            session,
-            removed,
-            () =>
-              `Deleted node ${name}.${removed.forgotten.length === 0 ? '' : ` VMs removed from the cluster: ${removed.forgotten.join(', ')}.`}\n`,
-          );
-        },
-      ),
-    );
+const deleteCommand = defineDeleteCommand({
+  description: "Delete a node from the cluster. The node's certificate is revoked. No files are deleted from the host.",
+  examples: ['quorate node delete rack-4 --yes'],
+  argument: NAME_ARGUMENT,
+  nameSchema: NamedNodeSchema,
+  options: [['--force', 'delete the node even if it has VMs or VM backups; the VMs are removed from the cluster and the backups become inaccessible']],
+  confirmation: ({ name, force }) => ({ operation: `deleting node ${name}`, action: `delete this node${force ? ' and remove its VMs from the cluster' : ''}` }),
+  output: RemoveNodeOutputSchema,
+  call: (api, { name, force = false }, callOptions) => api.nodes.remove.mutate({ name, force, confirm: name }, callOptions),
+  format: ({ forgotten }, _session, { name }) => `Deleted node ${name}.${forgotten.length === 0 ? '' : ` VMs removed from the cluster: ${forgotten.join(', ')}.`}\n`,
+});
 
 type TokenOptions = { readonly ttl?: string; readonly maxUses?: string; readonly name?: string };
 

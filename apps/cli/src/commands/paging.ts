@@ -16,8 +16,8 @@ export type ListOptions = {
   readonly watch?: boolean;
   readonly search?: string;
 };
-type PageInput = { readonly limit: number; readonly cursor?: string; readonly search?: string };
-type Page = {
+export type PageInput = { readonly limit: number; readonly cursor?: string; readonly search?: string };
+export type Page = {
   readonly nextCursor: string | null;
   readonly total?: number | undefined;
   readonly count?: number;
@@ -41,10 +41,11 @@ export const withPagingAndSearch = (searchedFields: string, command: Command): C
 
 /** Adds only `--search`, for a list that is not paginated. */
 export const withSearchOption = (searchedFields: string, command: Command): Command =>
-  command.option(
-    '--search <text>',
-    `show only results that contain every word of the text (searches ${searchedFields})`,
-  );
+  command.option(...searchOption(searchedFields));
+
+/** Returns the syntax and the help text of `--search`. */
+export const searchOption = (searchedFields: string) =>
+  ['--search <text>', `show only results that contain every word of the text (searches ${searchedFields})`] as const;
 
 /** Adds the number of matches to the text of an unpaginated list, if `search` is set. */
 export const formatFilteredList = (text: string, total: number, search: string | undefined): string =>

@@ -22,9 +22,10 @@ import type { Session } from '../session';
 import { count, formatBytes, formatTimeAgo } from '../view/format';
 import { formatSelected, getLabelLines, LABELS_COLUMN } from '../view/labels';
 import { formatKeyValues, formatTable, sanitizeLine } from '../view/table';
-import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
-import { defineLabelCommand, SELECTOR_OPTION, type SelectorOptions } from './labels';
-import { followTask, YES_OPTION } from './vm-task';
+import { type CommandFactory, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { defineListCommand, defineShowCommand, defineDeleteCommand } from './declared-commands';
+import { defineLabelCommand, SELECTOR_OPTION } from './labels';
+import { followTask } from './vm-task';
 
 type PoolNode = Pool['nodes'][number];
 type CephOptions = { readonly monitor?: string[]; readonly cephUser?: string; readonly cephKeyFile?: string };
@@ -173,32 +174,26 @@ const formatVolumes = ({ volumes, isComplete }: GetPoolOutput, { terminal }: Ses
   return `\n${volumes.length === 0 ? 'No volumes.\n' : rows}${isComplete ? '' : 'This list is incomplete because a node did not respond or has too many volumes to list.\n'}`;
 };
 
-const listCommand: CommandFactory = (run) =>
-  defineCommand('list', 'List storage pools with their free space and number of volumes on each node.', [
+const listCommand = defineListCommand({
+  description: 'List storage pools with their free space and number of volumes on each node.',
+  examples: [
     'quorate pool list',
-  ])
-    .option(...SELECTOR_OPTION)
-    .action(
-      run(async (session, { selector }: SelectorOptions) => {
-        const list = await (await session.connect()).request(ListPoolsOutputSchema, (api, callOptions) =>
-          api.pools.list.query({ selector }, callOptions),
-        );
-        printResult(session, list, () => formatSelected(formatPools(list.pools, session), list.pools.length, selector));
-      }),
-    );
+  ],
+  options: [SELECTOR_OPTION],
+  output: ListPoolsOutputSchema,
+  call: (api, { selector }, callOptions) => api.pools.list.query({ selector }, callOptions),
+  format: ({ pools }, session, { selector }) => formatSelected(formatPools(pools, session), pools.length, selector),
+});
 
-const showCommand: CommandFactory = (run) =>
-  defineCommand('show', 'Show a storage pool, its volumes and their owners.', ['quorate pool show local'])
-    .argument(...NAME_ARGUMENT)
-    .action(
-      run(async (session, _options, [name = '']) => {
-        validateInput(NamedPoolSchema, { name }, 'pool show');
-        const result = await (await session.connect()).request(GetPoolOutputSchema, (api, callOptions) =>
-          api.pools.get.query({ name }, callOptions),
-        );
-        printResult(session, result, () => formatPool(result.pool, session) + formatVolumes(result, session));
-      }),
-    );
+const showCommand = defineShowCommand({
+  description: 'Show a storage pool, its volumes and their owners.',
+  examples: ['quorate pool show local'],
+  argument: NAME_ARGUMENT,
+  nameSchema: NamedPoolSchema,
+  output: GetPoolOutputSchema,
+  call: (api, { name }, callOptions) => api.pools.get.query({ name }, callOptions),
+  format: (result, session) => formatPool(result.pool, session) + formatVolumes(result, session),
+});
 
 const createCommand: CommandFactory = (run) =>
   withCephOptions(
@@ -287,34 +282,16 @@ const scanCommand: CommandFactory = (run) =>
       }),
     );
 
-const deleteCommand: CommandFactory = (run) =>
-  defineCommand(
-    'delete',
-    'Delete an unused storage pool from the cluster. The data in its directory or Ceph pool is not deleted. Requires the admin role.',
-    ['quorate pool delete fast --yes'],
-  )
-    .argument(...NAME_ARGUMENT)
-    .option(...YES_OPTION)
-    .action(
-      run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
-        validateInput(NamedPoolSchema, { name }, 'pool delete');
-        const client = await session.connect();
-        if (!yes)
-          await confirm(session, {
-            expected: name,
-            operation: `deleting storage pool ${name}`,
-            action: 'delete this storage pool from the cluster',
-            pastParticiple: 'deleted',
-          });
-        printResult(
-          session,
-          await client.request(NamedPoolSchema, (api, callOptions) =>
-            api.pools.delete.mutate({ name, confirm: name }, callOptions),
-          ),
-          () => `Deleted storage pool ${name}.\n`,
-        );
-      }),
-    );
+const deleteCommand = defineDeleteCommand({
+  description: 'Delete an unused storage pool from the cluster. The data in its directory or Ceph pool is not deleted. Requires the admin role.',
+  examples: ['quorate pool delete fast --yes'],
+  argument: NAME_ARGUMENT,
+  nameSchema: NamedPoolSchema,
+  confirmation: ({ name }) => ({ operation: `deleting storage pool ${name}`, action: 'delete this storage pool from the cluster' }),
+  output: NamedPoolSchema,
+  call: (api, { name }, callOptions) => api.pools.delete.mutate({ name, confirm: name }, callOptions),
+  format: (_response, _session, { name }) => `Deleted storage pool ${name}.\n`,
+});
 
 /** The `quorate pool` command group. */
 export const poolCommand = defineCommandGroup(

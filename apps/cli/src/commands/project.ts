@@ -17,18 +17,11 @@ import type { Labels } from '@quorate/core/resources/metadata';
 import type { Command } from 'commander';
 import type { Session } from '../session';
 import { formatProject, formatProjects } from '../view/projects';
-import {
-  type CommandFactory,
-  confirm,
-  defineCommand,
-  defineCommandGroup,
-  parseWholeNumber,
-  printResult,
-  validateInput,
-} from './command';
-import { parseLabelChange, SELECTOR_OPTION, type SelectorOptions } from './labels';
+import { type CommandFactory, defineCommand, defineCommandGroup, parseWholeNumber, printResult, validateInput } from './command';
+import { defineListCommand, defineDeleteCommand } from './declared-commands';
+import { parseLabelChange, SELECTOR_OPTION } from './labels';
 import { projectGrantCommand, projectMembersCommand, projectRevokeCommand, projectUseCommand } from './project-access';
-import { parseSize, printWarnings, YES_OPTION } from './vm-task';
+import { parseSize, printWarnings } from './vm-task';
 
 const TEXT_OPTIONS = [
   'vms',
@@ -114,17 +107,14 @@ const getProject = async (session: Session, name: string) => {
   );
 };
 
-const listCommand: CommandFactory = (run) =>
-  defineCommand('list', 'List projects with their quota usage.', ['quorate project list'])
-    .option(...SELECTOR_OPTION)
-    .action(
-      run(async (session, { selector }: SelectorOptions) => {
-        const list = await (await session.connect()).request(ListProjectsOutputSchema, (api, callOptions) =>
-          api.projects.list.query({ selector }, callOptions),
-        );
-        printResult(session, list, () => formatProjects(list.projects, session.terminal));
-      }),
-    );
+const listCommand = defineListCommand({
+  description: 'List projects with their quota usage.',
+  examples: ['quorate project list'],
+  options: [SELECTOR_OPTION],
+  output: ListProjectsOutputSchema,
+  call: (api, { selector }, callOptions) => api.projects.list.query({ selector }, callOptions),
+  format: ({ projects }, { terminal }) => formatProjects(projects, terminal),
+});
 
 const showCommand: CommandFactory = (run) =>
   defineNamedCommand('show', 'Show the limits and the quota usage of a project.').action(
@@ -178,25 +168,16 @@ const setCommand: CommandFactory = (run) =>
     }),
   );
 
-const deleteCommand: CommandFactory = (run) =>
-  defineNamedCommand('delete', 'Delete an empty project, and revoke all roles in it. Requires the admin role.')
-    .option(...YES_OPTION)
-    .action(
-      run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
-        const input = validateInput(NamedProjectSchema, { name }, 'project delete');
-        if (!yes)
-          await confirm(session, {
-            expected: name,
-            operation: `deleting project ${name}`,
-            action: 'delete this project',
-            pastParticiple: 'deleted',
-          });
-        const result = await (await session.connect()).request(NamedProjectSchema, (api, callOptions) =>
-          api.projects.delete.mutate(input, callOptions),
-        );
-        printResult(session, result, () => `Deleted project ${name}.\n`);
-      }),
-    );
+const deleteCommand = defineDeleteCommand({
+  description: 'Delete an empty project, and revoke all roles in it. Requires the admin role.',
+  examples: ['quorate project delete shop'],
+  argument: ['<name>', 'name of the project'],
+  nameSchema: NamedProjectSchema,
+  confirmation: ({ name }) => ({ operation: `deleting project ${name}`, action: 'delete this project' }),
+  output: NamedProjectSchema,
+  call: (api, { name }, callOptions) => api.projects.delete.mutate({ name }, callOptions),
+  format: (_response, _session, { name }) => `Deleted project ${name}.\n`,
+});
 
 /** The `quorate project` command group. */
 export const projectCommand = defineCommandGroup('project', 'Manage projects, their quotas and their members.', [

@@ -16,7 +16,8 @@ import {
   printResult,
   validateInput,
 } from './command';
-import { formatFilteredList, type ListOptions, withSearchOption } from './paging';
+import { defineListCommand, WATCH_OPTION } from './declared-commands';
+import { formatFilteredList, searchOption } from './paging';
 import { watchByPolling } from './watch';
 
 /**
@@ -82,29 +83,17 @@ const queueDrainCommand: CommandFactory = (run) =>
       }),
     );
 
-const queueListCommand: CommandFactory = (run) =>
-  withSearchOption(
-    'name, state ("paused") or job kinds without a worker',
-    defineCommand('list', 'List queues with their job counts and concurrency limits.', [
+const queueListCommand = defineListCommand({
+  description: 'List queues with their job counts and concurrency limits.',
+  examples: [
       'quorate queue list --watch',
       `quorate queue list --json | jq '.queues[] | {name, waiting: .counts.queued}'`,
-    ]),
-  )
-    .option('--watch', 'keep refreshing the output until interrupted')
-    .action(
-      run(async (session, { watch, search }: Pick<ListOptions, 'search' | 'watch'>) => {
-        const client = await session.connect();
-        const read = () =>
-          client.request(ListQueuesOutputSchema, (api, callOptions) =>
-            api.jobs.queues.query(search ? { search } : undefined, callOptions),
-          );
-        const view = (list: { readonly queues: readonly Queue[] }): string =>
-          formatFilteredList(formatQueues(list), list.queues.length, search);
-        if (watch === true) return watchByPolling(session, read, view);
-        const list = await read();
-        return printResult(session, list, () => view(list));
-      }),
-    );
+    ],
+  options: [searchOption('name, state ("paused") or job kinds without a worker'), WATCH_OPTION],
+  output: ListQueuesOutputSchema,
+  call: (api, { search }, callOptions) => api.jobs.queues.query(search ? { search } : undefined, callOptions),
+  format: (list, _session, { search }) => formatFilteredList(formatQueues(list), list.queues.length, search),
+});
 
 const queuePauseCommand: CommandFactory = (run) =>
   defineCommand('pause', 'Pause a queue. Running jobs continue, but no new jobs start. Requires the operator role.', [

@@ -19,6 +19,7 @@ import { type CredentialOptions, readCredentials, withCredentialOptions } from '
 import { signInTo } from '../context/sign-in';
 import type { Session } from '../session';
 import { type CommandFactory, defineCommand, printResult, promptForSecret, readSecretLines } from './command';
+import { defineShowCommand } from './declared-commands';
 
 type CreateOptions = CredentialOptions & {
   readonly to: string;
@@ -123,20 +124,13 @@ const readPassphrase = async (
   throw new AppError('INVALID_INPUT', { message: 'the passphrases do not match, so no recovery kit was created' });
 };
 
-const recoveryKitShowCommand: CommandFactory = (run) =>
-  defineCommand(
-    'show',
-    'Show when the latest recovery kit was created, and whether it matches the current CA and cluster key.',
-    ['quorate recovery-kit show', `quorate recovery-kit show --json | jq -e '.problem == null'`],
-  ).action(
-    run(async (session) => {
-      const client = await session.connect();
-      const state = await client.request(RecoveryKitStateSchema, (api, callOptions) =>
-        api.recoveryKit.state.query(undefined, callOptions),
-      );
-      printResult(session, state, () => formatRecoveryKit(state));
-    }),
-  );
+const recoveryKitShowCommand = defineShowCommand({
+  description: 'Show when the latest recovery kit was created, and whether it matches the current CA and cluster key.',
+  examples: ['quorate recovery-kit show', `quorate recovery-kit show --json | jq -e '.problem == null'`],
+  output: RecoveryKitStateSchema,
+  call: (api, _input, callOptions) => api.recoveryKit.state.query(undefined, callOptions),
+  format: (state) => formatRecoveryKit(state),
+});
 
 const formatRecoveryKit = ({ last, problem }: RecoveryKitState): string => {
   const verdict =

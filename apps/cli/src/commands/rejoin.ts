@@ -5,6 +5,7 @@ import { formatTime } from '@quorate/core/text/format';
 import { formatTimeAgo } from '../view/format';
 import { formatTable, sanitizeLine } from '../view/table';
 import { type CommandFactory, defineCommand, printResult } from './command';
+import { defineListCommand } from './declared-commands';
 
 /**
  * A request older than this means that the replica has stopped retrying. The cluster records the request of a waiting
@@ -22,21 +23,16 @@ export const rejoinCommand: CommandFactory = (run) =>
     .addCommand(approveCommand(run))
     .addCommand(denyCommand(run));
 
-const listCommand: CommandFactory = (run) =>
-  defineCommand('list', 'List rejoin requests and their status.', [
+const listCommand = defineListCommand({
+  description: 'List rejoin requests and their status.',
+  examples: [
     'quorate cluster rejoin list',
     `quorate cluster rejoin list --json | jq -r '.rejoins[] | select(.state == "waiting").name'`,
-  ]).action(
-    run(async (session) => {
-      const client = await session.connect();
-      const list = await client.request(ListRejoinsOutputSchema, (api, callOptions) =>
-        api.cluster.rejoins.query(undefined, callOptions),
-      );
-      printResult(session, list, () =>
-        list.rejoins.length === 0 ? 'No rejoin requests found.\n' : formatTable<Rejoin>(columns, list.rejoins),
-      );
-    }),
-  );
+  ],
+  output: ListRejoinsOutputSchema,
+  call: (api, _input, callOptions) => api.cluster.rejoins.query(undefined, callOptions),
+  format: ({ rejoins }) => (rejoins.length === 0 ? 'No rejoin requests found.\n' : formatTable<Rejoin>(columns, rejoins)),
+});
 
 const approveCommand: CommandFactory = (run) =>
   defineCommand(

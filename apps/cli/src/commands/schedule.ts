@@ -16,43 +16,19 @@ import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { formatEnqueuedJob } from '../view/jobs';
 import { formatSchedule, formatScheduleLine, formatSchedules } from '../view/schedules';
-import { formatNextPageHint } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { definePagedListCommand, defineShowCommand, WATCH_OPTION } from './declared-commands';
 import { buildJobInput, type JobOptions, withJobOptions } from './job-enqueue';
 import { waitForJobs } from './job-wait';
-import { type ListOptions, printPages, withPagingAndSearch } from './paging';
-import { watchByPolling } from './watch';
 
-const scheduleListCommand: CommandFactory = (run) =>
-  withPagingAndSearch(
-    'name, kind, queue or payload',
-    defineCommand('list', 'List schedules with their next run time and most recent job.'),
-  )
-    .addHelpText(
-      'after',
-      `
-Examples:
-  quorate schedule list
-  quorate schedule list --all --json | jq -r '.schedules[] | select(.problem != null).name'`,
-    )
-    .action(
-      run(async (session, options: ListOptions) => {
-        const client = await session.connect();
-        return printPages(session, options, {
-          read: (page) =>
-            client.request(ListSchedulesOutputSchema, (api, callOptions) =>
-              api.schedules.list.query(page, callOptions),
-            ),
-          merge: (previous, next) => ({
-            ...next,
-            schedules: [...previous.schedules, ...next.schedules],
-            unreadable: [...previous.unreadable, ...next.unreadable],
-          }),
-          view: (page) =>
-            formatSchedules(page, session.terminal.now()) + formatNextPageHint('schedule list', page.nextCursor),
-        });
-      }),
-    );
+const scheduleListCommand = definePagedListCommand({
+  description: 'List schedules with their next run time and most recent job.',
+  examples: ['quorate schedule list', `quorate schedule list --all --json | jq -r '.schedules[] | select(.problem != null).name'`],
+  searchedFields: 'name, kind, queue or payload',
+  output: ListSchedulesOutputSchema,
+  call: (api, page, callOptions) => api.schedules.list.query(page, callOptions),
+  format: (page, { terminal }) => formatSchedules(page, terminal.now()),
+});
 
 const schedulePauseCommand: CommandFactory = (run) =>
   defineCommand('pause', 'Pause a schedule so that it creates no more jobs. Requires the operator role.', [
@@ -270,25 +246,18 @@ const toJobInput = ({ retry, timeoutMs, replica, ...job }: Schedule['job']): Put
     : { retry: { ...retry, first: formatDuration(retry.first), cap: formatDuration(retry.cap) } }),
 });
 
-const scheduleShowCommand: CommandFactory = (run) =>
-  defineCommand('show', 'Show the details of a schedule, including its last run and its next five run times.', [
+const scheduleShowCommand = defineShowCommand({
+  description: 'Show the details of a schedule, including its last run and its next five run times.',
+  examples: [
     'quorate schedule show nightly',
     `quorate schedule show nightly --json | jq -r '.schedule.next[0]'`,
-  ])
-    .argument('<schedule>', 'schedule name, as shown by "quorate schedule list"')
-    .option('--watch', 'keep refreshing the output until interrupted')
-    .action(
-      run(async (session, { watch }: { readonly watch?: boolean }, [name = '']) => {
-        const client = await session.connect();
-        const read = () =>
-          client.request(ScheduleOutputSchema, (api, callOptions) => api.schedules.get.query({ name }, callOptions));
-        const view = ({ schedule }: Awaited<ReturnType<typeof read>>) =>
-          formatSchedule(schedule, session.terminal.now());
-        if (watch === true) return watchByPolling(session, read, view);
-        const response = await read();
-        return printResult(session, response, () => view(response));
-      }),
-    );
+  ],
+  argument: ['<schedule>', 'schedule name, as shown by "quorate schedule list"'],
+  options: [WATCH_OPTION],
+  output: ScheduleOutputSchema,
+  call: (api, { name }, callOptions) => api.schedules.get.query({ name }, callOptions),
+  format: ({ schedule }, { terminal }) => formatSchedule(schedule, terminal.now()),
+});
 /** The `quorate schedule` command group. */
 export const scheduleCommand = defineCommandGroup(
   'schedule',

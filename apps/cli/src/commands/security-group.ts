@@ -19,9 +19,9 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { type Command, Option } from 'commander';
 import type { Session } from '../session';
 import { formatGroup, formatGroups } from '../view/security-groups';
-import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
-import { defineLabelCommand, SELECTOR_OPTION, type SelectorOptions } from './labels';
-import { YES_OPTION } from './vm-task';
+import { type CommandFactory, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { defineListCommand, defineDeleteCommand } from './declared-commands';
+import { defineLabelCommand, SELECTOR_OPTION } from './labels';
 
 type RuleOptions = Partial<Record<Direction, readonly string[]>>;
 type SpecOptions = RuleOptions & { readonly selector?: string; readonly allVms?: boolean };
@@ -83,17 +83,14 @@ const updateGroup = async (session: Session, name: string, change: (spec: Securi
   printResult(session, group, () => formatGroup(group));
 };
 
-const listCommand: CommandFactory = (run) =>
-  defineCommand('list', 'List security groups.', ['quorate security-group list'])
-    .option(...SELECTOR_OPTION)
-    .action(
-      run(async (session, { selector }: SelectorOptions) => {
-        const list = await (await session.connect()).request(ListSecurityGroupsOutputSchema, (api, callOptions) =>
-          api.securityGroups.list.query({ selector }, callOptions),
-        );
-        printResult(session, list, () => formatGroups(list.groups, session.terminal));
-      }),
-    );
+const listCommand = defineListCommand({
+  description: 'List security groups.',
+  examples: ['quorate security-group list'],
+  options: [SELECTOR_OPTION],
+  output: ListSecurityGroupsOutputSchema,
+  call: (api, { selector }, callOptions) => api.securityGroups.list.query({ selector }, callOptions),
+  format: ({ groups }, { terminal }) => formatGroups(groups, terminal),
+});
 
 const showCommand: CommandFactory = (run) =>
   defineNamedCommand('show', 'Show the rules of a security group and the VMs that it applies to.').action(
@@ -186,28 +183,16 @@ const ruleCommand = defineCommandGroup('rule', 'Add or delete individual rules.'
   }),
 ]);
 
-const deleteCommand: CommandFactory = (run) =>
-  defineNamedCommand(
-    'delete',
-    'Delete a security group. VMs without another group accept all traffic from their network.',
-  )
-    .option(...YES_OPTION)
-    .action(
-      run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
-        const input = validateInput(NamedSecurityGroupSchema, { name }, 'security-group delete');
-        if (!yes)
-          await confirm(session, {
-            expected: name,
-            operation: `deleting security group ${name}`,
-            action: 'delete this security group',
-            pastParticiple: 'deleted',
-          });
-        const result = await (await session.connect()).request(NamedSecurityGroupSchema, (api, callOptions) =>
-          api.securityGroups.delete.mutate(input, callOptions),
-        );
-        printResult(session, result, () => `Deleted security group ${name}.\n`);
-      }),
-    );
+const deleteCommand = defineDeleteCommand({
+  description: 'Delete a security group. VMs without another group accept all traffic from their network.',
+  examples: ['quorate security-group delete db'],
+  argument: ['<name>', 'name of the security group'],
+  nameSchema: NamedSecurityGroupSchema,
+  confirmation: ({ name }) => ({ operation: `deleting security group ${name}`, action: 'delete this security group' }),
+  output: NamedSecurityGroupSchema,
+  call: (api, { name }, callOptions) => api.securityGroups.delete.mutate({ name }, callOptions),
+  format: (_response, _session, { name }) => `Deleted security group ${name}.\n`,
+});
 
 /** The `quorate security-group` command group. */
 export const securityGroupCommand = defineCommandGroup('security-group', 'Manage firewall rules for VMs.', [

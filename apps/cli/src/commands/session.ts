@@ -3,41 +3,19 @@
 
 import { ListSessionsOutputSchema, RevokedSessionsSchema } from '@quorate/core/api/access';
 import { formatSessions } from '../view/access';
-import { formatNextPageHint } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, printResult } from './command';
-import { type ListOptions, printPages, withPagingAndSearch } from './paging';
+import { definePagedListCommand } from './declared-commands';
+import { type PageInput } from './paging';
 
-const sessionListCommand: CommandFactory = (run) =>
-  withPagingAndSearch(
-    'user, address, browser or ID',
-    defineCommand(
-      'list',
-      'List the sessions of all users, newest first. Without the admin role, use --own to list your own sessions.',
-    ),
-  )
-    .option('--own', 'list only your own sessions')
-    .addHelpText(
-      'after',
-      `
-Examples:
-  quorate session list
-  quorate session list --all --json | jq -r '.sessions[] | select(.userName == "grace").id'`,
-    )
-    .action(
-      run(async (session, options: ListOptions & { readonly own?: boolean }) => {
-        const client = await session.connect();
-        const all = options.own !== true;
-        return printPages(session, options, {
-          read: (page) =>
-            client.request(ListSessionsOutputSchema, (api, callOptions) =>
-              api.access.sessions.list.query({ ...page, all }, callOptions),
-            ),
-          merge: (previous, next) => ({ ...next, sessions: [...previous.sessions, ...next.sessions] }),
-          view: ({ sessions, nextCursor }) =>
-            formatSessions(sessions, session.terminal.now()) + formatNextPageHint('session list', nextCursor),
-        });
-      }),
-    );
+const sessionListCommand = definePagedListCommand({
+  description: 'List the sessions of all users, newest first. Without the admin role, use --own to list your own sessions.',
+  examples: ['quorate session list', `quorate session list --all --json | jq -r '.sessions[] | select(.userName == "grace").id'`],
+  searchedFields: 'user, address, browser or ID',
+  options: [['--own', 'list only your own sessions']],
+  output: ListSessionsOutputSchema,
+  call: (api, { own, ...page }: PageInput & { readonly own?: boolean }, callOptions) => api.access.sessions.list.query({ ...page, all: own !== true }, callOptions),
+  format: ({ sessions }, { terminal }) => formatSessions(sessions, terminal.now()),
+});
 
 const sessionRevokeCommand: CommandFactory = (run) =>
   defineCommand('revoke', 'Revoke a session. Its user must sign in again.', [

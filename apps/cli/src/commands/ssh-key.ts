@@ -9,6 +9,7 @@ import {
 import { parseAuthorizedKey } from '@quorate/core/compute/authorized-keys';
 import { type Column, formatTable } from '../view/table';
 import { type CommandFactory, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { defineListCommand, defineDeleteCommand } from './declared-commands';
 import { defineShowManifestCommand } from './manifest-export';
 import { readSshKeys } from './vm-cloud-init';
 
@@ -21,19 +22,13 @@ const COLUMNS: readonly Column<SshKey>[] = [
   { title: 'CREATED', cell: ({ createdAt }) => createdAt, isWideOnly: true },
 ];
 
-const listCommand: CommandFactory = (run) =>
-  defineCommand('list', 'List your saved SSH keys.', ['quorate ssh-key list']).action(
-    run(async (session) => {
-      const list = await (await session.connect()).request(ListSshKeysOutputSchema, (api, callOptions) =>
-        api.sshKeys.list.query(undefined, callOptions),
-      );
-      printResult(session, list, () =>
-        list.keys.length === 0
-          ? 'You have no saved SSH keys. To save a key, run "quorate ssh-key create NAME FILE".\n'
-          : formatTable(COLUMNS, list.keys, session.terminal),
-      );
-    }),
-  );
+const listCommand = defineListCommand({
+  description: 'List your saved SSH keys.',
+  examples: ['quorate ssh-key list'],
+  output: ListSshKeysOutputSchema,
+  call: (api, _input, callOptions) => api.sshKeys.list.query(undefined, callOptions),
+  format: ({ keys }, { terminal }) => keys.length === 0 ? 'You have no saved SSH keys. To save a key, run "quorate ssh-key create NAME FILE".\n' : formatTable(COLUMNS, keys, terminal),
+});
 
 const createCommand: CommandFactory = (run) =>
   defineCommand('create', 'Save an SSH public key. Your new VMs get your saved keys unless you specify other keys.', [
@@ -52,19 +47,15 @@ const createCommand: CommandFactory = (run) =>
       }),
     );
 
-const deleteCommand: CommandFactory = (run) =>
-  defineCommand('delete', 'Delete a saved SSH key. Existing VMs keep the key.', ['quorate ssh-key delete laptop'])
-    .argument(...NAME_ARGUMENT)
-    .action(
-      run(async (session, _options, [name = '']) => {
-        const input = validateInput(NamedSshKeySchema, { name }, 'ssh-key delete');
-        const result = await (await session.connect()).request(NamedSshKeySchema, (api, callOptions) =>
-          api.sshKeys.delete.mutate(input, callOptions),
-        );
-        const advice = 'To remove the key from an existing VM, use "quorate vm cloud-init set".';
-        printResult(session, result, () => `Deleted SSH key ${name}. ${advice}\n`);
-      }),
-    );
+const deleteCommand = defineDeleteCommand({
+  description: 'Delete a saved SSH key. Existing VMs keep the key.',
+  examples: ['quorate ssh-key delete laptop'],
+  argument: NAME_ARGUMENT,
+  nameSchema: NamedSshKeySchema,
+  output: NamedSshKeySchema,
+  call: (api, { name }, callOptions) => api.sshKeys.delete.mutate({ name }, callOptions),
+  format: (_response, _session, { name }) => `Deleted SSH key ${name}. To remove the key from an existing VM, use "quorate vm cloud-init set".\n`,
+});
 
 /** The `quorate ssh-key` command group. */
 export const sshKeyCommand = defineCommandGroup('ssh-key', 'Manage the SSH keys for your new VMs.', [

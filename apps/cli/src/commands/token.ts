@@ -21,7 +21,6 @@ import type { z } from 'zod';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { formatApiTokens, formatCreatedApiToken } from '../view/access';
-import { formatNextPageHint } from '../view/table';
 import {
   type CommandFactory,
   confirm,
@@ -30,8 +29,8 @@ import {
   printResult,
   promptForSecret,
 } from './command';
+import { definePagedListCommand } from './declared-commands';
 import { OVERWRITE_OPTION, requireWritableOutput } from './output-file';
-import { type ListOptions, printPages, withPagingAndSearch } from './paging';
 import { createProjectRoleOption, parseRoleOptions, type RoleOptions } from './role-options';
 import { revokeUndelivered, showSecret } from './show-secret';
 
@@ -166,35 +165,14 @@ const parseScopes = (text: string | undefined) =>
     });
   });
 
-const tokenListCommand: CommandFactory = (run) =>
-  withPagingAndSearch(
-    'name, ID, creator, role or state',
-    defineCommand(
-      'list',
-      'List API tokens, newest first. Administrators see all tokens, and other users see their own.',
-    ),
-  )
-    .addHelpText(
-      'after',
-      `
-Examples:
-  quorate token list
-  quorate token list --all --json | jq -r '.tokens[] | select(.lastUsedAt == null) | [.id, .name] | @tsv'`,
-    )
-    .action(
-      run(async (session, options: ListOptions) => {
-        const client = await session.connect();
-        return printPages(session, options, {
-          read: (page) =>
-            client.request(ListApiTokensOutputSchema, (api, callOptions) =>
-              api.access.tokens.list.query(page, callOptions),
-            ),
-          merge: (previous, next) => ({ ...next, tokens: [...previous.tokens, ...next.tokens] }),
-          view: ({ tokens, nextCursor }) =>
-            formatApiTokens(tokens, session.terminal.now()) + formatNextPageHint('token list', nextCursor),
-        });
-      }),
-    );
+const tokenListCommand = definePagedListCommand({
+  description: 'List API tokens, newest first. Administrators see all tokens, and other users see their own.',
+  examples: ['quorate token list', `quorate token list --all --json | jq -r '.tokens[] | select(.lastUsedAt == null) | [.id, .name] | @tsv'`],
+  searchedFields: 'name, ID, creator, role or state',
+  output: ListApiTokensOutputSchema,
+  call: (api, page, callOptions) => api.access.tokens.list.query(page, callOptions),
+  format: ({ tokens }, { terminal }) => formatApiTokens(tokens, terminal.now()),
+});
 
 const tokenRevokeCommand: CommandFactory = (run) =>
   defineCommand('revoke', 'Revoke an API token.', [

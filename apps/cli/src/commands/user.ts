@@ -8,7 +8,6 @@ import { Option } from 'commander';
 import type { z } from 'zod';
 import type { QuorateClient } from '../client';
 import { formatGeneratedPassword, formatUser, formatUsers } from '../view/access';
-import { formatNextPageHint } from '../view/table';
 import {
   type CommandFactory,
   confirm,
@@ -17,7 +16,7 @@ import {
   printResult,
   readSecretLines,
 } from './command';
-import { type ListOptions, printPages, withPagingAndSearch } from './paging';
+import { definePagedListCommand } from './declared-commands';
 import { createProjectRoleOption, parseRoleOptions, type RoleOptions } from './role-options';
 import { showSecret } from './show-secret';
 
@@ -80,30 +79,14 @@ const userCreateCommand: CommandFactory = (run) =>
       }),
     );
 
-const userListCommand: CommandFactory = (run) =>
-  withPagingAndSearch(
-    'name, role or ID',
-    defineCommand('list', 'List users with their role, state, 2FA status and last sign-in. Requires the admin role.'),
-  )
-    .addHelpText(
-      'after',
-      `
-Examples:
-  quorate user list
-  quorate user list --all --json | jq -r '.users[] | select(.state == "locked").userName'`,
-    )
-    .action(
-      run(async (session, options: ListOptions) => {
-        const client = await session.connect();
-        return printPages(session, options, {
-          read: (page) =>
-            client.request(ListUsersOutputSchema, (api, callOptions) => api.access.users.list.query(page, callOptions)),
-          merge: (previous, next) => ({ ...next, users: [...previous.users, ...next.users] }),
-          view: ({ users, nextCursor }) =>
-            formatUsers(users, session.terminal.now()) + formatNextPageHint('user list', nextCursor),
-        });
-      }),
-    );
+const userListCommand = definePagedListCommand({
+  description: 'List users with their role, state, 2FA status and last sign-in. Requires the admin role.',
+  examples: ['quorate user list', `quorate user list --all --json | jq -r '.users[] | select(.state == "locked").userName'`],
+  searchedFields: 'name, role or ID',
+  output: ListUsersOutputSchema,
+  call: (api, page, callOptions) => api.access.users.list.query(page, callOptions),
+  format: ({ users }, { terminal }) => formatUsers(users, terminal.now()),
+});
 
 const userDeleteCommand: CommandFactory = (run) =>
   defineCommand('delete', 'Delete a user and revoke all of their sessions and API tokens.', [

@@ -22,6 +22,7 @@ import type { Session } from '../session';
 import { createProgressDisplay } from '../view/progress';
 import { formatCoverage, formatPolicies, formatPolicy } from '../view/vm-backup-policies';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { defineListCommand } from './declared-commands';
 import { defineLabelCommand, SELECTOR_OPTION } from './labels';
 import { type ListOptions, printPages, withPaging } from './paging';
 import { followTask, NO_WAIT_OPTION, printWarnings, type TaskOptions, YES_OPTION } from './vm-task';
@@ -102,17 +103,15 @@ const savePolicy = async (
   printResult(session, policy, () => formatPolicy(policy, session.terminal));
 };
 
-const listCommand: CommandFactory = (run) =>
-  defineCommand('list', 'List the VM backup policies with their next run and last result.', [
+const listCommand = defineListCommand({
+  description: 'List the VM backup policies with their next run and last result.',
+  examples: [
     'quorate vm backup policy list',
-  ]).action(
-    run(async (session) => {
-      const list = await (await session.connect()).request(ListVmBackupPoliciesOutputSchema, (api, callOptions) =>
-        api.vmBackupPolicies.list.query(undefined, callOptions),
-      );
-      printResult(session, list, () => formatPolicies(list.policies, session.terminal));
-    }),
-  );
+  ],
+  output: ListVmBackupPoliciesOutputSchema,
+  call: (api, _input, callOptions) => api.vmBackupPolicies.list.query(undefined, callOptions),
+  format: ({ policies }, { terminal }) => formatPolicies(policies, terminal),
+});
 
 const showCommand: CommandFactory = (run) =>
   definePolicyCommand('show', 'Show a VM backup policy, its VMs and the failures of its last run.').action(

@@ -1,35 +1,18 @@
 // Implements `quorate worker`, which lists the built-in and external workers that run jobs.
 
 import { ListWorkersOutputSchema } from '@quorate/core/api/workers';
-import { formatNextPageHint } from '../view/table';
 import { formatWorkers } from '../view/workers';
 import { type CommandFactory, defineCommand } from './command';
-import { type ListOptions, printPages, withPagingAndSearch } from './paging';
+import { definePagedListCommand } from './declared-commands';
 
-const workerListCommand: CommandFactory = (run) =>
-  withPagingAndSearch(
-    'name, ID, type, job kinds or commands',
-    defineCommand('list', 'List built-in and external workers with their running jobs and lease duration.'),
-  )
-    .addHelpText(
-      'after',
-      `
-Examples:
-  quorate worker list --watch
-  quorate worker list --json | jq '[.workers[] | select(.type == "external")] | length'`,
-    )
-    .action(
-      run(async (session, options: ListOptions) => {
-        const client = await session.connect();
-        return printPages(session, options, {
-          read: (page) =>
-            client.request(ListWorkersOutputSchema, (api, callOptions) => api.workers.list.query(page, callOptions)),
-          merge: (previous, next) => ({ ...next, workers: [...previous.workers, ...next.workers] }),
-          view: ({ workers, nextCursor }) =>
-            formatWorkers(workers, session.terminal.now()) + formatNextPageHint('worker list', nextCursor),
-        });
-      }),
-    );
+const workerListCommand = definePagedListCommand({
+  description: 'List built-in and external workers with their running jobs and lease duration.',
+  examples: ['quorate worker list --watch', `quorate worker list --json | jq '[.workers[] | select(.type == "external")] | length'`],
+  searchedFields: 'name, ID, type, job kinds or commands',
+  output: ListWorkersOutputSchema,
+  call: (api, page, callOptions) => api.workers.list.query(page, callOptions),
+  format: ({ workers }, { terminal }) => formatWorkers(workers, terminal.now()),
+});
 
 /** The `quorate worker` command group. */
 export const workerCommand: CommandFactory = (run) =>
