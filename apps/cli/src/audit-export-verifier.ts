@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto';
 import { AuditEntrySchema, type VerifyAuditOutput } from '@quorate/core/api/audit';
 import { createChainVerifier } from '@quorate/core/audit/chain';
 import { AppError } from '@quorate/core/errors/app-error';
+import { tryParseJson } from '@quorate/core/text/json';
 
 /** No valid audit log entry is longer than this. */
 const MAX_LINE_CHARS = 256 * 1024;
@@ -22,7 +23,7 @@ export const createAuditExportVerifier = () => {
   const verifyLine = (text: string): void => {
     lineNumber += 1;
     if (text.trim() === '') return;
-    const entry = AuditEntrySchema.strict().safeParse(parseJsonOrNull(text));
+    const entry = AuditEntrySchema.strict().safeParse(tryParseJson(text));
     if (entry.success) verifier.add(entry.data);
     else verifier.fail((verifier.report().lastSeq ?? 0) + 1, `line ${lineNumber} is not a valid audit log entry`);
   };
@@ -43,14 +44,6 @@ export const createAuditExportVerifier = () => {
       return verifier.report();
     },
   };
-};
-
-const parseJsonOrNull = (text: string): unknown => {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
 };
 
 /** Throws `AUDIT_CHAIN_INVALID` if the report contains a problem. `subject` names the verified log in the message. */

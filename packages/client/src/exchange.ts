@@ -7,10 +7,11 @@ import type { ItemError } from '@quorate/core/api/jobs';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import type { Problem } from '@quorate/core/errors/problem';
+import { tryParseJson } from '@quorate/core/text/json';
 import { currentErrorCode } from '@quorate/core/versions/legacy-names';
 import { createParser } from 'eventsource-parser';
 import { classifyFetchError, describeReason } from './failure-reason';
-import { readErrorBody, readErrorShape, readResult, tryParseJson } from './parse-response';
+import { readErrorBody, readErrorShape, readResult } from './parse-response';
 import type { ClientPorts, FetchInit } from './ports';
 
 /** `core/resources/names` has the same constant, but importing that file would load zod. */

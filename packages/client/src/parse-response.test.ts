@@ -1,7 +1,7 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { ProblemSchema, toProblem } from '@quorate/core/errors/problem';
 import { describe, expect, it } from 'vitest';
-import { readErrorBody, readErrorShape, readReplicas, readResult, tryParseJson } from './parse-response';
+import { readErrorBody, readErrorShape, readReplicas, readResult } from './parse-response';
 
 const problem = toProblem(new AppError('NO_QUORUM', { message: 'no', data: { voters: 3 } }), 'req-1');
 const invalidBodies = [
@@ -60,10 +60,5 @@ describe('response parsing', () => {
       }),
     ).toEqual(known);
     expect(readReplicas({ replicas: [{ ...r1, isSelf: false }] })).toBeNull();
-  });
-
-  it('returns undefined for text that is not JSON', () => {
-    expect(tryParseJson('{"a":1}')).toEqual({ a: 1 });
-    expect(tryParseJson('<html>')).toBeUndefined();
   });
 });

@@ -41,15 +41,6 @@ export const readReplicas = (
   return typeof self === 'string' ? { self, replicas: fields.replicas.flatMap(readReplica) } : null;
 };
 
-/** Parses JSON text. Returns undefined if the text is not JSON. */
-export const tryParseJson = (text: string): unknown => {
-  try {
-    return JSON.parse(text) as unknown;
-  } catch {
-    return undefined;
-  }
-};
-
 const readReplica = (value: unknown): readonly KnownReplica[] => {
   const { name, publicUrl } = asObject(value) ?? {};
   if (typeof name !== 'string' || name === '') return [];

@@ -1,3 +1,4 @@
+import { tryParseJson } from '@quorate/core/text/json';
 import { type Clock, systemClock } from '@quorate/kit/clock';
 import { createLogTail, type LogTail } from '@quorate/kit/log-tail';
 import type { Logger } from '@quorate/kit/logger';
@@ -93,7 +94,7 @@ const MAX_LINE_LENGTH = 400;
 
 /** Parses a JSON line from etcd's zap logger. Other output, such as a Go panic, gets the level "raw". */
 const parseZapLine = (line: string): ZapLine => {
-  const parsed = ZapSchema.safeParse(parseJson(line));
+  const parsed = ZapSchema.safeParse(tryParseJson(line));
   if (!parsed.success) return { level: 'raw', message: line, fields: {} };
   const fields = Object.fromEntries(Object.entries(parsed.data).filter(([name]) => !OMITTED_FIELDS.has(name)));
   return { level: parsed.data.level, message: parsed.data.msg, fields };
@@ -106,12 +107,4 @@ const formatLine = (line: ZapLine): string => {
   );
   const text = `${line.level === 'raw' ? '' : `${line.level} `}${line.message}${fields.join('')}`;
   return text.length > MAX_LINE_LENGTH ? `${text.slice(0, MAX_LINE_LENGTH - 1)}…` : text;
-};
-
-const parseJson = (text: string): unknown => {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
 };

@@ -7,6 +7,7 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
+import { tryParseJson } from '@quorate/core/text/json';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { mkdir, readdir, rm, stat } from '@quorate/kit/isolated-fs';
 import type { Logger } from '@quorate/kit/logger';
@@ -163,14 +164,6 @@ export const removeLeftoverSnapshotDirs = async ({
 
 const isOwnerAlive = async (directory: string): Promise<boolean> => {
   const text = await readFileIfExists(ownerFile(directory));
-  const owner = OwnerSchema.safeParse(text === null ? null : parseJson(text));
+  const owner = OwnerSchema.safeParse(tryParseJson(text));
   return owner.success && (await isProcessAlive(owner.data.pid, owner.data.startTime));
-};
-
-const parseJson = (text: string): unknown => {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
 };

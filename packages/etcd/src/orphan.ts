@@ -7,6 +7,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { AppError } from '@quorate/core/errors/app-error';
+import { tryParseJson } from '@quorate/core/text/json';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { isProcessAlive, processStartTime } from '@quorate/kit/process-info';
@@ -60,7 +61,7 @@ const pidFile = (dataDir: string): string => `${dataDir}.pid`;
 const readRecord = async (dataDir: string): Promise<PidRecord | null> => {
   const text = await readFileIfExists(pidFile(dataDir));
   if (text === null) return null;
-  const parsed = PidSchema.safeParse(parseJson(text));
+  const parsed = PidSchema.safeParse(tryParseJson(text));
   return parsed.success ? parsed.data : null;
 };
 
@@ -84,12 +85,4 @@ const signalAndWait = async (signal: 'SIGTERM' | 'SIGKILL', record: PidRecord, t
     await systemClock.sleep(POLL_MS, neverAborted);
   }
   return true;
-};
-
-const parseJson = (text: string): unknown => {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
 };

@@ -13,6 +13,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, rmdir, unlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { tryParseJson } from '@quorate/core/text/json';
 import { z } from 'zod';
 import { isProcessAlive, processStartTime } from './process-info';
 
@@ -95,18 +96,10 @@ const readHolderFile = async (path: string): Promise<{ name: string; holder: Loc
   try {
     const name = (await readdir(path))[0];
     if (name === undefined) return null;
-    const parsed = HolderSchema.safeParse(parseJson(await readFile(join(path, name), 'utf8')));
+    const parsed = HolderSchema.safeParse(tryParseJson(await readFile(join(path, name), 'utf8')));
     return { name, holder: parsed.success ? parsed.data : null };
   } catch (error) {
     ignoreMissing(error);
-    return null;
-  }
-};
-
-const parseJson = (text: string): unknown => {
-  try {
-    return JSON.parse(text);
-  } catch {
     return null;
   }
 };

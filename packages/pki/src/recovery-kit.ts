@@ -7,6 +7,7 @@ import { createCipheriv, randomBytes, scrypt, X509Certificate } from 'node:crypt
 import { normalizePassword } from '@quorate/core/access/password';
 import { AppError } from '@quorate/core/errors/app-error';
 import { KIT_LIMIT_BYTES, type RecoveryKitContent, RecoveryKitContentSchema } from '@quorate/core/recovery/kit';
+import { tryParseJson } from '@quorate/core/text/json';
 import type { Stanza } from 'age-encryption';
 import { parseClusterCa } from './ca';
 import { parseClusterKey } from './cluster-key';
@@ -63,7 +64,7 @@ export const decryptKit = async (encrypted: Uint8Array, passphrase: string): Pro
     // The error has no cause, so that it does not reveal which step of the decryption failed.
     throw new AppError('RECOVERY_KIT_REFUSED', { message: 'the passphrase is wrong, or the recovery kit was modified' });
   });
-  const content = RecoveryKitContentSchema.safeParse(parseJson(text));
+  const content = RecoveryKitContentSchema.safeParse(tryParseJson(text));
   if (content.success) return content.data;
   throw new AppError('RECOVERY_KIT_UNREADABLE', {
     message: 'the decrypted file is not a recovery kit, or requires a newer Quorate release',
@@ -109,12 +110,4 @@ const createScryptStanza = async (
     args: ['scrypt', salt.toString('base64').replaceAll('=', ''), String(workFactor)],
     body: Buffer.concat([cipher.update(fileKey), cipher.final(), cipher.getAuthTag()]),
   };
-};
-
-const parseJson = (text: string): unknown => {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
 };

@@ -1,6 +1,7 @@
 /** Creates and opens repositories of format version 2, and reads and writes their encrypted JSON files. */
 import { hkdfSync, randomBytes, scrypt } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
+import { tryParseJson } from '@quorate/core/text/json';
 import type { Clock } from '@quorate/kit/clock';
 import { z } from 'zod';
 import { type Backend, CONFIG_FILE, type FileHandle, listIds, toRelativePath } from './backend';
@@ -122,13 +123,8 @@ export const loadJson = async <T>(
 };
 
 /** Returns null if the content is missing, is not JSON, or does not match the schema. */
-export const parseJson = <T>(content: Buffer | null, schema: z.ZodType<T>): T | null => {
-  try {
-    return schema.parse(JSON.parse(content?.toString() ?? ''));
-  } catch {
-    return null;
-  }
-};
+export const parseJson = <T>(content: Buffer | null, schema: z.ZodType<T>): T | null =>
+  schema.safeParse(tryParseJson(content?.toString())).data ?? null;
 
 const toJson = (value: object): Buffer => Buffer.from(JSON.stringify(value));
 

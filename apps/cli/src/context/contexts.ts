@@ -6,6 +6,7 @@
 import { chmod, mkdir, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { tryParseJson } from '@quorate/core/text/json';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Environment } from '@quorate/kit/environment';
 import { secretFile } from '@quorate/kit/terminal/secret-output';
@@ -98,7 +99,7 @@ export const createContextsFile = (env: Environment): ContextsFile => {
       const text = file === null ? null : await readFileIfExists(file);
       if (file === null || text === null) return EMPTY_CONFIG;
       await assertPrivate(file);
-      const parsed = ContextsSchema.safeParse(parseJsonOrNull(text));
+      const parsed = ContextsSchema.safeParse(tryParseJson(text));
       if (parsed.success) return parsed.data;
       throw new AppError('CONFIG_INVALID', {
         message: `${file} is not a valid CLI configuration file`,
@@ -154,11 +155,3 @@ const assertPrivate = async (file: string): Promise<void> => {
 
 const absolutePathOrNull = (text: string | undefined): string | null =>
   text !== undefined && path.isAbsolute(text) ? text : null;
-
-const parseJsonOrNull = (text: string): unknown => {
-  try {
-    return JSON.parse(text) as unknown;
-  } catch {
-    return null;
-  }
-};

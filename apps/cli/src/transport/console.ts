@@ -4,7 +4,7 @@ import type { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { CONSOLE_PING_MS, parseCloseError, splitIntoMessages } from '@quorate/client/console-socket';
 import { toResponseError, unreachableError } from '@quorate/client/exchange';
-import { tryParseJson } from '@quorate/client/parse-response';
+import { tryParseJson } from '@quorate/core/text/json';
 import type { Route } from './node-fetch';
 
 const HANDSHAKE_TIMEOUT_MS = 10_000;

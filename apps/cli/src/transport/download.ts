@@ -1,6 +1,6 @@
 import { toResponseError, unreachableError } from '@quorate/client/exchange';
-import { tryParseJson } from '@quorate/client/parse-response';
 import type { ClientPorts } from '@quorate/client/ports';
+import { tryParseJson } from '@quorate/core/text/json';
 
 /**
  * Streams the body of a GET request to a replica, starting at the byte `offset`.

@@ -1,6 +1,6 @@
 import type { Readable } from 'node:stream';
 import { toResponseError } from '@quorate/client/exchange';
-import { tryParseJson } from '@quorate/client/parse-response';
+import { tryParseJson } from '@quorate/core/text/json';
 import type { NodeFetch } from './node-fetch';
 
 type Upload = {

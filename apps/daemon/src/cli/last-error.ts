@@ -3,6 +3,7 @@
 
 import { join } from 'node:path';
 import type { AppError } from '@quorate/core/errors/app-error';
+import { tryParseJson } from '@quorate/core/text/json';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 
@@ -24,14 +25,6 @@ export const clearLastError = (dataDir: string): Promise<void> =>
 
 /** Returns the stored error, or null if there is none or the file is invalid. */
 export const readLastError = async (dataDir: string): Promise<LastError | null> => {
-  const parsed = LastErrorSchema.safeParse(parseJson(await readFileIfExists(lastErrorPath(dataDir))));
+  const parsed = LastErrorSchema.safeParse(tryParseJson(await readFileIfExists(lastErrorPath(dataDir))));
   return parsed.success ? parsed.data : null;
-};
-
-const parseJson = (text: string | null): unknown => {
-  try {
-    return text === null ? null : JSON.parse(text);
-  } catch {
-    return null;
-  }
 };

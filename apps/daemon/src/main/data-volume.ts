@@ -6,6 +6,7 @@
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { DATA_MISSING } from '@quorate/core/exit-reasons/exit-reasons';
+import { tryParseJson } from '@quorate/core/text/json';
 import { isOnSeparateFileSystem } from '@quorate/host/disk';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
@@ -57,11 +58,3 @@ export const recordDataVolume = async ({ configFile, paths: { dataDir } }: Volum
 
 /** Returns false for a directory that does not exist yet. */
 const isOnSeparateVolume = (dataDir: string): Promise<boolean> => isOnSeparateFileSystem(dataDir).catch(() => false);
-
-const tryParseJson = (text: string): unknown => {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
-};

@@ -3,8 +3,8 @@
  * progress.
  */
 import { toResponseError, unreachableError } from '@quorate/client/exchange';
-import { tryParseJson } from '@quorate/client/parse-response';
 import { AppError } from '@quorate/core/errors/app-error';
+import { tryParseJson } from '@quorate/core/text/json';
 
 type SendFileOptions = {
   readonly origin: string;

@@ -7,6 +7,7 @@
  */
 import { constants, open } from 'node:fs/promises';
 import { join } from 'node:path';
+import { tryParseJson } from '@quorate/core/text/json';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
@@ -83,9 +84,9 @@ export const createAccessCache = ({ view, dataDir, clusterId, logger }: CacheDep
     await systemClock.sleep(MIN_WRITE_INTERVAL_MS, signal).catch(() => undefined);
   };
   const restore = (text: string): void => {
-    const lines = text.split('\n').map(parseJson);
+    const lines = text.split('\n').map(tryParseJson);
     // A crash can leave the last line incomplete. Treat that line as not written.
-    if (lines.length > 1 && lines.at(-1) === null) lines.pop();
+    if (lines.length > 1 && lines.at(-1) === undefined) lines.pop();
     const { data } = z.array(CacheSchema).safeParse(lines);
     if (data === undefined)
       logger.warn({ file }, 'failed to read the user and session cache; waiting for etcd instead');
@@ -128,13 +129,5 @@ const append = async (file: string, text: string): Promise<number> => {
     return text.length;
   } finally {
     await handle.close();
-  }
-};
-
-const parseJson = (text: string): unknown => {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
   }
 };

@@ -12,6 +12,7 @@ import { ManifestSchema } from '@quorate/core/backup/manifest';
 import type { Upload } from '@quorate/core/backup/off-site';
 import { manifestFileName, parseSnapshotTime, verificationFileName } from '@quorate/core/backup/snapshot-name';
 import { isVerified, VerificationSchema } from '@quorate/core/backup/verification';
+import { tryParseJson } from '@quorate/core/text/json';
 import type { ObjectStore, StoredObject } from '@quorate/host/object-store';
 import type { Clock } from '@quorate/kit/clock';
 import type { ExternalPass } from '@quorate/kit/external-gate';
@@ -181,10 +182,5 @@ const readCopy = async (
 export const formatJson = (value: unknown): string => `${JSON.stringify(value, null, 2)}\n`;
 
 /** Parses and validates JSON. Returns null if the text is null, malformed or does not match the schema. */
-export const parseJsonOrNull = <S extends z.ZodType>(schema: S, json: string | null): z.output<S> | null => {
-  try {
-    return json === null ? null : (schema.safeParse(JSON.parse(json)).data ?? null);
-  } catch {
-    return null;
-  }
-};
+export const parseJsonOrNull = <S extends z.ZodType>(schema: S, json: string | null): z.output<S> | null =>
+  schema.safeParse(tryParseJson(json)).data ?? null;

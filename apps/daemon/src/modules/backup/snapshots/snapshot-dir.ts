@@ -11,6 +11,7 @@ import { isVerified, type Verification, VerificationSchema, withoutKinds } from 
 import { AppError } from '@quorate/core/errors/app-error';
 import { getLowSpaceThreshold } from '@quorate/core/health/disk';
 import { formatBytes } from '@quorate/core/text/format';
+import { tryParseJson } from '@quorate/core/text/json';
 import { freeBytes, inspectDisk, nearestDirectory } from '@quorate/host/disk';
 import { readFileIfExists, syncDirectory } from '@quorate/kit/atomic-file';
 import { mkdir, readdir, readFile, rm, stat, writeFile } from '@quorate/kit/isolated-fs';
@@ -194,16 +195,8 @@ type ManifestReadResult =
 export const readManifestFile = async (file: string): Promise<ManifestReadResult> => {
   const text = await readFileIfExists(manifestFileName(file));
   if (text === null) return { kind: 'none' };
-  const parsed = ManifestSchema.safeParse(parseJson(text));
+  const parsed = ManifestSchema.safeParse(tryParseJson(text));
   return parsed.success ? { kind: 'found', manifest: parsed.data } : { kind: 'unreadable' };
-};
-
-const parseJson = (text: string): unknown => {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
 };
 
 const SIGNING_KEY_LABEL = 'backup manifest v1';

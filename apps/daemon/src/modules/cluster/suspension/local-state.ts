@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { SuspensionRecordSchema } from '@quorate/core/suspension/lineage';
+import { tryParseJson } from '@quorate/core/text/json';
 import { HostFingerprintSchema } from '@quorate/host/host-fingerprint';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
@@ -24,7 +25,7 @@ export const createLocalStateFile = (dataDir: string, clusterId: string) => {
 
   /** Returns null if the file is missing, is invalid or belongs to another cluster. */
   const read = async (): Promise<LocalState | null> => {
-    const state = LocalStateSchema.safeParse(parseJson(await readText())).data;
+    const state = LocalStateSchema.safeParse(tryParseJson(await readText())).data;
     return state?.clusterId === clusterId ? state : null;
   };
 
@@ -36,12 +37,4 @@ export const createLocalStateFile = (dataDir: string, clusterId: string) => {
   };
 
   return { read, update };
-};
-
-const parseJson = (text: string | null): unknown => {
-  try {
-    return text === null ? null : JSON.parse(text);
-  } catch {
-    return null;
-  }
 };

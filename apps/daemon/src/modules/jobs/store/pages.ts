@@ -7,9 +7,10 @@ import { isTooDeep } from '@quorate/core/api/depth';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getJobSlot, getPageName } from '@quorate/core/jobs/job-id';
 import { type JobRecord, type PageHead, PageHeadSchema } from '@quorate/core/jobs/job-record';
+import { tryParseJson } from '@quorate/core/text/json';
 import type { KeyValue } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
-import { asStored, decodeJob, encodeJson, isRecord, type JobStorage, readOrNull, tryParseJson } from './records';
+import { asStored, decodeJob, encodeJson, isRecord, type JobStorage, readOrNull } from './records';
 
 /** A page accepts no more jobs once its lines have this many characters. */
 export const PAGE_CHARS = 128_000;

@@ -11,6 +11,7 @@ import {
 } from '@quorate/core/jobs/job-record';
 import { JOB_PHASES, type JobPhase } from '@quorate/core/jobs/phase';
 import { listSlots } from '@quorate/core/jobs/slots';
+import { tryParseJson } from '@quorate/core/text/json';
 import type { KeyValue } from '@quorate/etcd/api';
 import { isEtcdFailure } from '@quorate/etcd/errors';
 import { memoizeLast } from '@quorate/kit/memoize';
@@ -28,7 +29,6 @@ import {
   type JobStorage,
   queueCodec,
   readOrNull,
-  tryParseJson,
   waitingPhase,
 } from './records';
 import { type FoundClaim, type JobRef, type JobsEtcd, readClaims, readJobValues } from './worker-store';

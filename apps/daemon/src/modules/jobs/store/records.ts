@@ -18,6 +18,7 @@ import {
   QueueRecordSchema,
   WorkerRecordSchema,
 } from '@quorate/core/jobs/job-record';
+import { tryParseJson } from '@quorate/core/text/json';
 import { withUnknownFields } from '@quorate/core/versions/unknown-fields';
 import type { Compare, KeyValue, Op } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
@@ -116,14 +117,6 @@ const validFields = (
   );
 };
 
-/** Parses JSON, or returns undefined if the text is invalid. */
-export const tryParseJson = (text: string): unknown => {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
-};
 /** Returns true for an object that is not null or an array. */
 export const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);

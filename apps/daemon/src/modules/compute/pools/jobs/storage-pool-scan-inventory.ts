@@ -6,6 +6,7 @@ import { createReadStream } from 'node:fs';
 import { mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { tryParseJson } from '@quorate/core/text/json';
 import { syncDirectory } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 
@@ -48,7 +49,7 @@ export const readInventory = async (path: string, pool: string): Promise<Invento
     if (!isIntact) return null;
     const { value, done } = await lines.next().catch(() => ({ value: '', done: false }));
     if (done === true) return null;
-    const parsed = schema.safeParse(parseJson(String(value)));
+    const parsed = schema.safeParse(tryParseJson(String(value)));
     isIntact = parsed.success;
     return parsed.success ? parsed.data : null;
   };
@@ -117,12 +118,4 @@ export const writeInventory = async (
       if (!isFinished) await rm(temporary, { force: true });
     },
   };
-};
-
-const parseJson = (text: string): unknown => {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
 };
