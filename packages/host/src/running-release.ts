@@ -2,13 +2,12 @@
  * Compares the Quorate release that this process runs with the release that is now installed on disk, so that a rolling
  * upgrade can tell whether a restart would start a new version.
  */
-import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Programs } from '@quorate/core/cluster/programs';
 import { exec } from '@quorate/kit/exec';
 import { readFileStamp } from '@quorate/kit/file-stamp';
+import { hashFile } from '@quorate/kit/hash-file';
 
 type OnDisk = Pick<Programs['quorate'], 'onDisk' | 'isNew'>;
 
@@ -60,7 +59,7 @@ export const inspectRunningRelease = async (options: {
   readonly executable: string;
   readonly env: Environment;
 }): Promise<RunningRelease> => {
-  const runningDigest = await hashFile(options.file);
+  const runningDigest = await hashFile(options.file).catch(() => null);
   const executable = (): string => resolveInstalledPath(options.executable);
   let lastCheck = {
     stamp: await readFileStamp(resolveInstalledPath(options.file)),
@@ -76,7 +75,7 @@ export const inspectRunningRelease = async (options: {
       const stamp = await readFileStamp(file);
       if (stamp === lastCheck.stamp) return lastCheck.onDisk;
       // If the file is still being replaced, its stamp changes again and the next call reads it again.
-      const installedDigest = stamp === null ? null : await hashFile(file);
+      const installedDigest = stamp === null ? null : await hashFile(file).catch(() => null);
       const isNew = installedDigest !== null && runningDigest !== null && installedDigest !== runningDigest;
       lastCheck = { stamp, onDisk: { isNew, onDisk: isNew ? await readVersion(executable(), signal) : null } };
       return lastCheck.onDisk;
@@ -101,12 +100,6 @@ const chooseRestartMethod = (env: Environment): RunningRelease['restarts'] => {
 
 /** systemd sets SYSTEMD_EXEC_PID to the PID of the process that it started, so child processes do not match. */
 const isSystemdService = (env: Environment): boolean => env.SYSTEMD_EXEC_PID === String(process.pid);
-
-const hashFile = (file: string): Promise<string | null> =>
-  readFile(file).then(
-    (bytes) => createHash('sha256').update(bytes).digest('hex'),
-    () => null,
-  );
 
 /** Runs the executable with `--version`. Returns null if it fails or prints no version. */
 const readVersion = async (executable: string, signal: AbortSignal): Promise<string | null> => {

@@ -1,6 +1,5 @@
 /** Copies base images between this node and the object store, so that the images survive the loss of all nodes. */
 
-import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { imageBackupCalls } from '@quorate/core/compute/image-backup-calls';
 import type { PoolLocation } from '@quorate/core/compute/vm';
@@ -8,6 +7,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { getEncrypted, putEncrypted } from '@quorate/host/encrypted-object';
 import { openObjectStore } from '@quorate/host/object-store';
 import type { ExternalPass } from '@quorate/kit/external-gate';
+import { hashStream } from '@quorate/kit/hash-file';
 import { chmod, open, stat, writeFile } from '@quorate/kit/isolated-fs';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
 import { createRateLimit } from '@quorate/kit/rate-limit';
@@ -31,7 +31,7 @@ export const registerImageBackups = (
     const store = await openObjectStore({ ...bucket, proxySettings });
     const limit = createRateLimit(bucket.bytesPerSecond, clock);
     const upload = async (path: string): Promise<void> => {
-      if (sha256 !== undefined && (await hashFile(path, signal)) !== sha256)
+      if (sha256 !== undefined && (await hashStream(readFile(path, signal))) !== sha256)
         throw new AppError('FILE_CORRUPT', { message: `volume ${volume.name} does not match its SHA-256 checksum` });
       const stream = { content: readFile(path, signal), sizeBytes: (await stat(path)).size };
       // The replica passes the external gate before it sends the credentials, and cancels the call if the gate closes.
@@ -64,9 +64,3 @@ async function* readFile(path: string, signal: AbortSignal): AsyncGenerator<Buff
     yield chunk;
   }
 }
-
-const hashFile = async (path: string, signal: AbortSignal): Promise<string> => {
-  const hash = createHash('sha256');
-  for await (const chunk of readFile(path, signal)) hash.update(chunk);
-  return hash.digest('hex');
-};

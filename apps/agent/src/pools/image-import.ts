@@ -21,6 +21,7 @@ import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { createExternalGate } from '@quorate/kit/external-gate';
+import { hashFile } from '@quorate/kit/hash-file';
 import { chmod, open, rename, truncate } from '@quorate/kit/isolated-fs';
 import { openDownload } from '@quorate/kit/outgoing-request';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
@@ -32,7 +33,7 @@ import { detectCompression, detectImage, invalidImageError, requireLength } from
 import { type ImageTools, openImageTools } from '@quorate/qemu/import/image-tools';
 import type { AgentContext } from '../context';
 import { type PoolDriver, requireIdleVolume, type Workspace } from './driver';
-import { hashFile, withImageFile, writeSparseFile } from './import-files';
+import { withImageFile, writeSparseFile } from './import-files';
 import { createDuplex } from './streams';
 
 type ImportDeps = {

@@ -1,7 +1,6 @@
 /** Writes and reads the temporary files of an image import, with memory that does not depend on their size. */
 
-import { createHash } from 'node:crypto';
-import { createReadStream, open } from '@quorate/kit/isolated-fs';
+import { open } from '@quorate/kit/isolated-fs';
 import type { ImageFile } from '@quorate/qemu/import/allocation';
 import type { Workspace } from './driver';
 
@@ -61,13 +60,6 @@ export const writeSparseFile = async (
   } finally {
     await file.close();
   }
-};
-
-/** Returns the SHA-256 of a file in hexadecimal. */
-export const hashFile = async (path: string, signal: AbortSignal): Promise<string> => {
-  const hash = createHash('sha256');
-  for await (const chunk of createReadStream(path, { highWaterMark: BUFFER_BYTES, signal })) hash.update(chunk);
-  return hash.digest('hex');
 };
 
 /** Opens a file for the parsers of image formats while `use` runs. `name` identifies the file in messages. */

@@ -1,7 +1,6 @@
 // Implements `quorate file`, which manages files that are replicated to all replicas. Uploads and downloads are
 // resumable and are verified with SHA-256.
 
-import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { open, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
@@ -19,6 +18,7 @@ import {
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { describeCopies } from '@quorate/core/files/describe-copies';
 import { systemClock } from '@quorate/kit/clock';
+import { hashFile, hashStream } from '@quorate/kit/hash-file';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { formatBytes } from '../view/format';
@@ -33,18 +33,6 @@ const CHUNK_BYTES = 1024 * 1024;
 /** The maximum number of consecutive download attempts that receive no data. */
 const MAX_ATTEMPTS = 6;
 const RETRY_DELAY_MS = 500;
-
-const hashContent = async (content: AsyncIterable<Uint8Array> | [], signal: AbortSignal): Promise<string> => {
-  const hash = createHash('sha256');
-  for await (const chunk of content) {
-    signal.throwIfAborted();
-    hash.update(chunk);
-  }
-  return hash.digest('hex');
-};
-
-const hashFile = (file: string, signal: AbortSignal): Promise<string> =>
-  hashContent(createReadStream(file, { highWaterMark: CHUNK_BYTES }), signal);
 
 const unreadableError = (file: string): AppError =>
   new AppError('INVALID_INPUT', {
@@ -87,7 +75,7 @@ export const uploadContent = async (
   { label, name, sizeBytes, read }: Upload,
 ): Promise<StoredFile> => {
   const { signal } = session;
-  const sha256 = await hashContent(sizeBytes === 0 ? [] : read(0), signal).catch(() => null);
+  const sha256 = await hashStream(sizeBytes === 0 ? [] : read(0), signal).catch(() => null);
   signal.throwIfAborted();
   if (sha256 === null) throw unreadableError(label);
   const reportProgress = createProgressReporter(session, sizeBytes);

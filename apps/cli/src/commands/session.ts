@@ -5,7 +5,7 @@ import { ListSessionsOutputSchema, RevokedSessionsSchema } from '@quorate/core/a
 import { formatSessions } from '../view/access';
 import { type CommandFactory, confirm, defineCommand, printResult } from './command';
 import { definePagedListCommand } from './declared-commands';
-import { type PageInput } from './paging';
+import type { PageInput } from './paging';
 
 const sessionListCommand = definePagedListCommand({
   description: 'List the sessions of all users, newest first. Without the admin role, use --own to list your own sessions.',

@@ -15,6 +15,7 @@ import { formatBytes } from '@quorate/core/text/format';
 import { inspectDisk, nearestDirectory } from '@quorate/host/disk';
 import { readFileIfExists, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
+import { hashFile } from '@quorate/kit/hash-file';
 import type { Logger } from '@quorate/kit/logger';
 import { z } from 'zod';
 
@@ -239,22 +240,6 @@ const append = async (
   await write();
   await handle.sync();
   return size;
-};
-
-const hashFile = async (path: string, signal: AbortSignal): Promise<string> => {
-  const handle = await open(path);
-  const hash = createHash('sha256');
-  const buffer = Buffer.allocUnsafe(CHUNK_BYTES);
-  try {
-    for (;;) {
-      signal.throwIfAborted();
-      const { bytesRead } = await handle.read(buffer, 0, CHUNK_BYTES);
-      if (bytesRead === 0) return hash.digest('hex');
-      hash.update(buffer.subarray(0, bytesRead));
-    }
-  } finally {
-    await handle.close();
-  }
 };
 
 async function* read(
