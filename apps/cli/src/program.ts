@@ -120,7 +120,8 @@ export const createProgram = async (
     .addHelpText('after', EXAMPLES);
   for (const [heading, loaders] of Object.entries(GROUPS)) {
     program.commandsGroup(heading);
-    for (const [name, load] of Object.entries(loaders)) if (names.includes(name)) program.addCommand((await load())(run));
+    for (const [name, load] of Object.entries(loaders))
+      if (names.includes(name)) program.addCommand((await load())(run));
   }
   applyConventions(program);
   // A global option may be repeated, so that the command line can override a shell alias.

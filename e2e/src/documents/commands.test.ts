@@ -28,7 +28,9 @@ it('every documented command is run in the lab or by a step of the installation 
     [goCommand, cephCommand, nfsCommand, ...COVERED_ELSEWHERE, ...labCommands, ...scenarioCommands].map(withoutSudo),
   );
   expect(
-    commands.filter(({ text }) => !covered.has(withoutSudo(text)) && !STOCK_AGE_COMMAND.test(text)).map(({ file, text }) => `${file}: ${text}`),
+    commands
+      .filter(({ text }) => !covered.has(withoutSudo(text)) && !STOCK_AGE_COMMAND.test(text))
+      .map(({ file, text }) => `${file}: ${text}`),
   ).toEqual([]);
 });
 

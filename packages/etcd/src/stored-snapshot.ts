@@ -195,7 +195,8 @@ const requireFreeSpace = async (
 /** Estimates the decoded size in bytes. A gzip file without Quorate's size field is assumed to hold less than 4 GiB. */
 export const estimatePlainBytes = async (file: string, form: SnapshotFormat): Promise<number> => {
   const { size } = await stat(file);
-  if (form.kind === 'encrypted') return Math.max(form.header.databaseBytes, form.header.compression === 'none' ? size : 0);
+  if (form.kind === 'encrypted')
+    return Math.max(form.header.databaseBytes, form.header.compression === 'none' ? size : 0);
   if (form.kind === 'gzip' && form.databaseBytes !== null) return Math.max(form.databaseBytes, size);
   const handle = await open(file, 'r');
   try {

@@ -96,7 +96,8 @@ const uploadAndVerify = async (context: BucketContext, job: UploadJob, options: 
   const { key: Key, content, sizeBytes, metadata: Metadata } = job;
   const { signal } = options;
   // Abort any upload left by an earlier attempt. No other process uploads this key at the same time.
-  if (sizeBytes > PART_BYTES) await abortIncompleteUploads(context, Key, { beforeMs: Number.POSITIVE_INFINITY, signal });
+  if (sizeBytes > PART_BYTES)
+    await abortIncompleteUploads(context, Key, { beforeMs: Number.POSITIVE_INFINITY, signal });
   const { client, getExpectedEtags } = createUploadClient(context, options);
   const Body = Readable.from(content, { highWaterMark: 1 });
   await new context.sdk.Upload({
@@ -145,7 +146,11 @@ const createUploadClient = ({ sdk, client }: BucketContext, { pace, signal }: Up
  */
 const verifyStoredObject = async (
   { sdk, client, bucket: Bucket }: BucketContext,
-  { key: Key, sizeBytes, expectedEtags }: Pick<UploadJob, 'key' | 'sizeBytes'> & { readonly expectedEtags: readonly string[] },
+  {
+    key: Key,
+    sizeBytes,
+    expectedEtags,
+  }: Pick<UploadJob, 'key' | 'sizeBytes'> & { readonly expectedEtags: readonly string[] },
   abortSignal: AbortSignal,
 ): Promise<void> => {
   const head = await client.send(new sdk.HeadObjectCommand({ Bucket, Key }), { abortSignal });

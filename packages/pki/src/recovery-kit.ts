@@ -26,7 +26,7 @@ export const encryptKit = async (content: RecoveryKitContent, secret: KitSecret)
 };
 
 /**
- * Converts the text of a kit file to the encrypted bytes, so that a wrong file is rejected before the passphrase prompt.
+ * Converts the text of a kit file to the encrypted bytes, so that a wrong file fails before the passphrase prompt.
  *
  * @param source - Names the file in the error.
  * @throws AppError `RECOVERY_KIT_UNREADABLE` if the text is not an armored age file.
@@ -42,9 +42,10 @@ export const parseKit = async (text: string, source: string): Promise<Uint8Array
   try {
     // The limit cuts off the last line of an oversized file, which makes the file invalid.
     return armor.decode(text.slice(0, KIT_LIMIT_BYTES));
-  } catch {
+  } catch (cause) {
     throw new AppError('RECOVERY_KIT_UNREADABLE', {
       message: `${source} is not a recovery kit, or is corrupt`,
+      cause,
       data: { source },
     });
   }
@@ -62,7 +63,9 @@ export const decryptKit = async (encrypted: Uint8Array, passphrase: string): Pro
   decrypter.addPassphrase(normalizePassword(passphrase));
   const text = await decrypter.decrypt(encrypted, 'text').catch(() => {
     // The error has no cause, so that it does not reveal which step of the decryption failed.
-    throw new AppError('RECOVERY_KIT_REFUSED', { message: 'the passphrase is wrong, or the recovery kit was modified' });
+    throw new AppError('RECOVERY_KIT_REFUSED', {
+      message: 'the passphrase is wrong, or the recovery kit was modified',
+    });
   });
   const content = RecoveryKitContentSchema.safeParse(tryParseJson(text));
   if (content.success) return content.data;

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createClusterKey, saveClusterKey, withAddedKey, withCurrentKey } from './cluster-key';
 import { readClusterKeyring } from './cluster-keyring';
-import { deriveSnapshotKey, createSnapshotKeys } from './snapshot-keys';
+import { createSnapshotKeys, deriveSnapshotKey } from './snapshot-keys';
 
 const currentKey = createClusterKey();
 const formerKey = createClusterKey();

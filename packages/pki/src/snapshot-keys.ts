@@ -1,6 +1,6 @@
 /**
- * Derives the age identity that encrypts cluster backups from the cluster key. The identity gives access to the backups,
- * but not to the cluster key or to the encrypted secrets inside a backup.
+ * Derives the age identity that encrypts cluster backups from the cluster key. The identity gives access to the
+ * backups, but not to the cluster key or to the encrypted secrets inside a backup.
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import { toAgeIdentity } from '@quorate/kit/age';

@@ -237,10 +237,7 @@ const parseOptionValue = (option: string, text: string, sampleValue: unknown): s
 
 const backupPolicyShowCommand = defineShowCommand({
   description: 'Show the backup policy, who set it, and which replicas have applied it.',
-  examples: [
-    'quorate backup policy show',
-    'quorate backup policy show --json | jq .policy.rules',
-  ],
+  examples: ['quorate backup policy show', 'quorate backup policy show --json | jq .policy.rules'],
   output: BackupPolicyOutputSchema,
   call: (api, _input, callOptions) => api.backups.policy.get.query(undefined, callOptions),
   format: ({ policy }, { terminal }) => formatBackupPolicy(policy, terminal.now()),

@@ -121,7 +121,10 @@ const backupDeleteCommand: CommandFactory = (run) =>
 
 const backupListCommand = definePagedListCommand({
   description: 'List cluster backups, newest first, with their size, verification state and copies.',
-  examples: ['quorate backup list', `quorate backup list --all --json | jq -r '.snapshots[] | select(.state == "failed").name'`],
+  examples: [
+    'quorate backup list',
+    `quorate backup list --all --json | jq -r '.snapshots[] | select(.state == "failed").name'`,
+  ],
   searchedFields: 'name, time, state, origin or replica',
   output: ListSnapshotsOutputSchema,
   call: (api, page, callOptions) => api.backups.list.query(page, callOptions),
@@ -131,9 +134,9 @@ const backupListCommand = definePagedListCommand({
 const backupShowCommand = defineShowCommand({
   description: 'Show the details of a cluster backup, including its contents, copies and verification results.',
   examples: [
-      'quorate backup show quorate-20260606T031500Z.db',
-      `quorate backup show quorate-20260606T031500Z.db --json | jq -r '.snapshot.copies[].replica'`,
-    ],
+    'quorate backup show quorate-20260606T031500Z.db',
+    `quorate backup show quorate-20260606T031500Z.db --json | jq -r '.snapshot.copies[].replica'`,
+  ],
   argument: ['<backup>', 'backup name, as shown by "quorate backup list"'],
   output: SnapshotOutputSchema,
   call: (api, { name }, callOptions) => api.backups.get.query({ name }, callOptions),

@@ -10,8 +10,7 @@ type Shell = keyof typeof SCRIPTS;
 
 /** `quorate completion`: prints a shell completion script for the program that the command belongs to. */
 export const completionCommand: CommandFactory = (run) => {
-  const command: Command =
-  defineCommand(
+  const command: Command = defineCommand(
     'completion',
     'Print a shell completion script. The script completes commands, options and the names of resources such as VMs and nodes.',
     [

@@ -94,7 +94,8 @@ export const definePagedListCommand =
           read: (page) =>
             client.request(declaration.output, (api, call) => declaration.call(api, { ...page, ...options }, call)),
           merge: appendPage,
-          view: (page) => declaration.format(page, session) + formatNextPageHint(getTypedName(command), page.nextCursor),
+          view: (page) =>
+            declaration.format(page, session) + formatNextPageHint(getTypedName(command), page.nextCursor),
         });
       }),
     );

@@ -23,8 +23,15 @@ import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { formatBytes } from '../view/format';
 import { formatTable } from '../view/table';
-import { type CommandFactory, defineCommand, defineCommandGroup, isRetryableQueryError, printResult, validateInput } from './command';
-import { defineListCommand, defineDeleteCommand } from './declared-commands';
+import {
+  type CommandFactory,
+  defineCommand,
+  defineCommandGroup,
+  isRetryableQueryError,
+  printResult,
+  validateInput,
+} from './command';
+import { defineDeleteCommand, defineListCommand } from './declared-commands';
 import { OVERWRITE_OPTION, requireWritableOutput } from './output-file';
 import { createProgressReporter } from './transfer-progress';
 
@@ -229,9 +236,7 @@ const formatFileList = ({ files, usedBytes, quotaBytes }: ListFilesOutput, { ter
 
 const listCommand = defineListCommand({
   description: 'List replicated files and the number of copies of each file.',
-  examples: [
-    "quorate file list --json | jq -r '.files[] | select(.isSafe | not).name'",
-  ],
+  examples: ["quorate file list --json | jq -r '.files[] | select(.isSafe | not).name'"],
   output: ListFilesOutputSchema,
   call: (api, _input, callOptions) => api.files.list.query(undefined, callOptions),
   format: (list, session) => formatFileList(list, session),

@@ -23,7 +23,7 @@ import type { Session } from '../session';
 import { formatBytes, formatTimeAgo } from '../view/format';
 import { formatTable } from '../view/table';
 import { type CommandFactory, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
-import { defineListCommand, defineDeleteCommand } from './declared-commands';
+import { defineDeleteCommand, defineListCommand } from './declared-commands';
 import { defineShowManifestCommand } from './manifest-export';
 import { followTask, NO_WAIT_OPTION, type TaskOptions } from './vm-task';
 
@@ -67,10 +67,7 @@ const formatCatalogs = (catalogs: readonly Catalog[], { terminal }: Session): st
 
 const listCommand = defineListCommand({
   description: 'List the cloud images that Quorate downloads on first use.',
-  examples: [
-    'quorate image catalog list',
-    'quorate image catalog list -o wide',
-  ],
+  examples: ['quorate image catalog list', 'quorate image catalog list -o wide'],
   output: ListCatalogsOutputSchema,
   call: (api, _input, callOptions) => api.imageCatalogs.list.query(undefined, callOptions),
   format: ({ catalogs }, session) => formatCatalogs(catalogs, session),
@@ -116,11 +113,15 @@ const setCommand: CommandFactory = (run) =>
     );
 
 const deleteCommand = defineDeleteCommand({
-  description: 'Delete a custom catalog, or remove the mirror and the custom images of a built-in catalog. Downloaded images are kept.',
+  description:
+    'Delete a custom catalog, or remove the mirror and the custom images of a built-in catalog. Downloaded images are kept.',
   examples: ['quorate image catalog delete corp --yes'],
   argument: NAME_ARGUMENT,
   nameSchema: NamedCatalogSchema,
-  confirmation: ({ name }) => ({ operation: `deleting catalog ${name}`, action: 'delete the URL and the custom images of this catalog' }),
+  confirmation: ({ name }) => ({
+    operation: `deleting catalog ${name}`,
+    action: 'delete the URL and the custom images of this catalog',
+  }),
   output: NamedCatalogSchema,
   call: (api, { name }, callOptions) => api.imageCatalogs.delete.mutate({ name }, callOptions),
   format: (_response, _session, { name }) => `Deleted the URL and the custom images of catalog ${name}.\n`,

@@ -72,7 +72,11 @@ const parseMaxUses = (text: string): number => {
 
 const joinTokenListCommand = definePagedListCommand({
   description: 'List join tokens, newest first, with their state and the hosts that used them.',
-  examples: ['quorate cluster join-token list', 'quorate cluster join-token list --watch', `quorate cluster join-token list --all --json | jq '.tokens[] | select(.state == "active")'`],
+  examples: [
+    'quorate cluster join-token list',
+    'quorate cluster join-token list --watch',
+    `quorate cluster join-token list --all --json | jq '.tokens[] | select(.state == "active")'`,
+  ],
   searchedFields: 'description, ID, state, creator or joined hosts',
   output: ListJoinTokensOutputSchema,
   call: (api, page, callOptions) => api.joinTokens.list.query(page, callOptions),

@@ -13,8 +13,15 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
 import { formatSelected, getLabelLines, LABELS_COLUMN } from '../view/labels';
 import { type Column, formatKeyValues, formatTable } from '../view/table';
-import { type CommandFactory, defineCommand, defineCommandGroup, parseWholeNumber, printResult, validateInput } from './command';
-import { defineListCommand, defineDeleteCommand } from './declared-commands';
+import {
+  type CommandFactory,
+  defineCommand,
+  defineCommandGroup,
+  parseWholeNumber,
+  printResult,
+  validateInput,
+} from './command';
+import { defineDeleteCommand, defineListCommand } from './declared-commands';
 import { defineLabelCommand, SELECTOR_OPTION } from './labels';
 
 const TEXT_OPTIONS = [
@@ -136,7 +143,10 @@ const listCommand = defineListCommand({
   options: [SELECTOR_OPTION],
   output: ListLoadBalancersOutputSchema,
   call: (api, { selector }, callOptions) => api.loadBalancers.list.query({ selector }, callOptions),
-  format: ({ loadBalancers: rows }, { terminal }, { selector }) => rows.length === 0 && selector === undefined ? 'No load balancers. Create one with "quorate load-balancer create".\n' : formatSelected(formatTable(COLUMNS, rows, terminal), rows.length, selector),
+  format: ({ loadBalancers: rows }, { terminal }, { selector }) =>
+    rows.length === 0 && selector === undefined
+      ? 'No load balancers. Create one with "quorate load-balancer create".\n'
+      : formatSelected(formatTable(COLUMNS, rows, terminal), rows.length, selector),
 });
 
 const showCommand: CommandFactory = (run) =>
@@ -196,9 +206,7 @@ const setCommand: CommandFactory = (run) =>
 
 const deleteCommand = defineDeleteCommand({
   description: 'Delete a load balancer. Its backend VMs are kept.',
-  examples: [
-    'quorate load-balancer delete shop --yes',
-  ],
+  examples: ['quorate load-balancer delete shop --yes'],
   argument: NAME_ARGUMENT,
   nameSchema: NamedLoadBalancerSchema,
   confirmation: ({ name }) => ({ operation: `deleting load balancer ${name}`, action: `delete load balancer ${name}` }),

@@ -14,8 +14,15 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
 import { formatSelected, getLabelLines, LABELS_COLUMN } from '../view/labels';
 import { type Column, formatKeyValues, formatTable } from '../view/table';
-import { type CommandFactory, defineCommand, defineCommandGroup, parseWholeNumber, printResult, validateInput } from './command';
-import { defineListCommand, defineDeleteCommand } from './declared-commands';
+import {
+  type CommandFactory,
+  defineCommand,
+  defineCommandGroup,
+  parseWholeNumber,
+  printResult,
+  validateInput,
+} from './command';
+import { defineDeleteCommand, defineListCommand } from './declared-commands';
 import { defineLabelCommand, SELECTOR_OPTION } from './labels';
 import { networkExplainCommand } from './network-explain';
 
@@ -122,7 +129,8 @@ const listCommand = defineListCommand({
   options: [SELECTOR_OPTION],
   output: ListNetworksOutputSchema,
   call: (api, { selector }, callOptions) => api.networks.list.query({ selector }, callOptions),
-  format: ({ networks }, { terminal }, { selector }) => formatSelected(formatTable(COLUMNS, networks, terminal), networks.length, selector),
+  format: ({ networks }, { terminal }, { selector }) =>
+    formatSelected(formatTable(COLUMNS, networks, terminal), networks.length, selector),
 });
 
 const showCommand: CommandFactory = (run) =>

@@ -22,7 +22,7 @@ import {
   printResult,
   validateInput,
 } from './command';
-import { defineListCommand, defineShowCommand, defineDeleteCommand } from './declared-commands';
+import { defineDeleteCommand, defineListCommand, defineShowCommand } from './declared-commands';
 import { createJoinToken } from './join-token';
 import { defineLabelCommand, SELECTOR_OPTION } from './labels';
 import { YES_OPTION } from './vm-task';
@@ -108,11 +108,14 @@ const formatDrain = ({ node, tasks }: DrainNodeOutput): string => {
 
 const listCommand = defineListCommand({
   description: 'List nodes and the resources allocated to their VMs.',
-  examples: [
-    'quorate node list -o wide',
-    "quorate node list --json | jq -r '.nodes[] | select(.isAlive | not).name'",
+  examples: ['quorate node list -o wide', "quorate node list --json | jq -r '.nodes[] | select(.isAlive | not).name'"],
+  options: [
+    [
+      '--search <text>',
+      'show only nodes that contain every word of the text (searches name, state, storage pools and networks)',
+    ],
+    SELECTOR_OPTION,
   ],
-  options: [['--search <text>', 'show only nodes that contain every word of the text (searches name, state, storage pools and networks)'], SELECTOR_OPTION],
   output: ListNodesOutputSchema,
   call: (api, { search, selector }, callOptions) => api.nodes.list.query({ search, selector }, callOptions),
   format: ({ nodes }, session, { selector }) => formatSelected(formatNodes(nodes, session), nodes.length, selector),
@@ -203,11 +206,21 @@ const deleteCommand = defineDeleteCommand({
   examples: ['quorate node delete rack-4 --yes'],
   argument: NAME_ARGUMENT,
   nameSchema: NamedNodeSchema,
-  options: [['--force', 'delete the node even if it has VMs or VM backups; the VMs are removed from the cluster and the backups become inaccessible']],
-  confirmation: ({ name, force }) => ({ operation: `deleting node ${name}`, action: `delete this node${force ? ' and remove its VMs from the cluster' : ''}` }),
+  options: [
+    [
+      '--force',
+      'delete the node even if it has VMs or VM backups; the VMs are removed from the cluster and the backups become inaccessible',
+    ],
+  ],
+  confirmation: ({ name, force }) => ({
+    operation: `deleting node ${name}`,
+    action: `delete this node${force ? ' and remove its VMs from the cluster' : ''}`,
+  }),
   output: RemoveNodeOutputSchema,
-  call: (api, { name, force = false }, callOptions) => api.nodes.remove.mutate({ name, force, confirm: name }, callOptions),
-  format: ({ forgotten }, _session, { name }) => `Deleted node ${name}.${forgotten.length === 0 ? '' : ` VMs removed from the cluster: ${forgotten.join(', ')}.`}\n`,
+  call: (api, { name, force = false }, callOptions) =>
+    api.nodes.remove.mutate({ name, force, confirm: name }, callOptions),
+  format: ({ forgotten }, _session, { name }) =>
+    `Deleted node ${name}.${forgotten.length === 0 ? '' : ` VMs removed from the cluster: ${forgotten.join(', ')}.`}\n`,
 });
 
 type TokenOptions = { readonly ttl?: string; readonly maxUses?: string; readonly name?: string };

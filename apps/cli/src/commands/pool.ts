@@ -23,7 +23,7 @@ import { count, formatBytes, formatTimeAgo } from '../view/format';
 import { formatSelected, getLabelLines, LABELS_COLUMN } from '../view/labels';
 import { formatKeyValues, formatTable, sanitizeLine } from '../view/table';
 import { type CommandFactory, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
-import { defineListCommand, defineShowCommand, defineDeleteCommand } from './declared-commands';
+import { defineDeleteCommand, defineListCommand, defineShowCommand } from './declared-commands';
 import { defineLabelCommand, SELECTOR_OPTION } from './labels';
 import { followTask } from './vm-task';
 
@@ -176,9 +176,7 @@ const formatVolumes = ({ volumes, isComplete }: GetPoolOutput, { terminal }: Ses
 
 const listCommand = defineListCommand({
   description: 'List storage pools with their free space and number of volumes on each node.',
-  examples: [
-    'quorate pool list',
-  ],
+  examples: ['quorate pool list'],
   options: [SELECTOR_OPTION],
   output: ListPoolsOutputSchema,
   call: (api, { selector }, callOptions) => api.pools.list.query({ selector }, callOptions),
@@ -283,11 +281,15 @@ const scanCommand: CommandFactory = (run) =>
     );
 
 const deleteCommand = defineDeleteCommand({
-  description: 'Delete an unused storage pool from the cluster. The data in its directory or Ceph pool is not deleted. Requires the admin role.',
+  description:
+    'Delete an unused storage pool from the cluster. The data in its directory or Ceph pool is not deleted. Requires the admin role.',
   examples: ['quorate pool delete fast --yes'],
   argument: NAME_ARGUMENT,
   nameSchema: NamedPoolSchema,
-  confirmation: ({ name }) => ({ operation: `deleting storage pool ${name}`, action: 'delete this storage pool from the cluster' }),
+  confirmation: ({ name }) => ({
+    operation: `deleting storage pool ${name}`,
+    action: 'delete this storage pool from the cluster',
+  }),
   output: NamedPoolSchema,
   call: (api, { name }, callOptions) => api.pools.delete.mutate({ name, confirm: name }, callOptions),
   format: (_response, _session, { name }) => `Deleted storage pool ${name}.\n`,

@@ -17,8 +17,15 @@ import type { Labels } from '@quorate/core/resources/metadata';
 import type { Command } from 'commander';
 import type { Session } from '../session';
 import { formatProject, formatProjects } from '../view/projects';
-import { type CommandFactory, defineCommand, defineCommandGroup, parseWholeNumber, printResult, validateInput } from './command';
-import { defineListCommand, defineDeleteCommand } from './declared-commands';
+import {
+  type CommandFactory,
+  defineCommand,
+  defineCommandGroup,
+  parseWholeNumber,
+  printResult,
+  validateInput,
+} from './command';
+import { defineDeleteCommand, defineListCommand } from './declared-commands';
 import { parseLabelChange, SELECTOR_OPTION } from './labels';
 import { projectGrantCommand, projectMembersCommand, projectRevokeCommand, projectUseCommand } from './project-access';
 import { parseSize, printWarnings } from './vm-task';

@@ -86,9 +86,9 @@ const queueDrainCommand: CommandFactory = (run) =>
 const queueListCommand = defineListCommand({
   description: 'List queues with their job counts and concurrency limits.',
   examples: [
-      'quorate queue list --watch',
-      `quorate queue list --json | jq '.queues[] | {name, waiting: .counts.queued}'`,
-    ],
+    'quorate queue list --watch',
+    `quorate queue list --json | jq '.queues[] | {name, waiting: .counts.queued}'`,
+  ],
   options: [searchOption('name, state ("paused") or job kinds without a worker'), WATCH_OPTION],
   output: ListQueuesOutputSchema,
   call: (api, { search }, callOptions) => api.jobs.queues.query(search ? { search } : undefined, callOptions),

@@ -31,7 +31,8 @@ const listCommand = defineListCommand({
   ],
   output: ListRejoinsOutputSchema,
   call: (api, _input, callOptions) => api.cluster.rejoins.query(undefined, callOptions),
-  format: ({ rejoins }) => (rejoins.length === 0 ? 'No rejoin requests found.\n' : formatTable<Rejoin>(columns, rejoins)),
+  format: ({ rejoins }) =>
+    rejoins.length === 0 ? 'No rejoin requests found.\n' : formatTable<Rejoin>(columns, rejoins),
 });
 
 const approveCommand: CommandFactory = (run) =>

@@ -23,7 +23,10 @@ import { waitForJobs } from './job-wait';
 
 const scheduleListCommand = definePagedListCommand({
   description: 'List schedules with their next run time and most recent job.',
-  examples: ['quorate schedule list', `quorate schedule list --all --json | jq -r '.schedules[] | select(.problem != null).name'`],
+  examples: [
+    'quorate schedule list',
+    `quorate schedule list --all --json | jq -r '.schedules[] | select(.problem != null).name'`,
+  ],
   searchedFields: 'name, kind, queue or payload',
   output: ListSchedulesOutputSchema,
   call: (api, page, callOptions) => api.schedules.list.query(page, callOptions),
@@ -248,10 +251,7 @@ const toJobInput = ({ retry, timeoutMs, replica, ...job }: Schedule['job']): Put
 
 const scheduleShowCommand = defineShowCommand({
   description: 'Show the details of a schedule, including its last run and its next five run times.',
-  examples: [
-    'quorate schedule show nightly',
-    `quorate schedule show nightly --json | jq -r '.schedule.next[0]'`,
-  ],
+  examples: ['quorate schedule show nightly', `quorate schedule show nightly --json | jq -r '.schedule.next[0]'`],
   argument: ['<schedule>', 'schedule name, as shown by "quorate schedule list"'],
   options: [WATCH_OPTION],
   output: ScheduleOutputSchema,

@@ -20,7 +20,7 @@ import { type Command, Option } from 'commander';
 import type { Session } from '../session';
 import { formatGroup, formatGroups } from '../view/security-groups';
 import { type CommandFactory, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
-import { defineListCommand, defineDeleteCommand } from './declared-commands';
+import { defineDeleteCommand, defineListCommand } from './declared-commands';
 import { defineLabelCommand, SELECTOR_OPTION } from './labels';
 
 type RuleOptions = Partial<Record<Direction, readonly string[]>>;

@@ -8,12 +8,17 @@ import { definePagedListCommand } from './declared-commands';
 import type { PageInput } from './paging';
 
 const sessionListCommand = definePagedListCommand({
-  description: 'List the sessions of all users, newest first. Without the admin role, use --own to list your own sessions.',
-  examples: ['quorate session list', `quorate session list --all --json | jq -r '.sessions[] | select(.userName == "grace").id'`],
+  description:
+    'List the sessions of all users, newest first. Without the admin role, use --own to list your own sessions.',
+  examples: [
+    'quorate session list',
+    `quorate session list --all --json | jq -r '.sessions[] | select(.userName == "grace").id'`,
+  ],
   searchedFields: 'user, address, browser or ID',
   options: [['--own', 'list only your own sessions']],
   output: ListSessionsOutputSchema,
-  call: (api, { own, ...page }: PageInput & { readonly own?: boolean }, callOptions) => api.access.sessions.list.query({ ...page, all: own !== true }, callOptions),
+  call: (api, { own, ...page }: PageInput & { readonly own?: boolean }, callOptions) =>
+    api.access.sessions.list.query({ ...page, all: own !== true }, callOptions),
   format: ({ sessions }, { terminal }) => formatSessions(sessions, terminal.now()),
 });
 

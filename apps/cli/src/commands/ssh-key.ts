@@ -9,7 +9,7 @@ import {
 import { parseAuthorizedKey } from '@quorate/core/compute/authorized-keys';
 import { type Column, formatTable } from '../view/table';
 import { type CommandFactory, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
-import { defineListCommand, defineDeleteCommand } from './declared-commands';
+import { defineDeleteCommand, defineListCommand } from './declared-commands';
 import { defineShowManifestCommand } from './manifest-export';
 import { readSshKeys } from './vm-cloud-init';
 
@@ -27,7 +27,10 @@ const listCommand = defineListCommand({
   examples: ['quorate ssh-key list'],
   output: ListSshKeysOutputSchema,
   call: (api, _input, callOptions) => api.sshKeys.list.query(undefined, callOptions),
-  format: ({ keys }, { terminal }) => keys.length === 0 ? 'You have no saved SSH keys. To save a key, run "quorate ssh-key create NAME FILE".\n' : formatTable(COLUMNS, keys, terminal),
+  format: ({ keys }, { terminal }) =>
+    keys.length === 0
+      ? 'You have no saved SSH keys. To save a key, run "quorate ssh-key create NAME FILE".\n'
+      : formatTable(COLUMNS, keys, terminal),
 });
 
 const createCommand: CommandFactory = (run) =>
@@ -54,7 +57,8 @@ const deleteCommand = defineDeleteCommand({
   nameSchema: NamedSshKeySchema,
   output: NamedSshKeySchema,
   call: (api, { name }, callOptions) => api.sshKeys.delete.mutate({ name }, callOptions),
-  format: (_response, _session, { name }) => `Deleted SSH key ${name}. To remove the key from an existing VM, use "quorate vm cloud-init set".\n`,
+  format: (_response, _session, { name }) =>
+    `Deleted SSH key ${name}. To remove the key from an existing VM, use "quorate vm cloud-init set".\n`,
 });
 
 /** The `quorate ssh-key` command group. */

@@ -167,7 +167,10 @@ const parseScopes = (text: string | undefined) =>
 
 const tokenListCommand = definePagedListCommand({
   description: 'List API tokens, newest first. Administrators see all tokens, and other users see their own.',
-  examples: ['quorate token list', `quorate token list --all --json | jq -r '.tokens[] | select(.lastUsedAt == null) | [.id, .name] | @tsv'`],
+  examples: [
+    'quorate token list',
+    `quorate token list --all --json | jq -r '.tokens[] | select(.lastUsedAt == null) | [.id, .name] | @tsv'`,
+  ],
   searchedFields: 'name, ID, creator, role or state',
   output: ListApiTokensOutputSchema,
   call: (api, page, callOptions) => api.access.tokens.list.query(page, callOptions),

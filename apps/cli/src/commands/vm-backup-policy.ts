@@ -105,9 +105,7 @@ const savePolicy = async (
 
 const listCommand = defineListCommand({
   description: 'List the VM backup policies with their next run and last result.',
-  examples: [
-    'quorate vm backup policy list',
-  ],
+  examples: ['quorate vm backup policy list'],
   output: ListVmBackupPoliciesOutputSchema,
   call: (api, _input, callOptions) => api.vmBackupPolicies.list.query(undefined, callOptions),
   format: ({ policies }, { terminal }) => formatPolicies(policies, terminal),

@@ -7,7 +7,10 @@ import { definePagedListCommand } from './declared-commands';
 
 const workerListCommand = definePagedListCommand({
   description: 'List built-in and external workers with their running jobs and lease duration.',
-  examples: ['quorate worker list --watch', `quorate worker list --json | jq '[.workers[] | select(.type == "external")] | length'`],
+  examples: [
+    'quorate worker list --watch',
+    `quorate worker list --json | jq '[.workers[] | select(.type == "external")] | length'`,
+  ],
   searchedFields: 'name, ID, type, job kinds or commands',
   output: ListWorkersOutputSchema,
   call: (api, page, callOptions) => api.workers.list.query(page, callOptions),

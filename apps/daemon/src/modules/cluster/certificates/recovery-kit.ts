@@ -105,7 +105,10 @@ const toKitSummary = ({
   generation,
 });
 
-type KitSources = { readonly clusterKeyId: string; readonly content: Omit<RecoveryKitContent, 'createdAt' | 'createdBy'> };
+type KitSources = {
+  readonly clusterKeyId: string;
+  readonly content: Omit<RecoveryKitContent, 'createdAt' | 'createdBy'>;
+};
 
 /**
  * Reads the contents of a kit from disk and not from memory, so that the kit matches what the next start would read.
