@@ -169,8 +169,9 @@ describe('a 128 MiB snapshot', () => {
       if (decodedBytes > TOTAL - 8 * MIB) retainedBytes ??= measureRetainedBuffers() - baselineMemory;
     }
     expect(decodedBytes).toBe(TOTAL);
-    // These limits cover the entire pipeline, from the source to the consumer.
-    expect(maxBufferedBytes).toBeLessThan(16 * MIB);
+    // These limits cover the entire pipeline, from the source to the consumer. The cipher's stages hold a few chunks
+    // of 64 KiB, and each of them contains several MiB of this data if it is compressed.
+    expect(maxBufferedBytes).toBeLessThan((encoding.compression === 'gzip' ? 32 : 16) * MIB);
     expect(retainedBytes).toBeLessThan(32 * MIB);
   });
 });
