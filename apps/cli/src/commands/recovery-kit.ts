@@ -52,7 +52,7 @@ full access to the cluster. Store the kit and the passphrase separately, and do 
 To test a kit, run "quorated recovery-kit open FILE".
 
 Examples:
-  quorate recovery-kit create --to kit.age --user ada         # from any computer
+  quorate recovery-kit create --to kit.age --user ada          # from any computer
   sudo quorate recovery-kit create --to /media/usb/kit.age     # on a replica, through the admin socket`,
     )
     .action(
