@@ -1,10 +1,11 @@
 /** Creates the cloud-init seeds of this node's VMs, and keeps each seed in line with its VM's identity and NICs. */
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { type SeedChange, type SeedSettings, type SeedVm, seedCalls } from '@quorate/core/compute/seed-calls';
 import type { Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
-import { validateDiskHeader } from '@quorate/qemu/disk-header';
+import { getBlockDriver, locateVolume } from '@quorate/qemu/block-drivers/volumes';
 import { readSeed, writeSeed } from '@quorate/qemu/seed';
 import { adaptSeedState, changeSeedState, newSeedState } from '@quorate/qemu/seed-state';
 import type { AgentContext } from './context';
@@ -20,7 +21,7 @@ export const startSeedService = async (context: Pick<AgentContext, 'dir' | 'hand
   await rm(scratch, { recursive: true, force: true });
   await mkdir(scratch, { recursive: true, mode: 0o700 });
 
-  const toSeedImage = (path: string, { format }: Volume) => {
+  const toSeedImage = (path: string, { format }: Pick<Volume, 'format'>) => {
     if (img === null) throw new AppError('QEMU_MISSING', { message: 'qemu-img is not installed on this node' });
     return { img, path, format, scratch };
   };
@@ -34,9 +35,10 @@ export const startSeedService = async (context: Pick<AgentContext, 'dir' | 'hand
   const update = async (vm: SeedVm, signal: AbortSignal, change?: SeedChange): Promise<void> => {
     const { seed: volume } = vm;
     if (volume === null) return;
-    const path = pools.getPath(volume);
-    await validateDiskHeader({ ...volume, path });
-    const current = await readSeed(toSeedImage(path, volume), signal);
+    const { path, format } = locateVolume(volume, pools.getPath);
+    await getBlockDriver(volume).validate({ ...volume, path });
+    const requiresQemu = !getPoolCapabilities(volume.pool).storesFiles;
+    const current = await readSeed({ ...toSeedImage(path, { format }), requiresQemu }, signal);
     if (current === null && change !== undefined)
       throw new AppError('IMAGE_INVALID', {
         message: `the cloud-init seed of VM ${vm.name} cannot be changed, because Quorate did not write it`,

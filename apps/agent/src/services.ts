@@ -71,6 +71,8 @@ export const startServices = async (
     replaceVolume: pools.replace,
     removeVolume: ({ pool, name }) => pools.getDriver(pool).remove(name),
     withVolumeFile: (volume, use, signal) => pools.getDriver(volume.pool).withFile(volume, use, signal),
+    getDriver: pools.getDriver,
+    activation: pools.activation,
     fencing: pools.fencing,
     poolWatch: pools.watch,
     updateSeed: seeds.update,

@@ -8,7 +8,7 @@
 import { constants } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { findHaProblem, type PoolFileSystem, unsafeForHaError } from '@quorate/core/compute/pool-file-system';
-import type { VmSpec, Volume } from '@quorate/core/compute/vm';
+import type { Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { chmod, lstat, nullUnlessHung, open, readdir, readFile, stat } from '@quorate/kit/isolated-fs';
@@ -133,15 +133,14 @@ export const allowGuestWrites = async (path: string, fileSystem: PoolFileSystem)
 };
 
 /**
- * Prepares a volume that a VM is about to open for writing.
+ * Prepares a volume in a directory pool that a VM is about to open for writing.
  *
  * @throws AppError `POOL_UNUSABLE`, or `POOL_UNSAFE_FOR_HA` if `ha` is set and the mount is unsafe for a failover.
  */
-export const prepareWritableVolume = async (
+export const prepareWritableFile = async (
   { pool, name }: Volume,
   { path, ha }: { readonly path: string; readonly ha: boolean },
 ): Promise<FileAccess> => {
-  if (pool.type !== 'dir') return { isDirect: false };
   try {
     const { fileSystem } = await readMount(dirname(path));
     const problem = ha ? findHaProblem(fileSystem) : null;
@@ -160,19 +159,6 @@ export const prepareWritableVolume = async (
       cause,
     });
   }
-};
-
-/** Calls `prepareWritableVolume` for each attached disk, and returns the results by path. */
-export const prepareDisks = async (
-  { disks, ha }: VmSpec,
-  getPath: (volume: Volume) => string,
-): Promise<Map<string, FileAccess>> => {
-  const fileAccess = new Map<string, FileAccess>();
-  for (const { volume } of disks) {
-    const path = getPath(volume);
-    fileAccess.set(path, await prepareWritableVolume(volume, { path, ha }));
-  }
-  return fileAccess;
 };
 
 /** Recent QEMU versions fall back to the thread pool if the kernel's limit for AIO requests is reached. */

@@ -4,7 +4,7 @@
  */
 import type { VmDisk, VmSpec, Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { validateDiskHeader } from './disk-header';
+import { getBlockDriver } from './block-drivers/volumes';
 
 /**
  * Returns the backing volume of a disk, or null if it has none.
@@ -15,7 +15,8 @@ export const resolveBacking = async (
   getPath: (volume: Volume) => string,
 ): Promise<Volume | null> => {
   const { name, pool } = volume;
-  const base = await validateDiskHeader({ ...volume, path: getPath(volume) }).catch((error: Error) => {
+  const { validate } = getBlockDriver(volume);
+  const base = await validate({ ...volume, path: getPath(volume) }).catch((error: Error) => {
     throw isAppError(error)
       ? error
       : new AppError('POOL_UNUSABLE', {

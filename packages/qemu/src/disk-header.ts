@@ -13,7 +13,6 @@ import {
 } from '@quorate/core/compute/image-header';
 import { AppError } from '@quorate/core/errors/app-error';
 import { open } from '@quorate/kit/isolated-fs';
-import { isFilePath } from './disk-location';
 
 type Base = ReturnType<typeof parseBaseImage>;
 /** `name` identifies the disk in error messages. */
@@ -46,13 +45,12 @@ const findRawFileFlaw = async (path: string): Promise<string | null> =>
   (await readFileHead(path)) === null ? 'is not a regular file' : null;
 
 /**
- * Validates a disk and returns its backing file, or null if it has none.
+ * Validates a disk file and returns its backing file, or null if it has none. For a volume in a pool of any type, use
+ * `BlockDriver.validate`.
  * @throws AppError `IMAGE_INVALID` if the disk or its backing file refers to any file other than an image in the same
  *   pool. Errors from `open` are passed through.
  */
 export const validateDiskHeader = async ({ path, name, format }: Disk): Promise<Base> => {
-  // A volume that is not a file is raw, so it has no header.
-  if (!isFilePath(path)) return null;
   const invalid = (reason: string) =>
     new AppError('IMAGE_INVALID', {
       message: `${name} ${reason}`,

@@ -37,6 +37,23 @@ export type Disks = {
   readonly revert: (name: string) => Promise<void>;
 };
 
+/** Operations on one disk that no process has open. Like those of `Disks`, changes cannot be aborted. */
+export type OfflineDisk = {
+  readonly query: () => Promise<Image>;
+  readonly resize: (sizeBytes: number) => Promise<void>;
+  readonly snapshot: (name: string) => Promise<void>;
+  /** Deletes a snapshot, which must exist. */
+  readonly deleteSnapshot: (name: string) => Promise<void>;
+  /** Restores the content and the size that the disk had in a snapshot. */
+  readonly revert: (name: string) => Promise<void>;
+};
+
+/**
+ * `img` is the path of qemu-img. `signal` aborts when the agent stops. After that, no command starts and read-only
+ * commands are killed. A command that is changing a disk may finish.
+ */
+export type OfflineTools = { readonly img: string; readonly signal: AbortSignal };
+
 /** Returns the disk's snapshot with this name, or undefined. */
 export const findSnapshot = ({ snapshots }: Image, name: string) => snapshots.find((entry) => entry.name === name);
 
@@ -52,12 +69,8 @@ export const requireWritable = async (disks: Disks): Promise<void> => {
 export const toDiskError = (message: string): AppError =>
   new AppError(/No space left|quota exceeded/i.test(message) ? 'POOL_FULL' : 'QEMU_FAILED', { message });
 
-/**
- * Returns the disk operations for a stopped VM, which use qemu-img.
- * @param stopping - Aborts when the agent stops. After that, no command starts and read-only commands are killed. A
- *   command that is changing a disk may finish.
- */
-export const offlineDisks = (img: string, files: readonly DiskLocation[], stopping: AbortSignal): Disks => {
+/** Implements `OfflineDisk` with qemu-img. */
+export const openOfflineDisk = (disk: DiskLocation, { img, signal: stopping }: OfflineTools): OfflineDisk => {
   const run = async (...args: string[]): Promise<string> => {
     stopping.throwIfAborted();
     const abortable = args[0] === 'info' ? { signal: stopping } : {};
@@ -70,24 +83,36 @@ export const offlineDisks = (img: string, files: readonly DiskLocation[], stoppi
     return stdout;
   };
   // `--image-opts` is the only way to specify the format for `qemu-img snapshot`.
-  const imageArguments = files.map((file) => ['--image-opts', toImageOptions(file)]);
-  const query = () =>
-    Promise.all(
-      imageArguments.map(async (file) => ImageSchema.parse(JSON.parse(await run('info', '--output=json', ...file)))),
-    );
-  const runSnapshotCommand = async (option: string, name: string, targets = imageArguments): Promise<void> => {
-    for (const file of targets) await run('snapshot', option, name, ...file);
+  const file = ['--image-opts', toImageOptions(disk)];
+  return {
+    query: async () => ImageSchema.parse(JSON.parse(await run('info', '--output=json', ...file))),
+    resize: async (sizeBytes) => void (await run('resize', ...file, String(sizeBytes))),
+    snapshot: async (name) => void (await run('snapshot', '-c', name, ...file)),
+    deleteSnapshot: async (name) => void (await run('snapshot', '-d', name, ...file)),
+    revert: async (name) => void (await run('snapshot', '-a', name, ...file)),
   };
+};
+
+/** Returns the disk operations for a stopped VM. They change one disk after the other, and stop at the first error. */
+export const offlineDisks = (disks: readonly OfflineDisk[]): Disks => {
+  const query = () => Promise.all(disks.map((disk) => disk.query()));
   return {
     query,
-    resize: async (index, sizeBytes) => void (await run('resize', ...(imageArguments[index] ?? []), String(sizeBytes))),
-    snapshot: (name) => runSnapshotCommand('-c', name),
+    resize: async (index, sizeBytes) => {
+      const disk = disks[index];
+      if (disk === undefined) throw new RangeError(`there is no disk at index ${index}`);
+      await disk.resize(sizeBytes);
+    },
+    snapshot: async (name) => {
+      for (const disk of disks) await disk.snapshot(name);
+    },
     deleteSnapshot: async (name) => {
       const hasSnapshot = (await query()).map((image) => findSnapshot(image, name) !== undefined);
-      const targets = imageArguments.filter((_, index) => hasSnapshot[index]);
-      await runSnapshotCommand('-d', name, targets);
+      for (const disk of disks.filter((_, index) => hasSnapshot[index])) await disk.deleteSnapshot(name);
     },
-    revert: (name) => runSnapshotCommand('-a', name),
+    revert: async (name) => {
+      for (const disk of disks) await disk.revert(name);
+    },
   };
 };
 

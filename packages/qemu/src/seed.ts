@@ -8,7 +8,6 @@ import type { Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
 import { createReadStream, rm, writeFile } from '@quorate/kit/isolated-fs';
-import { isFilePath, toLocation } from './disk-location';
 import { renderSeedFiles, STATE_FILE } from './seed-files';
 import { parseJson } from './seed-network';
 import { parseLegacySeed, type SeedState, SeedStateSchema } from './seed-state';
@@ -19,6 +18,8 @@ type SeedImage = {
   readonly path: string;
   readonly format: Volume['format'];
   readonly scratch: string;
+  /** True if only QEMU can open `path`. */
+  readonly requiresQemu?: boolean;
 };
 
 const FAT_ENTRY_BYTES = 32;
@@ -55,17 +56,15 @@ export const writeSeed = (
  * @throws AppError `QEMU_FAILED`.
  */
 export const readSeed = async (
-  { img, path, format, scratch }: SeedImage,
+  { img, path, format, scratch, requiresQemu = false }: SeedImage,
   signal: AbortSignal,
 ): Promise<{ readonly state: SeedState; readonly needsRewrite: boolean } | null> => {
   const read = (file: string) => buffer(createReadStream(file, { end: SEED_BYTES - 1, signal }));
   const readConverted = async (dir: string) => {
-    await convert(img, ['-f', toLocation(path, format).format, '-O', 'raw', path, join(dir, 'raw')], signal);
+    await convert(img, ['-f', format, '-O', 'raw', path, join(dir, 'raw')], signal);
     return read(join(dir, 'raw'));
   };
-  const image = await (format === 'raw' && isFilePath(path)
-    ? read(path)
-    : inTemporaryDirectory(scratch, readConverted));
+  const image = await (format === 'raw' && !requiresQemu ? read(path) : inTemporaryDirectory(scratch, readConverted));
   const stateFile = readFatFile(image, STATE_FILE);
   if (stateFile !== null) {
     const state = SeedStateSchema.safeParse(parseJson(stateFile.toString())).data;

@@ -7,13 +7,14 @@ import { randomBytes } from 'node:crypto';
 import { chmodSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { hasOverlayNic } from '@quorate/core/compute/network-backend';
-import { listRbdVolumes } from '@quorate/core/compute/rbd';
+import { listOpenedVolumes } from '@quorate/core/compute/pool-types';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { exec } from '@quorate/kit/exec';
 import { FILES } from './arguments';
+import { getBlockDriver } from './block-drivers/volumes';
 import { formatExitRecord, SYSTEMD_EXIT } from './exit-report';
 import { canChangeUser, confinementArguments, type GuestUsers, readGuestUsers } from './guest-users';
 import { detachedLauncher, type Helper, type Launcher, type LaunchOptions, type NetworkAccess } from './launcher';
@@ -25,8 +26,6 @@ const REQUEST_TIMEOUT_MS = 25_000;
 const GUEST_SHUTDOWN_SECONDS = 120;
 /** What QEMU may use in addition to the guest's memory. A limit that is too low would kill a healthy VM. */
 const QEMU_OVERHEAD = { bytes: 2 ** 30, memoryShare: 0.25, cpus: 1, tasks: 1_024 };
-/** A Ceph client buffers up to 100 MiB of requests (`objecter_inflight_op_bytes`), and has about 15 threads. */
-const CEPH_CLIENT_BYTES = 128 * 2 ** 20;
 
 const SANDBOX = [
   ...['NoNewPrivileges', 'LockPersonality', 'RestrictNamespaces', 'RestrictRealtime', 'RestrictSUIDSGID'].map(
@@ -246,11 +245,12 @@ const buildHelperUnit = (
 });
 
 /**
- * Only a VM with user networking or an RBD volume opens IP sockets, with which a compromised QEMU could bypass the
+ * Only a VM with user networking or network storage opens IP sockets, with which a compromised QEMU could bypass the
  * firewall. Any other VM with a NIC needs the host's network namespace to open its TAP device.
  */
 const getNetworkAccess = ({ spec, networkBackend }: Pick<LaunchOptions, 'spec' | 'networkBackend'>): NetworkAccess => {
-  if (listRbdVolumes(spec).length > 0 || (networkBackend === 'user' && hasOverlayNic(spec))) return 'ip';
+  const hasNetworkStorage = listOpenedVolumes(spec).some((volume) => getBlockDriver(volume).needsNetwork);
+  if (hasNetworkStorage || (networkBackend === 'user' && hasOverlayNic(spec))) return 'ip';
   return spec.nics.length === 0 ? 'none' : 'tap';
 };
 
@@ -260,8 +260,11 @@ const NETWORK_PROPERTIES = {
   ip: ['RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6'],
 } satisfies Record<NetworkAccess, readonly string[]>;
 
+const sumStorageMemoryBytes = (spec: Partial<VmSpec>): number =>
+  listOpenedVolumes(spec).reduce((bytes, volume) => bytes + getBlockDriver(volume).memoryBytesPerVolume, 0);
+
 const resourceLimits = ({ cpus, memoryBytes, ...spec }: VmSpec): string[] => [
-  `MemoryMax=${Math.ceil(memoryBytes * (1 + QEMU_OVERHEAD.memoryShare)) + QEMU_OVERHEAD.bytes + listRbdVolumes(spec).length * CEPH_CLIENT_BYTES}`,
+  `MemoryMax=${Math.ceil(memoryBytes * (1 + QEMU_OVERHEAD.memoryShare)) + QEMU_OVERHEAD.bytes + sumStorageMemoryBytes(spec)}`,
   `CPUQuota=${(cpus + QEMU_OVERHEAD.cpus) * 100}%`,
   `TasksMax=${cpus + QEMU_OVERHEAD.tasks}`,
   // No absolute I/O limit suits every disk. Equal weights divide a busy disk evenly between the VMs.

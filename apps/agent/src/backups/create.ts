@@ -48,7 +48,7 @@ const writeSnapshot = async (
       message: `the disks of VM ${spec.name} changed while the backup was starting`,
       data: { isFinal: false },
     });
-  await context.pools.fencing.requireNotFull(spec);
+  await context.pools.activation.requireNotFull(spec);
   const files: BackupFile[] = [];
   const addVolume = (name: string) => (content: DiskContent) => {
     files.push({ name, sizeBytes: content.sizeBytes });

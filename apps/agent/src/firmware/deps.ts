@@ -1,7 +1,8 @@
 /** Declares what the firmware service needs from the agent. */
-import type { VmSpec, Volume } from '@quorate/core/compute/vm';
+import type { PoolLocation, VmSpec, Volume } from '@quorate/core/compute/vm';
 import type { SmallVolumeTools } from '@quorate/qemu/firmware/small-volume';
 import type { Launcher } from '@quorate/qemu/launcher';
+import type { VmPoolDriver } from '../pools/driver';
 
 type Fill = (path: string) => Promise<void>;
 
@@ -11,6 +12,7 @@ export type FirmwareDeps = {
   /** Throws `QEMU_MISSING` if qemu-img is not installed. */
   readonly getTools: () => SmallVolumeTools;
   readonly getPath: (volume: Volume) => string;
+  readonly getDriver: (pool: PoolLocation) => Pick<VmPoolDriver, 'openOffline'>;
   /** Creates a volume unless it exists, and flushes it to disk. */
   readonly createVolume: (volume: Volume, fill: Fill) => Promise<void>;
   /** Replaces a volume atomically, and flushes it to disk. */

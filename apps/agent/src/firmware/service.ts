@@ -10,7 +10,8 @@ import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { type GuestArchitecture, getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { mkdir, readFile, rm } from '@quorate/kit/isolated-fs';
-import { prepareWritableVolume } from '@quorate/qemu/disk-access';
+import { getBlockDriver } from '@quorate/qemu/block-drivers/volumes';
+import type { DiskLocation } from '@quorate/qemu/disk-location';
 import { findSnapshot, offlineDisks, requireWritable } from '@quorate/qemu/disks';
 import { findUefiFirmware, listUefiFirmware, requireUefiFirmware } from '@quorate/qemu/firmware/descriptors';
 import {
@@ -21,6 +22,7 @@ import {
 } from '@quorate/qemu/firmware/devices';
 import {
   inspectSmallVolume,
+  locateSmallVolume,
   readSmallVolume,
   updateSmallVolume,
   writeSmallVolume,
@@ -121,18 +123,21 @@ const requireVolume = ({ name }: VmSpec, volume: Volume | undefined, what: strin
   });
 };
 
+const locateVariableStore = ({ getPath }: Context, spec: VmSpec): DiskLocation =>
+  locateSmallVolume(requireVolume(spec, spec.firmwareVars, 'UEFI variables'), getPath);
+
 /** Returns the QEMU arguments, and changes nothing. Throws if the node lacks the firmware or swtpm. */
 const planRun = async ({ getPath, getTools, searchPath }: Context, spec: VmSpec): Promise<string[]> => {
   const { arch, firmware, secureBoot, tpm } = getVmSettings(spec);
   const args: string[] = [];
   if (firmware === 'uefi') {
     const volume = requireVolume(spec, spec.firmwareVars, 'UEFI variables');
-    const path = getPath(volume);
-    const storeBytes = await inspectSmallVolume(getTools(), path);
-    const access = await prepareWritableVolume(volume, { path, ha: spec.ha });
-    args.push(
-      ...buildUefiArguments(requireUefiFirmware(listUefiFirmware(), { arch, secureBoot, storeBytes }), path, access),
-    );
+    const location = locateSmallVolume(volume, getPath);
+    const storeBytes = await inspectSmallVolume(getTools(), location);
+    const { describe, prepare } = getBlockDriver(volume);
+    const access = await prepare(volume, { path: location.path, ha: spec.ha });
+    const store = describe({ ...volume, format: 'qcow2' }, { getPath, base: null, access });
+    args.push(...buildUefiArguments(requireUefiFirmware(listUefiFirmware(), { arch, secureBoot, storeBytes }), store));
   }
   if (tpm) {
     requireSwtpm(searchPath);
@@ -142,27 +147,27 @@ const planRun = async ({ getPath, getTools, searchPath }: Context, spec: VmSpec)
 };
 
 const prepareRun = async (context: Context, vm: StartingVm, signal: AbortSignal): Promise<string[]> => {
-  const { getPath, getTools, tpms } = context;
+  const { getTools, tpms } = context;
   const { spec } = vm;
   const { arch, firmware, secureBoot, tpm } = getVmSettings(spec);
   const args = await planRun(context, spec);
   if (tpm) await tpms.start(vm, requireVolume(spec, spec.tpmState, 'TPM state'), signal);
   // The variables are changed last, after the other steps that can fail.
   if (firmware === 'uefi' && arch === 'x86_64' && !vm.isIncoming) {
-    const path = getPath(requireVolume(spec, spec.firmwareVars, 'UEFI variables'));
-    const updated = withSecureBoot(await readSmallVolume(getTools(), path), secureBoot);
-    if (updated !== null) await updateSmallVolume(getTools(), path, updated);
+    const store = locateVariableStore(context, spec);
+    const updated = withSecureBoot(await readSmallVolume(getTools(), store), secureBoot);
+    if (updated !== null) await updateSmallVolume(getTools(), store, updated);
   }
   return args;
 };
 
 /** Reads a variable store that the guest may be writing, and retries until two consecutive reads are equal. */
-const readVariableStore = async ({ getTools }: Context, path: string, qmp: Qmp | null): Promise<Buffer> => {
-  if (qmp === null) return readSmallVolume(getTools(), path);
+const readVariableStore = async ({ getTools }: Context, store: DiskLocation, qmp: Qmp | null): Promise<Buffer> => {
+  if (qmp === null) return readSmallVolume(getTools(), store);
   let previous: Buffer | undefined;
   for (let attempt = 0; attempt < MAX_READ_ATTEMPTS; attempt += 1) {
     await flushVariableStore(qmp);
-    const content = await readSmallVolume(getTools(), path);
+    const content = await readSmallVolume(getTools(), store);
     if (previous?.equals(content)) return content;
     previous = content;
   }
@@ -174,8 +179,7 @@ const readVariableStore = async ({ getTools }: Context, path: string, qmp: Qmp |
 
 const readVolume = async (context: Context, vm: LockedVm, kind: FirmwareVolumeKind): Promise<Buffer> => {
   const { spec, qmp } = vm;
-  if (kind === 'firmwareVars')
-    return readVariableStore(context, context.getPath(requireVolume(spec, spec.firmwareVars, 'UEFI variables')), qmp);
+  if (kind === 'firmwareVars') return readVariableStore(context, locateVariableStore(context, spec), qmp);
   const state = await context.tpms.readState(vm, requireVolume(spec, spec.tpmState, 'TPM state'));
   return encodeTpmArchive(newTpmArchive(state));
 };
@@ -190,11 +194,10 @@ const copyVolumes = async (context: Context, vm: LockedVm, to: FirmwareVolumes):
 };
 
 /** A snapshot also covers a volume whose setting is turned off. Its name must not be in use when it is created. */
-const createSnapshotOperations = ({ getPath, getTools, tpms }: Context) => {
+const createSnapshotOperations = ({ getDriver, getPath, getTools, tpms }: Context) => {
   const openOfflineStore = async (volume: Volume) => {
-    const { img, signal } = getTools();
-    await inspectSmallVolume(getTools(), getPath(volume));
-    return offlineDisks(img, [{ path: getPath(volume), format: 'qcow2' }], signal);
+    await inspectSmallVolume(getTools(), locateSmallVolume(volume, getPath));
+    return offlineDisks([getDriver(volume.pool).openOffline({ ...volume, format: 'qcow2' }, getTools())]);
   };
   const openStore = async ({ spec: { firmwareVars }, qmp }: LockedVm) =>
     firmwareVars && ((qmp && (await openOnlineVariableStore(qmp))) ?? openOfflineStore(firmwareVars));

@@ -29,6 +29,7 @@ it.skipIf(installedQemu === null).for(['start', 'write', 'rename'])(
       searchPath,
       getTools: () => tools,
       getPath: pools.getPath,
+      getDriver: pools.getDriver,
       createVolume: pools.create,
     };
     const save = (state: string, replaceVolume: FirmwareDeps['replaceVolume']) =>
@@ -46,7 +47,7 @@ it.skipIf(installedQemu === null).for(['start', 'write', 'rename'])(
       });
     });
     await expect(delayed).rejects.toThrow();
-    expect((await readTpmArchive(tools, pools.getPath(volume))).state).toBe(btoa('new'));
+    expect((await readTpmArchive(tools, pools.locate(volume))).state).toBe(btoa('new'));
     expect(readdirSync(path)).toEqual(['.quorate-pool', volume.name]);
   },
 );

@@ -11,6 +11,7 @@ import type { Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { createMutex } from '@quorate/kit/mutex';
+import { locateSmallVolume } from '@quorate/qemu/firmware/small-volume';
 import {
   findSwtpmProcess,
   readSwtpmState,
@@ -72,7 +73,7 @@ export const createTpms = (deps: FirmwareDeps) => {
       if (lock.users === 0) locks.delete(dir);
     }
   };
-  const read = (volume: Volume) => readTpmArchive(getTools(), getPath(volume));
+  const read = (volume: Volume) => readTpmArchive(getTools(), locateSmallVolume(volume, getPath));
   const write = (volume: Volume, before: TpmArchive, after: TpmArchive) =>
     deps.replaceVolume(volume, async (path) => {
       await writeTpmArchive(getTools(), path, after);

@@ -23,11 +23,9 @@ import type { Launcher } from '@quorate/qemu/launcher';
 import { createTestLauncher, installedQemu } from '@quorate/qemu/testing/installed';
 import { encrypt } from 'unixcrypt';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { createCephConnections } from '../pools/rbd/connections';
-import { createRbdFencing } from '../pools/rbd/fencing';
 import { startSeedService } from '../seeds';
 import { linkInMemory } from '../testing/link-in-memory';
-import { attachConsole, killQemusUnder, signal, withoutNetworkService } from '../testing/test-node';
+import { attachConsole, killQemusUnder, signal, withoutNetworkService, withPlainFiles } from '../testing/test-node';
 import { startVmService, type VmService } from '../vms/service';
 import { startNetworkService } from './service';
 
@@ -113,7 +111,7 @@ describe.skipIf(installedQemu === null || !existsSync(IMAGE))('guest networking'
       replaceVolume: async () => undefined,
       removeVolume: async () => undefined,
       withVolumeFile: async () => undefined,
-      fencing: createRbdFencing(link.context, createCephConnections(link.context)),
+      ...withPlainFiles(getPath),
       updateSeed: seeds.update,
       networks,
       launcher,

@@ -34,7 +34,10 @@ import {
 } from '@quorate/kit/isolated-fs';
 import { keepDirectoryPrivate, readMount, restoreDirectoryMode } from '@quorate/qemu/disk-access';
 import { isolatePool, pingDirectory } from './directory-isolation';
+import { createFileOperations } from './directory-operations';
 import type { DriverContext, PoolDriver, Workspace } from './driver';
+import { sharesSpaceWithEtcd } from './etcd-space';
+import { withExportHint } from './guest-test';
 
 const MARKER_FILE = '.quorate-pool';
 const INCOMPLETE_PREFIX = '.quorate-part-';
@@ -95,24 +98,26 @@ export const createDirectoryDriver = (
       await scratch((path) => fill(path).then(() => publishFile(path, getPath(name))), needsBytes);
       await syncDirectory(root);
     });
+  const mark = () =>
+    withPoolErrors(async () => {
+      await requirePoolDirectory(root, dataDir);
+      const owner = await readMarker();
+      if (owner !== null && owner !== pool.name)
+        throw new AppError('CONFLICT', {
+          message: `${root} is already used by storage pool ${owner.slice(0, 40)}`,
+          hint: `Choose another directory. If the pool that used this directory no longer exists, delete ${MARKER_FILE} from the directory.`,
+        });
+      // If the marker already exists, opening it verifies that the pool is writable.
+      await (owner === null
+        ? writeFileAtomic(getPath(MARKER_FILE), `${pool.name}\n`, { mode: 0o644 })
+        : writeFile(getPath(MARKER_FILE), '', { flag: 'a' }));
+      return owner !== null;
+    });
   return {
     getPath,
+    ...createFileOperations(getPath),
     ...createDiskAccess({ getPath, create }, tool),
-    mark: () =>
-      withPoolErrors(async () => {
-        await requirePoolDirectory(root, dataDir);
-        const owner = await readMarker();
-        if (owner !== null && owner !== pool.name)
-          throw new AppError('CONFLICT', {
-            message: `${root} is already used by storage pool ${owner.slice(0, 40)}`,
-            hint: `Choose another directory. If the pool that used this directory no longer exists, delete ${MARKER_FILE} from the directory.`,
-          });
-        // If the marker already exists, opening it verifies that the pool is writable.
-        await (owner === null
-          ? writeFileAtomic(getPath(MARKER_FILE), `${pool.name}\n`, { mode: 0o644 })
-          : writeFile(getPath(MARKER_FILE), '', { flag: 'a' }));
-        return owner !== null;
-      }),
+    mark: () => withExportHint(pool, mark),
     unmark: () =>
       withPoolErrors(async () => ((await readMarker()) === pool.name ? removeFile(getPath(MARKER_FILE)) : undefined)),
     readMode: async () => (await stat(root).catch(nullUnlessHung))?.mode,
@@ -195,16 +200,6 @@ const createDiskAccess = (
 type SpaceContext = Pick<DriverContext, 'dir' | 'pendingBytes'> & {
   readonly pool: PoolLocation;
   readonly root: string;
-};
-
-/**
- * Returns true if the directory may be on the file system of etcd's data, which is stored next to the agent's
- * directory. Btrfs subvolumes share their space but not their device number, so the sizes are compared too.
- */
-export const sharesSpaceWithEtcd = async ({ root, dir }: Pick<SpaceContext, 'root' | 'dir'>): Promise<boolean> => {
-  const { type, blocks } = await statfs(root);
-  const others = await Promise.all([dir, join(dir, '..', 'etcd')].map((path) => statfs(path).catch(() => null)));
-  return others.some((other) => other?.type === type && other.blocks === blocks);
 };
 
 /**

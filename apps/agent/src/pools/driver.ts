@@ -1,12 +1,16 @@
 /**
- * The interface that every type of storage pool implements. A volume is not always a file: give QEMU and its tools the
- * result of `locate`, and use `withFile` and `create` to read or write a volume with Node.js.
+ * The interfaces that every type of storage pool implements on a node. A volume is not always a file: give QEMU and its
+ * tools the result of `locate`, and use `withFile` and `create` to read or write a volume with Node.js. QEMU's options
+ * for a volume come from the type's `BlockDriver` in `@quorate/qemu`.
  */
 import type { FoundVolume, PoolSpace } from '@quorate/core/compute/pool-calls';
-import type { Volume } from '@quorate/core/compute/vm';
+import type { PoolCapabilities } from '@quorate/core/compute/pool-types';
+import type { PoolLocation, VmSpec, Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { BlockOptions, LiveProcess } from '@quorate/qemu/block-drivers/block-driver';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
 import type { DiskTool } from '@quorate/qemu/disk-tool';
+import type { OfflineDisk, OfflineTools } from '@quorate/qemu/disks';
 
 /** A volume in the driver's pool. */
 export type PoolEntry = Pick<Volume, 'name' | 'format'>;
@@ -29,10 +33,31 @@ export type NewDisk = PoolEntry & {
 };
 
 /**
- * Access to one pool on this node. All methods except `getPath`, `locate`, `mark` and `unmark` throw `POOL_UNUSABLE` if the pool
- * is unavailable.
+ * The volumes in which a pool stores the memory of snapshots. QEMU saves memory only in a qcow2 image, so such a volume
+ * contains an otherwise empty qcow2 image. The volume is hidden, and `PoolDriver.remove` deletes it with its disk.
  */
-export type PoolDriver = {
+type MemoryVolumes = {
+  readonly getName: (disk: string, snapshot: string) => string;
+  /** Opens a volume in a running process, with these additional options. */
+  readonly open: (live: LiveProcess, volume: Volume, node: BlockOptions) => Promise<void>;
+};
+
+/** The part of `PoolDriver` that the VM service uses. Its methods do not check that the pool is available. */
+export type VmPoolDriver = {
+  readonly capabilities: PoolCapabilities;
+  /** Returns the snapshot, revert and resize operations for a validated volume that no process has open. */
+  readonly openOffline: (volume: PoolEntry, tools: OfflineTools) => OfflineDisk;
+  /** Absent if the VM's first disk can store the memory itself. */
+  readonly memoryVolumes?: MemoryVolumes;
+  /** Returns true if writes to the volume fail for lack of space. Throws a system error if that is unknown. */
+  readonly isFull: (name: string) => Promise<boolean>;
+};
+
+/**
+ * Access to one pool on this node. All methods except `getPath`, `locate`, `mark`, `unmark` and those of `VmPoolDriver`
+ * throw `POOL_UNUSABLE` if the pool is unavailable.
+ */
+export type PoolDriver = VmPoolDriver & {
   /** Returns the `path` of `locate`. */
   readonly getPath: (name: string) => string;
   /** Returns the name and the format with which QEMU opens a volume. */
@@ -104,6 +129,49 @@ export type Workspace = {
   readonly publish: (path: string, name: string) => Promise<void>;
 };
 
+/** One QEMU process of a VM. `name` is unique. */
+export type Run = { readonly name: string; readonly spec: VmSpec };
+
+/** Makes the storage of a VM ready for QEMU and its tools. The methods throw `POOL_UNUSABLE` or `POOL_FULL`. */
+export type PoolActivation = {
+  /** Connects to the VM's pools, and checks that QEMU would not wait for them without a time limit. */
+  readonly activate: (spec: VmSpec) => Promise<void>;
+  /** Throws `POOL_FULL` if one of the VM's pools is full and would block QEMU's requests instead of failing them. */
+  readonly requireNotFull: (spec: VmSpec) => Promise<void>;
+};
+
+/**
+ * Implements the capability `fencing: 'blocklist'`. A start calls `fence`, `record` and `requireNoOtherRun` in this
+ * order, before the guest runs. See "Fencing" in rbd/DESIGN.md.
+ */
+export type PoolFencing = {
+  /**
+   * Activates the pools of a VM that has no process on this node, and blocks the VM's earlier processes. For an HA VM,
+   * `confirm` must throw unless this node may run the VM. For another VM, a process that is still connected causes
+   * `IN_USE`.
+   */
+  readonly fence: (spec: VmSpec, confirm: () => Promise<void>) => Promise<void>;
+  /** Runs `open`, in which QEMU opens the volumes without writing to them, and then records QEMU's clients. */
+  readonly record: <T>(run: Run, volumes: readonly Volume[], open: () => Promise<T>) => Promise<T>;
+  /** Throws `IN_USE` if another process of the VM has recorded a client since `fence`. */
+  readonly requireNoOtherRun: (run: Run) => Promise<void>;
+  /** Removes the records of a process that has exited, in the background. After a failure, `fence` removes them. */
+  readonly release: (run: Run) => void;
+};
+
+/**
+ * The driver of one type of pool. `activation` and `fencing` cover all pools of the type, because a VM can use several
+ * of them. They are called for every VM, and must ignore the volumes of other types.
+ */
+export type PoolTypeDriver = {
+  /** Returns the driver of one pool. It is called for every operation, so it must be cheap. */
+  readonly open: (pool: PoolLocation) => PoolDriver;
+  /** Null if the volumes are always ready. */
+  readonly activation: PoolActivation | null;
+  /** Null if file locks protect the volumes. */
+  readonly fencing: PoolFencing | null;
+};
+
 export type DriverContext = {
   /** The agent's directory, which holds the pools that have no path. */
   readonly dir: string;
@@ -122,7 +190,7 @@ export const requireIdleVolume = async (driver: PoolDriver, volume: Volume, sign
   if (await driver.isInUse(volume, signal))
     throw new AppError('IN_USE', {
       message: `volume ${volume.name} is in use by another process`,
-      // Ceph lists a dead client for 30 seconds, so a retry can succeed.
-      ...(volume.pool.type === 'rbd' && { data: { isFinal: false } }),
+      // The storage lists a dead client for a while (30 seconds in Ceph), so a retry can succeed.
+      ...(driver.capabilities.fencing === 'blocklist' && { data: { isFinal: false } }),
     });
 };

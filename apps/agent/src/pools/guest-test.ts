@@ -12,7 +12,7 @@ import type { PoolLocation } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { mkdir } from '@quorate/kit/isolated-fs';
 import { BOOT_TEST_DIR } from '@quorate/qemu/boot-test';
-import { type Mount, prepareWritableVolume, readMount } from '@quorate/qemu/disk-access';
+import { type Mount, prepareWritableFile, readMount } from '@quorate/qemu/disk-access';
 import type { DiskTool } from '@quorate/qemu/disk-tool';
 import { findGuestAccessProblem } from '@quorate/qemu/guest-access-test';
 import type { Launcher } from '@quorate/qemu/launcher';
@@ -43,7 +43,7 @@ export const registerGuestTest = (
     if (qemu === null) return;
     await pools.tool.create({ path, format: 'qcow2', sizeBytes: 2 ** 20, base: null }, signal);
     const volume = { pool, name: basename(path), format: 'qcow2' } as const;
-    const { isDirect } = await prepareWritableVolume(volume, { path, ha: false });
+    const { isDirect } = await prepareWritableFile(volume, { path, ha: false });
     const id = randomUUID();
     const dir = join(context.dir, BOOT_TEST_DIR, id);
     await mkdir(dir, { recursive: true, mode: 0o700 });
@@ -65,12 +65,12 @@ export const registerGuestTest = (
   });
 };
 
-/** Runs `work`. If an NFS server denies access to the pool, the error's hint shows an export that works. */
-export const withExportHint = async <T>({ type, path }: PoolLocation, work: () => Promise<T>): Promise<T> => {
+/** Runs `work`. If an NFS server denies access to a directory pool, the error's hint shows an export that works. */
+export const withExportHint = async <T>({ path }: PoolLocation, work: () => Promise<T>): Promise<T> => {
   try {
     return await work();
   } catch (error) {
-    if (type !== 'dir' || path === null || !isAppError(error, 'POOL_UNUSABLE')) throw error;
+    if (path === null || !isAppError(error, 'POOL_UNUSABLE')) throw error;
     const code = error.data['systemError'];
     const mount = code === 'EACCES' || code === 'EPERM' ? await readMount(path).catch(() => null) : null;
     if (mount === null || mount.fileSystem.nfsVersion === null) throw error;

@@ -1,3 +1,4 @@
+import { POOL_TYPES } from '@quorate/core/compute/pool-types';
 import type { PoolLocation } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isTimeout, raceAbort, withTimeout } from '@quorate/kit/abort';
@@ -31,7 +32,7 @@ export const createHealthProbe = (
     } catch (error) {
       if (signal.aborted || !isTimeout(error)) throw error;
       throw new AppError('POOL_UNUSABLE', {
-        message: `the ${pool.type === 'rbd' ? 'Ceph cluster' : 'file system'} of storage pool ${pool.name} did not respond within ${timeoutMs / 1_000} s`,
+        message: `the ${POOL_TYPES[pool.type].nouns.storage} of storage pool ${pool.name} did not respond within ${timeoutMs / 1_000} s`,
         cause: error,
       });
     }

@@ -6,29 +6,22 @@
  * has locked, and never lets QEMU guess a format.
  */
 
-import { LOCAL_POOL } from '@quorate/core/api/pools';
 import { poolCalls, poolStreams, VOLUMES_PER_PAGE, volumeCalls } from '@quorate/core/compute/pool-calls';
-import { cephDaemonsCall, isRbdVolume, testRbdPoolCall } from '@quorate/core/compute/rbd';
 import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { raceAbort, untilAborted } from '@quorate/kit/abort';
 import { open } from '@quorate/kit/isolated-fs';
 import { DIRECT, type ProxySettings } from '@quorate/kit/proxy-settings';
+import { getBlockDriver } from '@quorate/qemu/block-drivers/volumes';
 import { validateDiskHeader } from '@quorate/qemu/disk-header';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
 import { createDiskTool, type DiskTool } from '@quorate/qemu/disk-tool';
 import type { AgentContext, CallContext } from '../context';
-import { createDirectoryDriver } from './directory';
 import { type PoolDriver, requireIdleVolume } from './driver';
-import { withExportHint } from './guest-test';
+import { createPoolDrivers } from './drivers';
 import { createHealthProbe } from './health-probe';
 import { registerImageBackups } from './image-backup';
 import { registerImageImport } from './image-import';
-import { readDaemons } from './rbd/ceph-status';
-import { createCephTools } from './rbd/ceph-tools';
-import { createCephConnections } from './rbd/connections';
-import { createRbdDriver, testRbdPool } from './rbd/driver';
-import { createRbdFencing } from './rbd/fencing';
 import { createDuplex, registerVolumeStreams } from './streams';
 import { createPoolWatch, type PoolWatch } from './watch';
 
@@ -41,7 +34,7 @@ type PoolDeps = { readonly getDriver: (pool: PoolLocation) => PoolDriver; readon
 
 /** Registers the pool and volume calls, and returns the pool functions that the agent's other services use. */
 export const createPoolService = (agent: PoolContext, proxySettings: ProxySettings = DIRECT) => {
-  const watch = createPoolWatch(agent, (pool) => getDriver(pool).ping());
+  const watch: PoolWatch = createPoolWatch(agent, (pool) => getDriver(pool).ping());
   const context = { ...agent, handle: watch.guardCalls(agent.handle) };
   const tool = createDiskTool(context.searchPath);
   // The start time is moved back because file timestamps lag slightly behind the clock.
@@ -53,33 +46,12 @@ export const createPoolService = (agent: PoolContext, proxySettings: ProxySettin
     agentStartMs: context.clock.now() - 100,
     pendingBytes: new Map<number, number>(),
   };
-  const storedConnections = createCephConnections(context);
-  // Every Ceph operation starts with `refresh`, so no further process is started for a lost pool.
-  const connections = {
-    ...storedConnections,
-    refresh: (pool: PoolLocation) => storedConnections.refresh(pool).then(() => watch.requireResponsive([pool])),
-  };
-  const fencing = createRbdFencing(context, connections);
-  const staging = createDirectoryDriver({ name: LOCAL_POOL, type: 'dir', path: null }, driverContext);
-  const getDriver = (pool: PoolLocation): PoolDriver =>
-    pool.type === 'rbd'
-      ? createRbdDriver(pool, { ...context, ...driverContext, connections, fencing, staging })
-      : createDirectoryDriver(pool, driverContext);
+  const drivers = createPoolDrivers({ ...context, ...driverContext, watch });
+  const getDriver: PoolDeps['getDriver'] = drivers.getDriver;
   const deps = { getDriver, tool };
   const getPath = ({ pool, name }: Volume): string => getDriver(pool).getPath(name);
   const requireIdle = (volume: Volume, signal: AbortSignal) =>
     requireIdleVolume(getDriver(volume.pool), volume, signal);
-  context.handle(testRbdPoolCall, ({ pool, connection }) =>
-    connections.withTemporaryLogin(connection, async (login) => {
-      const ceph = createCephTools(pool, context.searchPath, () => login);
-      await testRbdPool(pool, ceph);
-      return { fsid: await ceph.readFsid(), daemons: await readDaemons(ceph) };
-    }),
-  );
-  context.handle(cephDaemonsCall, async ({ pool }) => {
-    await connections.refresh(pool);
-    return readDaemons(createCephTools(pool, context.searchPath, () => connections.getLogin(pool)));
-  });
   registerPoolCalls(context, deps, watch);
   registerVolumeStreams(context, { ...deps, requireIdle });
   registerImageBackups(context, { ...deps, proxySettings });
@@ -111,12 +83,14 @@ export const createPoolService = (agent: PoolContext, proxySettings: ProxySettin
     const volumes = await driver.describeAll(await driver.names(), signal);
     return { names: volumes.flatMap(({ name, base }) => (base?.includes(volume.name) ? [name] : [])) };
   });
-  context.handle(volumeCalls.copy, (input, call) =>
-    (isRbdVolume(input.from) || isRbdVolume(input.to) ? copyRbdVolume : copyVolume)(deps, input, call),
-  );
+  context.handle(volumeCalls.copy, (input, call) => {
+    const isFileCopy = [input.from, input.to].every(({ pool }) => getDriver(pool).capabilities.storesFiles);
+    return (isFileCopy ? copyFileVolume : convertVolume)(deps, input, call);
+  });
   return {
     getPath,
-    fencing,
+    activation: drivers.activation,
+    fencing: drivers.fencing,
     watch,
     locate: (volume: Volume) => getDriver(volume.pool).locate(volume),
     freeBytes: async (pool: PoolLocation): Promise<number> => (await getDriver(pool).space()).freeBytes,
@@ -154,7 +128,7 @@ const isFinished = (name: string): boolean => !name.startsWith('.');
 const registerPoolCalls = ({ handle, serve }: PoolContext, { getDriver, tool }: PoolDeps, watch: PoolWatch): void => {
   handle(poolCalls.mark, async ({ pool }) => ({
     mode: await getDriver(pool).readMode?.(),
-    wasMarked: await withExportHint(pool, getDriver(pool).mark),
+    wasMarked: await getDriver(pool).mark(),
   }));
   handle(poolCalls.unmark, async ({ pool, mode }) => {
     watch.forget(pool);
@@ -221,7 +195,8 @@ const registerPoolCalls = ({ handle, serve }: PoolContext, { getDriver, tool }: 
   });
 };
 
-const copyVolume = async (
+/** Copies a volume between pools that store files. The copy keeps its base image. */
+const copyFileVolume = async (
   { getDriver, tool }: PoolDeps,
   { from, to }: { readonly from: Volume; readonly to: Volume; readonly isQuiescent?: boolean | undefined },
   { signal, progress }: CallContext,
@@ -243,8 +218,8 @@ const copyVolume = async (
   return {};
 };
 
-/** Copies a volume from or to an RBD pool. A copy in another pool includes the data of the base image. */
-const copyRbdVolume: typeof copyVolume = async (
+/** Copies a volume between any two pools. A copy in another pool includes the data of the base image. */
+const convertVolume: typeof copyFileVolume = async (
   { getDriver, tool },
   { from, to, isQuiescent },
   { signal, progress },
@@ -263,7 +238,7 @@ const copyRbdVolume: typeof copyVolume = async (
   }
   await source.requireReadable?.();
   const disk = source.locate(from);
-  await validateDiskHeader({ ...from, ...disk });
+  await getBlockDriver(from).validate({ ...from, ...disk });
   const [sizeBytes, needsBytes] = await Promise.all([tool.readSize(disk, signal), tool.measure(disk, signal)]);
   const onPercent = (percent: number) => progress({ percent, words });
   const fill = (target: DiskLocation) =>

@@ -15,7 +15,7 @@ import { type Backend, type FileHandle, readAll, toRelativePath } from '@quorate
 import { createDirectoryBackend, type DirectoryBackend } from '@quorate/restic/directory-backend';
 import { createRestBackend } from '@quorate/restic/rest-backend';
 import type { AgentContext } from '../context';
-import { sharesSpaceWithEtcd } from '../pools/directory';
+import { sharesSpaceWithEtcd } from '../pools/etcd-space';
 import type { Pools } from '../pools/service';
 
 export type DestinationDeps = Pick<AgentContext, 'channels' | 'clock' | 'dir' | 'signal'> & {
@@ -66,12 +66,12 @@ export const listSiblings = async (
 };
 
 const openPool = async (deps: DestinationDeps, { pool, name }: Destination<'pool'>) => {
-  if (pool.type !== 'dir')
+  const driver = deps.pools.getDriver(pool);
+  if (!driver.capabilities.storesFiles)
     throw new AppError('REPOSITORY_UNUSABLE', {
       message: 'only a directory pool can store a backup repository',
       hint: 'Choose a directory pool, a directory or the object store as the destination.',
     });
-  const driver = deps.pools.getDriver(pool);
   // This call verifies the pool's marker file, so nothing is written into an unmounted mount point.
   await driver.space();
   return createDirectoryBackend(join(driver.getPath('restic'), name), await getReserveBytes(deps, driver.getPath('.')));

@@ -11,7 +11,9 @@ import type { PoolLocation, VmSpec, Volume } from '@quorate/core/compute/vm';
 import { vmCalls, vmStreams } from '@quorate/core/compute/vm-calls';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { DIRECT } from '@quorate/kit/proxy-settings';
+import { getBlockDriver, locateVolume } from '@quorate/qemu/block-drivers/volumes';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
+import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING, tinyGuestImage } from '@quorate/qemu/tiny-guest';
 import { expect, it, onTestFinished } from 'vitest';
 import type { z } from 'zod';
@@ -35,8 +37,8 @@ export const openPoolNode = async (pool: PoolLocation, getConnection?: () => Cep
   });
   if (getConnection !== undefined) links.handle(cephConnectionRequest, async () => getConnection());
   await startServices(context, ConfigSchema.shape.node.parse({ accel: 'tcg' }), DIRECT);
-  const { getDriver, locate } = createPoolService({ ...context, handle: () => undefined, serve: () => undefined });
-  const driver = getDriver(pool);
+  const pools = createPoolService({ ...context, handle: () => undefined, serve: () => undefined });
+  const driver = pools.getDriver(pool);
   const call = <I extends z.ZodType, O extends z.ZodType>(definition: NodeCall<I, O>, input: z.input<I>) =>
     links.call({ node, call: definition }, input, { signal });
   const newVolume = (format: Volume['format'] = 'qcow2'): Volume => ({
@@ -68,7 +70,19 @@ export const openPoolNode = async (pool: PoolLocation, getConnection?: () => Cep
   };
   const stop = (vm: { readonly id: string; readonly fence: string }) =>
     call(vmCalls.stop, { ...vm, waitMs: 0, isForced: true });
-  return { pool, driver, locate, base, call, newVolume, createDisk, createVm, attach, boot, stop };
+  const { activation, fencing, getPath, locate, tool } = pools;
+  return {
+    ...{ driver, activation, fencing, getPath, locate, tool },
+    pool,
+    base,
+    call,
+    newVolume,
+    createDisk,
+    createVm,
+    attach,
+    boot,
+    stop,
+  };
 };
 type OpenNode = () => ReturnType<typeof openPoolNode>;
 
@@ -107,6 +121,33 @@ export const testVolumes = (open: OpenNode): void => {
     expect((await call(volumeCalls.clones, { volume: base })).names).toContain(to.name);
   });
 
+  it('snapshots, resizes and reverts a disk that no process has open', async () => {
+    const { driver, createDisk, locate } = await open();
+    const { volume } = await createDisk();
+    const disk = driver.openOffline(volume, { img: installedQemu?.img ?? 'qemu-img', signal });
+    runIo(locate(volume), 'write -P 7 1M 4k');
+    await disk.snapshot('first');
+    runIo(locate(volume), 'write -P 8 1M 4k');
+    await disk.resize(4 * MIB);
+    expect(await disk.query()).toMatchObject({ 'virtual-size': 4 * MIB, snapshots: [{ name: 'first' }] });
+    await disk.revert('first');
+    runIo(locate(volume), 'read -P 7 1M 4k');
+    await disk.deleteSnapshot('first');
+    expect(await disk.query()).toMatchObject({ 'virtual-size': 2 * MIB, snapshots: [] });
+    expect(await driver.isFull(volume.name)).toBe(false);
+  });
+
+  it('stores volumes as its capabilities and its block driver declare', async () => {
+    const { driver, base, createDisk, getPath, locate } = await open();
+    const { storesFiles, hasNativeClones, hasNativeSnapshots } = driver.capabilities;
+    const { volume } = await createDisk();
+    expect(locateVolume(volume, getPath)).toEqual(locate(volume));
+    const backing = await getBlockDriver(volume).validate({ ...volume, path: getPath(volume) });
+    expect(backing?.name).toBe(hasNativeClones ? undefined : base.name);
+    expect(driver.memoryVolumes !== undefined).toBe(hasNativeSnapshots);
+    if (storesFiles) expect((await readFile(getPath(base))).equals(tinyGuestImage())).toBe(true);
+  });
+
   it('replaces a small volume with longer and with shorter content', async () => {
     const { driver, newVolume } = await open();
     const volume = newVolume('raw');
@@ -119,8 +160,29 @@ export const testVolumes = (open: OpenNode): void => {
   });
 };
 
+const testFencing = (open: OpenNode): void => {
+  it('detects a running process of a VM with the fencing that it declares', async () => {
+    const { driver, activation, fencing, getPath, tool, createVm, boot } = await open();
+    const vm = await createVm();
+    const otherRun = { name: 'other', spec: vm.spec };
+    await activation.activate(vm.spec);
+    await activation.requireNotFull(vm.spec);
+    await fencing.requireNoOtherRun(otherRun);
+    const terminal = await boot(vm);
+    if (driver.capabilities.fencing === 'file-locks')
+      expect(await tool.isWriteBlocked(getPath(vm.volume), signal)).toBe(true);
+    else {
+      await expect(fencing.requireNoOtherRun(otherRun)).rejects.toMatchObject({ code: 'IN_USE' });
+      await expect(fencing.fence(vm.spec, async () => undefined)).rejects.toMatchObject({ code: 'IN_USE' });
+    }
+    await terminal.type('CW', 'disk 1');
+  });
+};
+
 /** Defines the tests of VMs. */
 export const testVms = (open: OpenNode): void => {
+  testFencing(open);
+
   it('neither copies nor deletes the disk of a running VM', async () => {
     const { call, createVm, boot, stop, newVolume, driver } = await open();
     const vm = await createVm();

@@ -24,8 +24,8 @@ import { expect, onTestFinished } from 'vitest';
 import type { z } from 'zod';
 import type { AgentContext } from '../context';
 import type { Forwarding } from '../networks/forward-ports';
-import { createCephConnections } from '../pools/rbd/connections';
-import { createRbdFencing } from '../pools/rbd/fencing';
+import { createFileOperations } from '../pools/directory-operations';
+import { combineActivation, combineFencing } from '../pools/drivers';
 import type { VmDeps } from '../vms/deps';
 import { startVmService, type VmService } from '../vms/service';
 import { linkInMemory } from './link-in-memory';
@@ -97,7 +97,7 @@ export const openTestNode = async (
         fill(`${getPath(volume)}.new`).then(() => renameSync(`${getPath(volume)}.new`, getPath(volume))),
       removeVolume: async (volume) => rmSync(getPath(volume)),
       withVolumeFile: (volume, use) => use(getPath(volume)),
-      fencing: createRbdFencing(link.context, createCephConnections(link.context)),
+      ...withPlainFiles(getPath),
       updateSeed: async () => undefined,
       networks,
       launcher: detachedLauncher(link.context.searchPath),
@@ -162,6 +162,13 @@ export const openTestNode = async (
     },
   };
 };
+
+/** Returns the drivers for a VM service whose volumes are the files at `getPath`, without a pool service. */
+export const withPlainFiles = (getPath: VmDeps['getPath']): Pick<VmDeps, 'getDriver' | 'activation' | 'fencing'> => ({
+  getDriver: (pool) => createFileOperations((name) => getPath({ pool, name, format: 'qcow2' })),
+  activation: combineActivation({}),
+  fencing: combineFencing({}),
+});
 
 /** Returns the network options of a node without a network service, whose VMs get user networking. */
 export const withoutNetworkService = (forwarding: Forwarding) => ({

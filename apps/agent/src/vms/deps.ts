@@ -1,14 +1,15 @@
 /** Declares what the VM service needs from the agent's other services. */
 
 import type { SeedChange } from '@quorate/core/compute/seed-calls';
-import type { VmSpec, Volume } from '@quorate/core/compute/vm';
+import type { PoolLocation, VmSpec, Volume } from '@quorate/core/compute/vm';
 import type { Launcher } from '@quorate/qemu/launcher';
 import type { Qemu } from '@quorate/qemu/probe';
 import type { QemuProcess } from '@quorate/qemu/process';
 import type { AgentContext } from '../context';
 import type { FirmwareService } from '../firmware/service';
 import type { NetworkService } from '../networks/service';
-import type { RbdFencing } from '../pools/rbd/fencing';
+import type { VmPoolDriver } from '../pools/driver';
+import type { PoolDrivers } from '../pools/drivers';
 import type { PoolWatch } from '../pools/watch';
 import type { RecordStore } from './record';
 
@@ -41,7 +42,9 @@ export type VmDeps = {
   readonly removeVolume: (volume: Volume) => Promise<void>;
   /** Provides a volume as a read-only file while `use` runs. */
   readonly withVolumeFile: (volume: Volume, use: (path: string) => Promise<void>, signal: AbortSignal) => Promise<void>;
-  readonly fencing: RbdFencing;
+  readonly getDriver: (pool: PoolLocation) => VmPoolDriver;
+  readonly activation: PoolDrivers['activation'];
+  readonly fencing: PoolDrivers['fencing'];
   /** If this is missing, every pool counts as responsive. */
   readonly poolWatch?: PoolWatch;
   /** Updates the VM's cloud-init seed to match its NICs, and applies a change of its settings. */

@@ -5,7 +5,6 @@
  */
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
-import { isFilePath } from '@quorate/qemu/disk-location';
 import type { DiskTool } from '@quorate/qemu/disk-tool';
 import type { CallContext } from '../context';
 import type { VmContext } from './deps';
@@ -28,12 +27,13 @@ type WaitOptions = {
  * @throws AppError `IN_USE` after three minutes.
  */
 export const waitForDiskLocks = async (
-  { clock, getPath, logger }: Pick<VmContext, 'clock' | 'getPath' | 'logger'>,
+  { clock, getDriver, getPath, logger }: Pick<VmContext, 'clock' | 'getDriver' | 'getPath' | 'logger'>,
   spec: VmSpec,
   { tool, signal, progress }: WaitOptions,
 ): Promise<void> => {
   const deadlineMs = clock.monotonic() + MAX_WAIT_MINUTES * 60_000;
-  for (const { volume } of spec.disks.filter((disk) => isFilePath(getPath(disk.volume)))) {
+  for (const { volume } of spec.disks) {
+    if (getDriver(volume.pool).capabilities.fencing !== 'file-locks') continue;
     const pool = volume.pool.name;
     const timer = setTimeout(() => {
       logger.info({ vm: spec.name, pool, volume: volume.name }, 'waiting for the lock on a disk');

@@ -1,4 +1,3 @@
-import { isRbdVolume } from '@quorate/core/compute/rbd';
 import { getNicAddresses, type VmDisk, type VmSnapshot } from '@quorate/core/compute/vm';
 import {
   findDisk,
@@ -24,11 +23,12 @@ import { deleteSnapshotMemory, saveSnapshotWithMemory } from './snapshot-memory'
 
 /** Returns access to disks that no process has open. */
 export const openOffline = async ({ context, record }: ManagedVm, disks: readonly VmDisk[]): Promise<Disks> => {
-  if (disks.some(({ volume }) => isRbdVolume(volume))) await context.fencing.connect(record.spec);
+  const volumes = disks.map(({ volume }) => volume);
+  await context.activation.activate(record.spec, volumes);
   // Validate the headers first, because qemu-img also opens the files that a header names.
   for (const disk of disks) await resolveBacking(disk, context.getPath);
-  const files = disks.map(({ volume }) => ({ path: context.getPath(volume), format: volume.format }));
-  return offlineDisks(requireQemu(context).img, files, context.signal);
+  const tools = { img: requireQemu(context).img, signal: context.signal };
+  return offlineDisks(volumes.map((volume) => context.getDriver(volume.pool).openOffline(volume, tools)));
 };
 
 /**
@@ -41,7 +41,7 @@ const openDisks = async (vm: ManagedVm): Promise<Disks> => {
   if (vm.status().state === 'unresponsive')
     vm.throwInvalidState('the disks are not accessible because QEMU is not responding');
   // QEMU would stop responding while it waits for a Ceph pool that is full or unreachable.
-  await vm.context.fencing.connect(record.spec);
+  await vm.context.activation.activate(record.spec);
   return onlineDisks(
     vm.requireMonitor('the disks are not accessible because QEMU is not responding'),
     getAttachedSlots(activeRun.run.spec).map(diskNode),

@@ -2,31 +2,23 @@
 
 import { randomBytes } from 'node:crypto';
 import { appendFileSync, rmSync, statSync, truncateSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { isRbdVolume } from '@quorate/core/compute/rbd';
+import { join } from 'node:path';
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { statfs } from '@quorate/kit/isolated-fs';
 import type { VmContext } from './deps';
 
-/** A pool with less free space than this counts as full. */
-const MIN_FREE_BYTES = 8 * 2 ** 20;
 const RESERVE_FILE = 'reserve';
 const RESERVE_BYTES = 2 ** 20;
 /** An upper bound on the size of a VM's record. */
 const RECORD_BYTES = 128 * 1_024;
 
-type Vm = { readonly context: Pick<VmContext, 'getPath'>; readonly record: { readonly spec: VmSpec } };
+type Vm = { readonly context: Pick<VmContext, 'getDriver'>; readonly record: { readonly spec: VmSpec } };
 
 const fileSize = (path: string): number => statSync(path, { throwIfNoEntry: false })?.size ?? 0;
 
 /** Returns true if the pool that holds `volume` is full. Throws the file system's error if the pool cannot be read. */
-export const isPoolFull = async ({ context }: Vm, volume: Volume): Promise<boolean> => {
-  // Ceph blocks writes to a full pool instead of failing them.
-  if (isRbdVolume(volume)) return false;
-  const { bavail, bsize } = await statfs(dirname(context.getPath(volume)));
-  return bavail * bsize < MIN_FREE_BYTES;
-};
+export const isPoolFull = async ({ context }: Vm, { pool, name }: Volume): Promise<boolean> =>
+  context.getDriver(pool).isFull(name);
 
 /** Creates a `POOL_FULL` error whose hint names both remedies: freeing space, and migrating the VM. */
 export const poolFullError = ({ record }: Vm, message: string): AppError =>

@@ -3,19 +3,19 @@
  * process has. See "Disks and CDs" in DESIGN.md.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { isRbdVolume } from '@quorate/core/compute/rbd';
 import { MAX_DISKS, type VmIso, type VmSpec, type Volume } from '@quorate/core/compute/vm';
 import { getAllDisks, getAttachedDisks, getDiskBus, type SlottedDisk } from '@quorate/core/compute/vm-disks';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { isTimeout, withTimeout } from '@quorate/kit/abort';
 import { diskNode } from '@quorate/qemu/arguments';
+import type { LiveProcess } from '@quorate/qemu/block-drivers/block-driver';
+import { getBlockDriver } from '@quorate/qemu/block-drivers/volumes';
 import { resolveBacking } from '@quorate/qemu/disk-chain';
 import { diskDeviceId } from '@quorate/qemu/hardware/devices';
 import {
   closeNode,
   ejectCd,
   insertCd,
-  type LiveProcess,
   plugDisk,
   queryNodesInUse,
   requestDiskRemoval,
@@ -32,7 +32,7 @@ const ALL_SLOTS = Array.from({ length: MAX_DISKS }, (_, slot) => slot);
 type Target = LiveProcess & { readonly vm: ManagedVm; readonly activeRun: ActiveRun };
 
 const canOpen = ({ activeRun }: Target, volume: Volume): boolean =>
-  !isRbdVolume(volume) || activeRun.run.networkAccess === 'ip';
+  !getBlockDriver(volume).needsNetwork || activeRun.run.networkAccess === 'ip';
 
 const canChangeLive = (spec: VmSpec): boolean => getVmSettings(spec).hardwareVersion >= 2;
 
@@ -120,7 +120,7 @@ const applyDisks = async (target: Target): Promise<void> => {
     if (current === undefined && (getDiskBus(spec, disk) === 'sata' || !canOpen(target, disk.volume))) continue;
     signal.throwIfAborted();
     if (current === undefined) {
-      await vm.context.fencing.requireNotFull(vm.record.spec);
+      await vm.context.activation.requireNotFull(vm.record.spec);
       const plugged = { ...disk, bus: 'virtio' } as const;
       const base = await resolveBacking(disk, target.getPath);
       const aroundOpen = async (open: () => Promise<void>): Promise<void> => {
@@ -193,7 +193,7 @@ const applyCd = async (target: Target, drive: 0 | 1): Promise<void> => {
   await record(null);
   await ejectCd(qmp, drive);
   if (wanted === null || !canOpen(target, wanted.volume)) return;
-  await vm.context.fencing.requireNotFull(vm.record.spec);
+  await vm.context.activation.requireNotFull(vm.record.spec);
   await resolveBacking({ volume: wanted.volume, image: null }, target.getPath);
   await insertCd(target, drive, wanted.volume);
   await record(wanted);

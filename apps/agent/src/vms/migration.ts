@@ -100,7 +100,7 @@ const prepareSource = async (
   if (isRunning && state !== 'running' && state !== 'paused' && !(isLive && isPausedByDisk(state)))
     vm.throwInvalidState('only a running, paused or stopped VM can be migrated');
   // The last flush of a migration would wait until a full Ceph cluster has space.
-  if (isRunning) await vm.context.fencing.requireNotFull(vm.record.spec);
+  if (isRunning) await vm.context.activation.requireNotFull(vm.record.spec);
   const process =
     isRunning && isLive
       ? { board: await queryMachineType(requireMigrationMonitor(vm)), memoryBytes: vm.processMemoryBytes() }

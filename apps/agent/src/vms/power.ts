@@ -4,16 +4,15 @@ import { rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { bootMemoryBytes } from '@quorate/core/compute/guest-memory';
 import { hasOverlayNic } from '@quorate/core/compute/network-backend';
-import { listRbdVolumes } from '@quorate/core/compute/rbd';
+import { needsClientRecords } from '@quorate/core/compute/pool-types';
 import type { ProcessState, VmIso, VmSpec } from '@quorate/core/compute/vm';
 import { findDisk } from '@quorate/core/compute/vm-disks';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { isTimeout, raceAbort, withTimeout } from '@quorate/kit/abort';
 import { FILES } from '@quorate/qemu/arguments';
-import { prepareDisks } from '@quorate/qemu/disk-access';
+import { getBlockDriver, prepareDisks } from '@quorate/qemu/block-drivers/volumes';
 import { resolveBackingVolumes } from '@quorate/qemu/disk-chain';
-import { isFilePath } from '@quorate/qemu/disk-location';
 import { createDiskTool } from '@quorate/qemu/disk-tool';
 import { findFailedDisk } from '@quorate/qemu/disks';
 import { addQemuOutput, describeExit } from '@quorate/qemu/exit-report';
@@ -106,7 +105,7 @@ export const launch = async (
     // The record is flushed before QEMU starts, so that the next agent finds the process if this agent dies.
     await vm.save({ spec, run, ...vm.stateFields({ state: isIncoming ? 'migrating' : 'running' }) });
     // The source of a migration still uses the volumes, and its clients stay recorded until it exits.
-    await (isIncoming ? context.fencing.connect(spec) : fencePreviousRuns(vm, spec, signal));
+    await (isIncoming ? context.activation.activate(spec) : fencePreviousRuns(vm, spec, signal));
     if (spec.ha && !isIncoming) {
       const tool = createDiskTool(dirname(requireQemu(context).img));
       await waitForDiskLocks(context, spec, { tool, signal, progress: options.progress });
@@ -117,8 +116,7 @@ export const launch = async (
     if (!isIncoming) await context.updateSeed(spec, signal);
     const { args } = await context.networks.connect(spec, { accel }, signal);
     signal.throwIfAborted();
-    const startsImmediately =
-      onStarted === undefined && !spec.ha && listRbdVolumes(spec).length === 0 && !hasOverlayNic(spec);
+    const startsImmediately = onStarted === undefined && !spec.ha && !needsClientRecords(spec) && !hasOverlayNic(spec);
     const sized = { ...spec, memoryBytes: memoryBytes ?? bootMemoryBytes({ accel, version }, spec) };
     const command = [
       system,
@@ -138,7 +136,7 @@ export const launch = async (
     ];
     const firmwareVars = getVmSettings(spec).firmware === 'uefi' ? spec.firmwareVars : undefined;
     const writable = [...spec.disks.map(({ volume }) => volume), firmwareVars ?? []].flat();
-    const disks = writable.map(context.getPath).filter(isFilePath);
+    const disks = writable.flatMap((volume) => getBlockDriver(volume).listWritablePaths(context.getPath(volume)));
     const qmp = await context.fencing.record(run, [...writable, spec.seed ?? []].flat(), async () => {
       const qemuProcess = await launchQemu(context.launcher, {
         spec,
@@ -211,11 +209,11 @@ const claimAndResume = async (vm: ManagedVm, signal: AbortSignal): Promise<void>
   await resumeGuest(qmp, signal);
 };
 
-/** Blocklists the Ceph clients of the VM's earlier processes. Throws `POOL_UNUSABLE`, `IN_USE` or `VM_BUSY`. */
+/** Blocklists the storage clients of the VM's earlier processes. Throws `POOL_UNUSABLE`, `IN_USE` or `VM_BUSY`. */
 export const fencePreviousRuns = ({ context }: ManagedVm, spec: VmSpec, signal: AbortSignal): Promise<void> =>
   context.fencing.fence(spec, async () => context.claims?.verify(spec, signal));
 
-/** Acquires the claim of a new process, and checks that no other process can write to the VM's RBD volumes. */
+/** Acquires the claim of a new process, and checks that the storage has no client of another process of the VM. */
 export const acquireExclusiveUse = async (vm: ManagedVm, signal: AbortSignal): Promise<void> => {
   await acquireClaim(vm, signal);
   if (vm.activeRun !== null) await vm.context.fencing.requireNoOtherRun(vm.activeRun.run);

@@ -1,4 +1,4 @@
-import { listRbdVolumes } from '@quorate/core/compute/rbd';
+import { needsClientRecords } from '@quorate/core/compute/pool-types';
 import { errorChain } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { removePointInTime } from '@quorate/qemu/backup/point-in-time';
@@ -59,9 +59,9 @@ export const reattach = async (vm: ManagedVm): Promise<boolean> => {
     watchStorage(vm, qmp, { isReattached: true });
     if (status !== 'prelaunch' || vm.record.move !== null) return;
     // The previous agent died during a start. It is unknown whether that agent had acquired the claim, and
-    // whether it had recorded the Ceph clients.
+    // whether it had recorded the storage clients.
     const interrupted = { state: 'stopped', detail: 'the VM was interrupted while starting', isNews: true } as const;
-    if (run.spec.ha || listRbdVolumes(run.spec).length > 0) return vm.terminate(interrupted);
+    if (run.spec.ha || needsClientRecords(run.spec)) return vm.terminate(interrupted);
     try {
       await context.networks.activate(run, context.signal);
     } catch (error) {

@@ -2,14 +2,13 @@
 import { isDeepStrictEqual } from 'node:util';
 import { possibleMemorySizes } from '@quorate/core/compute/guest-memory';
 import { findBackendMismatch, hasOverlayNic } from '@quorate/core/compute/network-backend';
-import { isRbdVolume } from '@quorate/core/compute/rbd';
 import { getNicAddresses, type VmDisk, type VmSnapshot, type VmSpec } from '@quorate/core/compute/vm';
 import { getAttachedDisks, getAttachedSlots, withSnapshotDisks } from '@quorate/core/compute/vm-disks';
 import { decodeHardware, describeHardware, getHardware, isSameHardware } from '@quorate/core/compute/vm-hardware';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { diskNode } from '@quorate/qemu/arguments';
-import { prepareDisks } from '@quorate/qemu/disk-access';
+import { prepareDisks } from '@quorate/qemu/block-drivers/volumes';
 import { resolveBackingVolumes } from '@quorate/qemu/disk-chain';
 import { type Disks, findSnapshot, onlineDisks, requireWritable } from '@quorate/qemu/disks';
 import { selectEmulator, supportsMachineType } from '@quorate/qemu/hardware/emulators';
@@ -199,9 +198,11 @@ const loadMemory = async (
   { name, spec, process }: RevertPlan & { readonly process: NewProcess },
   signal: AbortSignal,
 ): Promise<string | null> => {
-  // A running QEMU would not notice that the rollback of an RBD image has changed the image's size.
-  const rbdDisks = spec.disks.filter(({ volume }) => isRbdVolume(volume));
-  await revertOffline(vm, name, rbdDisks);
+  // A running QEMU would not notice that the rollback of a native snapshot has changed the disk's size.
+  const nativeDisks = spec.disks.filter(
+    ({ volume }) => vm.context.getDriver(volume.pool).capabilities.hasNativeSnapshots,
+  );
+  await revertOffline(vm, name, nativeDisks);
   const onStarted = async (qmp: Qmp): Promise<void> => {
     // Reverting writes to the disks, so an HA VM needs its claim first.
     await acquireExclusiveUse(vm, signal);

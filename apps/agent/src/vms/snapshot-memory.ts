@@ -1,42 +1,44 @@
 /**
  * Saves and loads a snapshot that includes memory. QEMU stores memory only in a qcow2 image, which is normally the
- * VM's first disk. If that disk is in Ceph, each snapshot gets a hidden volume that contains an otherwise empty qcow2 image.
+ * VM's first disk. If that disk's driver has `memoryVolumes`, each snapshot gets such a volume instead.
  */
 
 import { dirname } from 'node:path';
-import { isRbdVolume } from '@quorate/core/compute/rbd';
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { findDisk, getAttachedDisks } from '@quorate/core/compute/vm-disks';
 import { truncate } from '@quorate/kit/isolated-fs';
 import { diskNode } from '@quorate/qemu/arguments';
 import { createDiskTool } from '@quorate/qemu/disk-tool';
 import { finishJob, onlineDisks } from '@quorate/qemu/disks';
-import { closeNode, openRbdNode } from '@quorate/qemu/live-storage';
-import { toMemoryVolumeName } from '../pools/rbd/images';
+import { closeNode } from '@quorate/qemu/live-storage';
 import type { ManagedVm } from './managed-vm';
 import { requireQemu } from './power';
 
 const MEMORY_NODE = 'snapshot-memory';
 
-const findMemoryVolume = (spec: VmSpec, snapshot: string): Volume | null => {
+/** Returns the volume for a snapshot's memory and the driver's function that opens it, or null if none is needed. */
+const findMemoryVolume = ({ context }: ManagedVm, spec: VmSpec, snapshot: string) => {
   const disk = findDisk(spec, 0)?.volume;
-  return disk && isRbdVolume(disk)
-    ? { pool: disk.pool, name: toMemoryVolumeName(disk.name, snapshot), format: 'raw' }
-    : null;
+  const memoryVolumes = disk && context.getDriver(disk.pool).memoryVolumes;
+  if (disk === undefined || memoryVolumes === undefined) return null;
+  const volume: Volume = { pool: disk.pool, name: memoryVolumes.getName(disk.name, snapshot), format: 'raw' };
+  return { volume, open: memoryVolumes.open };
 };
 
 const runSnapshotJob = async (vm: ManagedVm, job: 'snapshot' | 'revert', name: string): Promise<void> => {
   const qmp = vm.requireMonitor('the QEMU process has exited');
   const spec = vm.activeRun?.run.spec ?? vm.record.spec;
-  const listNodes = (isRbd: boolean): string[] =>
-    getAttachedDisks(spec).flatMap(({ volume, slot }) => (isRbdVolume(volume) === isRbd ? [diskNode(slot)] : []));
-  // RBD disks come first, because they reject the numeric ID that a qcow2 image assigns to the snapshot.
+  const listNodes = (isNative: boolean): string[] =>
+    getAttachedDisks(spec)
+      .filter(({ volume }) => vm.context.getDriver(volume.pool).capabilities.hasNativeSnapshots === isNative)
+      .map(({ slot }) => diskNode(slot));
+  // Disks with native snapshots come first, because they reject the numeric ID that a qcow2 image assigns.
   const nodes = [...(job === 'snapshot' ? listNodes(true) : []), ...listNodes(false)];
-  const volume = findMemoryVolume(spec, name);
-  if (volume === null) return onlineDisks(qmp, nodes)[job](name);
+  const memory = findMemoryVolume(vm, spec, name);
+  if (memory === null) return onlineDisks(qmp, nodes)[job](name);
   // QEMU opens the header only after it has dropped its privileges, and does not follow a backing file.
   const node = { 'node-name': MEMORY_NODE, driver: 'qcow2', backing: null };
-  await openRbdNode({ ...vm.context, qmp, dir: vm.dir }, volume, node);
+  await memory.open({ ...vm.context, qmp, dir: vm.dir }, memory.volume, node);
   try {
     await onlineDisks(qmp, [...nodes, MEMORY_NODE], MEMORY_NODE)[job](name);
   } finally {
@@ -46,12 +48,12 @@ const runSnapshotJob = async (vm: ManagedVm, job: 'snapshot' | 'revert', name: s
 
 /** Creates a snapshot of the disks and the memory of the VM's process. Throws `POOL_FULL` or `QEMU_FAILED`. */
 export const saveSnapshotWithMemory = async (vm: ManagedVm, name: string, signal: AbortSignal): Promise<void> => {
-  const volume = findMemoryVolume(vm.record.spec, name);
-  if (volume !== null)
-    await vm.context.createVolume(volume, async (path) => {
+  const memory = findMemoryVolume(vm, vm.record.spec, name);
+  if (memory !== null)
+    await vm.context.createVolume(memory.volume, async (path) => {
       const tool = createDiskTool(dirname(requireQemu(vm.context).img));
       await tool.create({ path, format: 'qcow2', sizeBytes: 2 ** 20, base: null }, signal);
-      // Otherwise, QEMU would resize the RBD image for every write. The unused part takes no space.
+      // Otherwise, QEMU would resize the volume for every write. The unused part takes no space.
       await truncate(path, 2 * vm.processMemoryBytes());
     });
   const qmp = vm.requireMonitor('the QEMU process has exited');
@@ -77,15 +79,16 @@ export const resumeAfterSnapshot = async (vm: ManagedVm): Promise<void> => {
   if (run !== null) await vm.trySave({ run: { ...run, isPausedForSnapshot: undefined } });
 };
 
-/** Loads a snapshot into the VM's new process. Its RBD disks must have been reverted before the process started. */
+/** Loads a snapshot into the VM's new process. Disks with native snapshots must be reverted before it starts. */
 export const loadSnapshotWithMemory = (vm: ManagedVm, name: string): Promise<void> =>
   runSnapshotJob(vm, 'revert', name);
 
 /** Deletes the volume that stores a snapshot's memory, if there is one. */
-export const deleteSnapshotMemory = async ({ record, activeRun, context }: ManagedVm, name: string): Promise<void> => {
-  const volume = findMemoryVolume(record.spec, name);
-  if (volume === null) return;
+export const deleteSnapshotMemory = async (vm: ManagedVm, name: string): Promise<void> => {
+  const { record, activeRun, context } = vm;
+  const memory = findMemoryVolume(vm, record.spec, name);
+  if (memory === null) return;
   // An agent that died during a snapshot has left the node open.
   if (activeRun?.qmp) await closeNode(activeRun.qmp, MEMORY_NODE);
-  await context.removeVolume(volume);
+  await context.removeVolume(memory.volume);
 };

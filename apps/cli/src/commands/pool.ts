@@ -15,6 +15,7 @@ import {
   type PoolVolume,
 } from '@quorate/core/api/pools';
 import { formatFileSystem } from '@quorate/core/compute/pool-file-system';
+import { getPoolCapabilities, POOL_TYPES, type PoolType } from '@quorate/core/compute/pool-types';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withoutTrailingSlashes } from '@quorate/core/text/strings';
 import { type Command, Option } from 'commander';
@@ -69,19 +70,32 @@ const readCephOptions = async (session: Session, { monitor, cephUser, cephKeyFil
         secret: cephKeyFile && (await readCephKey(session, cephKeyFile)),
       };
 
-/** Returns the directory or the Ceph pool. Throws `INVALID_INPUT` unless the options are those of the pool's type. */
-const requirePoolPath = ({ type, path, cephPool, monitor, cephUser, cephKeyFile }: CreateOptions): string => {
-  const cephOptions = [cephPool, monitor, cephUser, cephKeyFile];
-  if (type === 'dir' && path !== undefined && !cephOptions.some(Boolean)) return withoutTrailingSlashes(path);
-  if (type === 'rbd' && path === undefined && cephPool && cephOptions.every(Boolean)) return cephPool;
-  throw new AppError('INVALID_INPUT', {
-    message:
-      type === 'rbd'
-        ? 'an RBD pool requires --ceph-pool, --monitor, --ceph-user and --ceph-key-file, and has no --path'
-        : 'a directory pool requires --path, and the Ceph options require --type rbd',
-    hint: 'Run "quorate pool create --help" for examples.',
-  });
+/** How `pool create` reads the path of each type. `getPath` returns undefined if the options do not fit the type. */
+const PATH_OPTIONS: Record<PoolType, { getPath: (options: CreateOptions) => string | undefined; usage: string }> = {
+  dir: {
+    getPath: ({ path, cephPool, monitor, cephUser, cephKeyFile }) =>
+      path === undefined || [cephPool, monitor, cephUser, cephKeyFile].some(Boolean)
+        ? undefined
+        : withoutTrailingSlashes(path),
+    usage: 'a directory pool requires --path, and the Ceph options require --type rbd',
+  },
+  rbd: {
+    getPath: ({ path, cephPool, monitor, cephUser, cephKeyFile }) =>
+      path === undefined && [cephPool, monitor, cephUser, cephKeyFile].every(Boolean) ? cephPool : undefined,
+    usage: 'an RBD pool requires --ceph-pool, --monitor, --ceph-user and --ceph-key-file, and has no --path',
+  },
 };
+
+/** Returns the directory or the Ceph pool. Throws `INVALID_INPUT` unless the options are those of the pool's type. */
+const requirePoolPath = (options: CreateOptions): string => {
+  const { getPath, usage } = PATH_OPTIONS[options.type];
+  const path = getPath(options);
+  if (path !== undefined) return path;
+  throw new AppError('INVALID_INPUT', { message: usage, hint: 'Run "quorate pool create --help" for examples.' });
+};
+
+const formatPath = (pool: Pool): string =>
+  getPoolCapabilities(pool).storesFiles ? (pool.path ?? '-') : `${pool.type}:${pool.path}`;
 
 const formatSize = (amount: number | null): string => (amount === null ? '-' : formatBytes(amount));
 
@@ -113,7 +127,7 @@ const formatPools = (pools: readonly Pool[], session: Session): string => {
     [
       { title: 'NAME', cell: ({ pool }) => pool.name },
       { title: 'NODE', cell: ({ poolNode }) => poolNode.node },
-      { title: 'PATH', cell: ({ pool }) => (pool.type === 'rbd' ? `rbd:${pool.path}` : (pool.path ?? '-')), extra: 1 },
+      { title: 'PATH', cell: ({ pool }) => formatPath(pool), extra: 1 },
       { title: 'SHARED', cell: ({ pool }) => formatShared(pool) },
       { title: 'FREE', cell: ({ poolNode }) => formatSize(poolNode.freeBytes), align: 'right' },
       { title: 'VOLUMES', cell: ({ poolNode }) => String(poolNode.volumes ?? '-'), align: 'right' },
@@ -207,7 +221,7 @@ const createCommand: CommandFactory = (run) =>
   )
     .argument('<name>', 'name of the new storage pool')
     .option('--ceph-pool <pool>', 'Ceph pool that stores the images, or POOL/NAMESPACE')
-    .addOption(new Option('--type <type>', 'a directory, or Ceph RBD').choices(['dir', 'rbd']).default('dir'))
+    .addOption(new Option('--type <type>', 'a directory, or Ceph RBD').choices(Object.keys(POOL_TYPES)).default('dir'))
     .requiredOption(...NODE_OPTION)
     .option('--path <directory>', 'absolute path of the directory, which must already exist on each node')
     .option(
@@ -219,9 +233,10 @@ const createCommand: CommandFactory = (run) =>
         const { type, node: nodes, shared = false } = options;
         const path = requirePoolPath(options);
         const { monitors = [], user = '', secret = '' } = (await readCephOptions(session, options)) ?? {};
+        const settings = POOL_TYPES[type].settingsField === 'ceph' && { ceph: { monitors, user, secret } };
         const input = validateInput(
           CreatePoolInputSchema,
-          { name, nodes, type, path, shared, ...(type === 'rbd' && { ceph: { monitors, user, secret } }) },
+          { name, nodes, type, path, shared, ...settings },
           'pool create',
         );
         const pool = await (await session.connect()).request(PoolSchema, (api, callOptions) =>

@@ -5,7 +5,8 @@
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { PoolFileSystemSchema } from '../compute/pool-file-system';
-import { CephConnectionSchema, RbdPathSchema } from '../compute/rbd';
+import { findSettingsProblem, POOL_TYPES } from '../compute/pool-types';
+import { CephConnectionSchema } from '../compute/rbd';
 import { ComputeNameSchema, PoolLocationSchema } from '../compute/vm';
 import { LABEL_FIELDS } from '../resources/metadata';
 import { JobIdSchema } from './jobs';
@@ -92,13 +93,6 @@ const PoolNodesSchema = z
   .max(MAX_POOL_NODES)
   .refine((nodes) => new Set(nodes).size === nodes.length, 'must not contain duplicate nodes');
 
-const DirectoryPathSchema = z
-  .string()
-  .regex(
-    /^(\/(?!\.\.?(\/|$))[\w.+@ =:-]+)+$/,
-    'must be an absolute directory path without a trailing slash, containing only letters, digits, spaces and . _ + @ = : -',
-  );
-
 export const CreatePoolInputSchema = NamedPoolSchema.extend({
   type: PoolLocationSchema.shape.type.default('dir').describe('A directory, or RBD images in a Ceph cluster.'),
   path: z
@@ -115,15 +109,11 @@ export const CreatePoolInputSchema = NamedPoolSchema.extend({
     .describe(
       'Whether all nodes mount the same shared directory at this path. Quorate verifies this setting by writing a test file. An RBD pool is always shared.',
     ),
-}).superRefine(({ type, path, ceph }, context) => {
-  for (const { message } of (type === 'rbd' ? RbdPathSchema : DirectoryPathSchema).safeParse(path).error?.issues ?? [])
+}).superRefine((pool, context) => {
+  for (const { message } of POOL_TYPES[pool.type].pathSchema.safeParse(pool.path).error?.issues ?? [])
     context.addIssue({ code: 'custom', path: ['path'], message });
-  if ((type === 'rbd') !== (ceph !== undefined))
-    context.addIssue({
-      code: 'custom',
-      path: ['ceph'],
-      message: 'must be set for the type rbd, and only for that type',
-    });
+  const problem = findSettingsProblem(pool);
+  if (problem !== null) context.addIssue({ code: 'custom', path: [problem.field], message: problem.message });
 });
 export type CreatePoolInput = z.output<typeof CreatePoolInputSchema>;
 export const EditPoolInputSchema = NamedPoolSchema.extend({

@@ -6,7 +6,7 @@ import { compareNatural } from '../cluster/natural-order';
 import { FIRMWARE_VARS_SLOT, FIRMWARE_VOLUME_SUFFIXES, listFirmwareKinds, mapFirmwareKinds } from './firmware';
 import type { MigrationHost } from './migration-calls';
 import { findBackendMismatch, type NetworkBackend } from './network-backend';
-import { isRbdVolume } from './rbd';
+import { getPoolCapabilities } from './pool-types';
 import { getSlot, type PoolLocation, type VmDisk, type VmSpec, type Volume } from './vm';
 import { getVmSettings } from './vm-settings';
 
@@ -46,8 +46,9 @@ export const planMigration = (
   };
   const planDisk = <D extends VmDisk>(disk: D, slot: number | null, label?: string): D => {
     const volume = planVolume(disk.volume, slot, label);
-    // QEMU cannot tell the data of an RBD image from that of its parent, so the copy is a standalone disk.
-    return { ...disk, volume, image: volume !== disk.volume && isRbdVolume(disk.volume) ? null : disk.image };
+    // QEMU cannot tell the data of a native clone from that of its parent, so the copy is a standalone disk.
+    const becomesStandalone = volume !== disk.volume && getPoolCapabilities(disk.volume.pool).hasNativeClones;
+    return { ...disk, volume, image: becomesStandalone ? null : disk.image };
   };
   const disks = spec.disks.map((disk, index) => planDisk(disk, getSlot(disk, index)));
   const unused = spec.unusedDisks && {

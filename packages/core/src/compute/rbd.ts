@@ -1,7 +1,7 @@
 /** The settings with which a node connects to a Ceph cluster, and the messages that carry them. */
 import { z } from 'zod';
 import { agentRequest, nodeCall } from './link';
-import { ComputeNameSchema, PoolLocationSchema, type VmSpec, type Volume } from './vm';
+import { ComputeNameSchema, PoolLocationSchema } from './vm';
 
 /** A Ceph pool, optionally followed by a slash and an RBD namespace. */
 export const RbdPathSchema = z
@@ -62,12 +62,3 @@ export const cephConnectionRequest = agentRequest(
   z.object({ pool: ComputeNameSchema }),
   CephConnectionSchema,
 );
-
-/** Returns true if the volume is an image in Ceph. */
-export const isRbdVolume = (volume: Volume | null | undefined): boolean => volume?.pool.type === 'rbd';
-
-/** Returns the RBD volumes that a QEMU process with this spec may open. */
-export const listRbdVolumes = ({ disks = [], firmwareVars, seed, iso, secondIso }: Partial<VmSpec>): Volume[] =>
-  [...disks.map(({ volume }) => volume), firmwareVars, seed, iso?.volume, secondIso?.volume]
-    .flatMap((volume) => volume ?? [])
-    .filter(isRbdVolume);

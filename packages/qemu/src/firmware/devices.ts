@@ -3,8 +3,7 @@ import { FIRMWARE_VARS_SLOT } from '@quorate/core/compute/firmware';
 import type { GuestArchitecture } from '@quorate/core/compute/vm-settings';
 import { z } from 'zod';
 import { diskNode } from '../arguments';
-import type { FileAccess } from '../disk-access';
-import { isFilePath, toUncachedOptions } from '../disk-location';
+import type { BlockOptions } from '../block-drivers/block-driver';
 import { toDiskError } from '../disks';
 import { jsonOption } from '../hardware/options';
 import type { Qmp } from '../qmp';
@@ -20,12 +19,8 @@ const NodesSchema = z.array(
   }),
 );
 
-/** Returns the arguments that boot this firmware with the variable store at `varsPath`. */
-export const buildUefiArguments = (
-  { code, features }: UefiFirmware,
-  varsPath: string,
-  { isDirect, aio }: FileAccess,
-): string[] => [
+/** Returns the arguments that boot this firmware with the variable store that the options `store` open. */
+export const buildUefiArguments = ({ code, features }: UefiFirmware, store: BlockOptions): string[] => [
   // QEMU would lock the code, which all VMs share and which can be on a file system without locks.
   ...jsonOption('-blockdev', {
     'node-name': CODE_NODE,
@@ -36,14 +31,7 @@ export const buildUefiArguments = (
   }),
   ...jsonOption('-blockdev', {
     'node-name': VARS_NODE,
-    ...(isFilePath(varsPath)
-      ? {
-          driver: 'qcow2',
-          file: { driver: 'file', filename: varsPath, aio },
-          backing: null,
-          cache: { direct: isDirect },
-        }
-      : toUncachedOptions(varsPath)),
+    ...store,
     // QEMU rewrites the whole store after a migration. For aarch64, nearly all of its 64 MiB are zeros.
     'detect-zeroes': 'on',
   }),

@@ -3,12 +3,14 @@
 import { mkdtemp } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { IMAGE_HEADER_BYTES, readQcow2Header } from '@quorate/core/compute/image-header';
+import type { Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
 import { open, readFile, rm, writeFile } from '@quorate/kit/isolated-fs';
+import { locateVolume } from '../block-drivers/volumes';
 import { findStandaloneQcow2Problem } from '../disk-header';
-import { isFilePath, toLocation } from '../disk-location';
-import { offlineDisks, toDiskError } from '../disks';
+import type { DiskLocation } from '../disk-location';
+import { openOfflineDisk, toDiskError } from '../disks';
 
 /** The largest such volume is the variable store of aarch64 firmware. */
 const MAX_BYTES = 64 * 2 ** 20;
@@ -16,17 +18,20 @@ const MAX_BYTES = 64 * 2 ** 20;
 /** `img` is the path of qemu-img. `scratch` is a private directory for temporary files, which may hold secrets. */
 export type SmallVolumeTools = { readonly img: string; readonly scratch: string; readonly signal: AbortSignal };
 
+/** Returns the location of a small volume. As a file, such a volume is always in qcow2 format. */
+export const locateSmallVolume = (volume: Volume, getPath: (volume: Volume) => string): DiskLocation =>
+  locateVolume({ ...volume, format: 'qcow2' }, getPath);
+
 /**
  * Validates the header of a small volume, and returns the size of its content in bytes.
  *
  * @throws AppError `IMAGE_INVALID`, or `POOL_UNUSABLE` if the file is missing or unreadable.
  */
-export const inspectSmallVolume = async ({ img, signal }: SmallVolumeTools, path: string): Promise<number> => {
+export const inspectSmallVolume = async (tools: SmallVolumeTools, { path, format }: DiskLocation): Promise<number> => {
   const invalid = (problem: string) =>
     new AppError('IMAGE_INVALID', { message: `volume ${basename(path)} ${problem}` });
   const readSize = async () => {
-    if (!isFilePath(path))
-      return (await offlineDisks(img, [{ path, format: 'raw' }], signal).query())[0]?.['virtual-size'];
+    if (format === 'raw') return (await openOfflineDisk({ path, format }, tools).query())['virtual-size'];
     const problem = await findStandaloneQcow2Problem(path);
     if (problem !== null) throw invalid(problem);
     const file = await open(path);
@@ -62,10 +67,10 @@ const withRawFile = async <T>({ scratch }: SmallVolumeTools, use: (path: string)
 };
 
 /** Returns a volume's content, even if a VM has it open. Throws the errors of `inspectSmallVolume`, or `QEMU_FAILED`. */
-export const readSmallVolume = async (tools: SmallVolumeTools, path: string): Promise<Buffer> => {
-  await inspectSmallVolume(tools, path);
+export const readSmallVolume = async (tools: SmallVolumeTools, volume: DiskLocation): Promise<Buffer> => {
+  await inspectSmallVolume(tools, volume);
   return withRawFile(tools, async (raw) => {
-    await convert(tools, ['--force-share', '-f', toLocation(path, 'qcow2').format, '-O', 'raw', path, raw]);
+    await convert(tools, ['--force-share', '-f', volume.format, '-O', 'raw', volume.path, raw]);
     return readFile(raw);
   });
 };
@@ -78,9 +83,9 @@ export const writeSmallVolume = (tools: SmallVolumeTools, path: string, content:
   });
 
 /** Changes the content of an existing volume, and keeps its snapshots. Throws `POOL_FULL` or `QEMU_FAILED`. */
-export const updateSmallVolume = (tools: SmallVolumeTools, path: string, content: Buffer): Promise<void> =>
+export const updateSmallVolume = (tools: SmallVolumeTools, volume: DiskLocation, content: Buffer): Promise<void> =>
   withRawFile(tools, async (raw) => {
     await writeFile(raw, content);
     // Without `-t`, qemu-img does not flush its output.
-    await convert(tools, ['-n', '-t', 'writeback', '-f', 'raw', '-O', toLocation(path, 'qcow2').format, raw, path]);
+    await convert(tools, ['-n', '-t', 'writeback', '-f', 'raw', '-O', volume.format, raw, volume.path]);
   });

@@ -2,6 +2,7 @@
 import { basename } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
+import type { DiskLocation } from '../disk-location';
 import { readSmallVolume, type SmallVolumeTools, writeSmallVolume } from './small-volume';
 
 /** The state file of swtpm in base64, or null for a TPM that has never been started. */
@@ -21,14 +22,14 @@ export type TpmArchive = z.infer<typeof TpmArchiveSchema>;
 export const newTpmArchive = (state: string | null): TpmArchive => ({ v: 1, epoch: 0, state, snapshots: [] });
 
 /** Reads an archive. Throws `IMAGE_INVALID` if the volume holds something else, or the errors of `readSmallVolume`. */
-export const readTpmArchive = async (tools: SmallVolumeTools, path: string): Promise<TpmArchive> => {
-  const content = await readSmallVolume(tools, path);
+export const readTpmArchive = async (tools: SmallVolumeTools, volume: DiskLocation): Promise<TpmArchive> => {
+  const content = await readSmallVolume(tools, volume);
   try {
     return TpmArchiveSchema.parse(JSON.parse(content.toString('utf8', 0, content.lastIndexOf('}') + 1)));
   } catch {
     // biome-ignore lint/style/useErrorCause: The parser's error can quote the TPM's secrets.
     throw new AppError('IMAGE_INVALID', {
-      message: `volume ${basename(path)} does not contain valid TPM state`,
+      message: `volume ${basename(volume.path)} does not contain valid TPM state`,
       hint: 'Restore the VM from a backup.',
     });
   }

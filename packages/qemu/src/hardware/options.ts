@@ -3,11 +3,10 @@
  * not accept JSON use fixed file names relative to QEMU's working directory.
  */
 
-import { isRbdVolume } from '@quorate/core/compute/rbd';
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { diskNode } from '../arguments';
+import { getBlockDriver } from '../block-drivers/volumes';
 import type { FileAccess } from '../disk-access';
-import { toUncachedOptions } from '../disk-location';
 
 /** The properties of a device or block node, as the command line and QMP both take them. */
 export type Properties = Readonly<Record<string, unknown>>;
@@ -31,24 +30,13 @@ export type HardwareInput = {
 /** Formats an option whose value is JSON. Undefined properties are left out. */
 export const jsonOption = (option: string, value: Properties): string[] => [option, JSON.stringify(value)];
 
-/** A backing image never changes and several VMs read it, so it stays cached even if its overlay uses direct I/O. */
-const describeVolume = (getPath: HardwareInput['getPath'], volume: Volume, base?: Volume | null): Properties =>
-  isRbdVolume(volume)
-    ? toUncachedOptions(getPath(volume))
-    : {
-        driver: volume.format,
-        file: { driver: 'file', filename: getPath(volume) },
-        ...(volume.format === 'raw' || base === undefined
-          ? {}
-          : { backing: base && { ...describeVolume(getPath, base, null), cache: { direct: false } } }),
-      };
-
-const describeDirectAccess = (filename: string, access: FileAccess | undefined): Properties =>
-  access?.isDirect ? { cache: { direct: true }, file: { driver: 'file', filename, aio: access.aio } } : {};
-
 /** Returns the `-blockdev` option of a read-only volume. */
 export const readOnlyNodeOption = ({ getPath }: HardwareInput, node: string, volume: Volume): string[] =>
-  jsonOption('-blockdev', { 'node-name': node, ...describeVolume(getPath, volume, null), 'read-only': true });
+  jsonOption('-blockdev', {
+    'node-name': node,
+    ...getBlockDriver(volume).describe(volume, { getPath, base: null }),
+    'read-only': true,
+  });
 
 /** Returns the `-blockdev` option of a disk. `index` is the disk's position in the spec. */
 export const diskNodeOption = (
@@ -58,8 +46,11 @@ export const diskNodeOption = (
 ): string[] =>
   jsonOption('-blockdev', {
     'node-name': diskNode(slot),
-    ...describeVolume(getPath, volume, bases?.[index]),
-    ...describeDirectAccess(getPath(volume), fileAccess?.get(getPath(volume))),
+    ...getBlockDriver(volume).describe(volume, {
+      getPath,
+      base: bases?.[index],
+      access: fileAccess?.get(getPath(volume)),
+    }),
     discard: 'unmap',
   });
 

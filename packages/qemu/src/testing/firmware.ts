@@ -70,14 +70,15 @@ export const writeUefiGuest = (path: string): Promise<void> =>
 
 /** Returns the value of a variable in a `firmwareVars` volume, or undefined if the variable does not exist. */
 export const readUefiVariable = async (path: string, name: string): Promise<Buffer | undefined> =>
-  listUefiVariables(await readSmallVolume(tools, path)).find((variable) => variable.name === name)?.data;
+  listUefiVariables(await readSmallVolume(tools, { path, format: 'qcow2' })).find((variable) => variable.name === name)
+    ?.data;
 
 /** TPM2_ReadClock, and the offset of `resetCount` in its response (TPM 2.0 Library, part 3, section 29.1). */
 const READ_CLOCK = { command: Buffer.from('80010000000a00000181', 'hex'), resetCountOffset: 26 };
 
 /** Asks the TPM in a `tpmState` volume how often a guest has booted with it. The volume is not changed. */
 export const readTpmBootCount = async (path: string): Promise<number> => {
-  const { state } = await readTpmArchive(tools, path);
+  const { state } = await readTpmArchive(tools, { path, format: 'qcow2' });
   if (state === null) return 0;
   return withTemporaryDir(async (dir) => {
     writeFileSync(join(dir, 'tpm2-00.permall'), Buffer.from(state, 'base64'));

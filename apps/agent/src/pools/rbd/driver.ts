@@ -1,11 +1,14 @@
 /** Implements a storage pool as raw RBD images in a Ceph cluster. See DESIGN.md. */
 
+import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import type { PoolLocation } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { randomHex } from '@quorate/kit/ids';
 import { stat, truncate } from '@quorate/kit/isolated-fs';
+import { openRbdNode } from '@quorate/qemu/block-drivers/rbd';
 import { findStandaloneQcow2Problem } from '@quorate/qemu/disk-header';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
+import { openOfflineDisk } from '@quorate/qemu/disks';
 import type { DriverContext, PoolDriver } from '../driver';
 import { readSpace, requireNotFull } from './ceph-status';
 import { type CephTools, createCephTools } from './ceph-tools';
@@ -24,6 +27,7 @@ import {
   removeImage,
   requireSpace,
   sweepImages,
+  toMemoryVolumeName,
 } from './images';
 
 type RbdContext = Pick<DriverContext, 'nowMs' | 'tool'> & {
@@ -64,8 +68,13 @@ export const createRbdDriver = (pool: PoolLocation, rbdContext: RbdContext): Poo
   const isOpen = (name: string) => afterReleases(async () => (await ceph.listWatchers(name)).length > 0);
   const locate: PoolDriver['locate'] = ({ name }) => ({ path: ceph.getPath(name), format: 'raw' });
   return {
+    capabilities: getPoolCapabilities(pool),
     getPath: ceph.getPath,
     locate,
+    openOffline: (volume, tools) => openOfflineDisk(locate(volume), tools),
+    memoryVolumes: { getName: toMemoryVolumeName, open: openRbdNode },
+    // Ceph blocks writes to a full pool instead of failing them.
+    isFull: async () => false,
     requireReadable: () => withPool(() => requireNotFull(ceph)),
     mark: () => withPool(() => testRbdPool(pool, ceph).then(() => true)),
     unmark: () => connections.forget(pool),

@@ -2,17 +2,16 @@
  * Records the Ceph clients of each QEMU process in Ceph itself, and blocklists the clients of a VM's earlier processes
  * before the VM starts again. QEMU has one client for each open image. See "Fencing" in DESIGN.md.
  */
-import { isRbdVolume, listRbdVolumes } from '@quorate/core/compute/rbd';
+import { listOpenedVolumes } from '@quorate/core/compute/pool-types';
 import { getOwnedVolumes, type PoolLocation, type VmSpec, type Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { AgentContext } from '../../context';
+import type { Run } from '../driver';
 import { requireNotFull } from './ceph-status';
 import { type CephTools, createCephTools } from './ceph-tools';
 import type { CephConnections } from './connections';
 import { EXITED_CLIENT_SECONDS } from './images';
 
-/** One QEMU process of a VM. `name` is unique. */
-type Run = { readonly name: string; readonly spec: VmSpec };
 /** A recorded client. `key` is its omap key in a RADOS object. */
 type Client = {
   readonly ceph: CephTools;
@@ -30,8 +29,10 @@ const IDENTIFY = { attempts: 10, intervalMs: 300 };
 /** The records are spread over 256 objects by the VM's ID. */
 const getObjectName = ({ id }: VmSpec): string => `quorate.clients.${id.slice(0, 2)}`;
 
+const isRbdVolume = ({ pool }: Volume): boolean => pool.type === 'rbd';
+
 const listPools = (spec: VmSpec): PoolLocation[] => {
-  const volumes = [...getOwnedVolumes(spec).filter(isRbdVolume), ...listRbdVolumes(spec)];
+  const volumes = [...getOwnedVolumes(spec), ...listOpenedVolumes(spec)].filter(isRbdVolume);
   return [...new Map(volumes.map(({ pool }) => [pool.name, pool])).values()];
 };
 
@@ -62,7 +63,7 @@ const fenceClient = async (client: Client, spec: VmSpec): Promise<void> => {
   await forgetClient(client, spec);
 };
 
-/** Creates the fencing operations. They affect only RBD volumes, and throw `POOL_UNUSABLE` or `POOL_FULL`. */
+/** Implements `PoolActivation` and `PoolFencing` for RBD volumes. The methods throw `POOL_UNUSABLE` or `POOL_FULL`. */
 export const createRbdFencing = (
   { clock, logger, searchPath, signal }: FencingContext,
   connections: CephConnections,
@@ -98,14 +99,9 @@ export const createRbdFencing = (
 
   return {
     /** Fetches the current keys of the VM's pools, and checks that Ceph responds and is not full. */
-    connect: async (spec: VmSpec): Promise<void> =>
+    activate: async (spec: VmSpec): Promise<void> =>
       void (await Promise.all([listClients(spec), requireWritablePools(spec)])),
-    /** Throws `POOL_FULL` if one of the VM's pools is full, because QEMU would then wait without a time limit. */
     requireNotFull: requireWritablePools,
-    /**
-     * Blocklists all recorded clients of a VM that has no process on this node. For an HA VM, `confirm` must throw
-     * unless this node may run the VM. For another VM, a client that is still connected causes `IN_USE`.
-     */
     fence: async (spec: VmSpec, confirm: () => Promise<void>): Promise<void> => {
       await releases.get(spec.id)?.done;
       const [clients] = await Promise.all([listClients(spec), requireWritablePools(spec)]);
@@ -117,19 +113,16 @@ export const createRbdFencing = (
       const addresses = clients.map(({ address }) => address);
       logger.info({ vm: spec.name, addresses }, 'blocklisted the previous Ceph clients of a VM');
     },
-    /** Runs `open`, in which QEMU opens the volumes without writing to them, and then records QEMU's clients. */
     record: async <T>(run: Run, volumes: readonly Volume[], open: () => Promise<T>): Promise<T> => {
       const recorders = await Promise.all(volumes.filter(isRbdVolume).map((volume) => watchVolume(run, volume)));
       const result = await open();
       await Promise.all(recorders.map((record) => record()));
       return result;
     },
-    /** Throws `IN_USE` if another process of the VM has recorded a client since `fence`. */
     requireNoOtherRun: async ({ name, spec }: Run): Promise<void> => {
       const other = (await listClients(spec)).find(({ run }) => run !== name);
       if (other !== undefined) throw inUseError(other);
     },
-    /** Removes the records of a process that has exited, in the background. After a failure, `fence` removes them. */
     release: ({ name, spec }: Run): void => {
       const releaseClient = async (client: Client): Promise<void> => {
         // A killed process would keep its lock and its watch for 30 seconds.

@@ -3,6 +3,7 @@
 import type { Image } from '@quorate/core/api/images';
 import type { Pool, PoolVolume } from '@quorate/core/api/pools';
 import type { VmBackup } from '@quorate/core/api/vm-backups';
+import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ApiServices } from '../../platform/rpc/services';
 
@@ -111,7 +112,7 @@ export const fakePools = (hasSampleData = false, job = defaultJob): ApiServices[
         ...(ceph && {
           ceph: { fsid: '6f1c0a52-7d0e-4b7b-9a55-3c1f0f6f2a10', monitors: ceph.monitors, user: ceph.user },
         }),
-        isShared: shared || type === 'rbd',
+        isShared: shared || getPoolCapabilities({ type }).isAlwaysShared,
         supportsLocks: shared && nodes.length > 1 ? true : null,
       });
     },

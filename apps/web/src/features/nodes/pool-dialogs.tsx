@@ -4,6 +4,7 @@
 
 import type { Pool } from '@quorate/core/api/pools';
 import { CreatePoolInputSchema, EditPoolInputSchema } from '@quorate/core/api/pools';
+import { POOL_TYPES, type PoolType } from '@quorate/core/compute/pool-types';
 import { HardDrive, Trash2 } from 'lucide-react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormCheckbox, FormCheckboxList, FormSelect, FormText } from '../../components/form/fields';
@@ -15,11 +16,8 @@ import { useComputeMutation, useNodes } from '../../lib/compute-queries';
 
 type PoolInput = { readonly nodes: string[]; readonly ceph: ReturnType<typeof toCephInput> | undefined };
 
-const TYPE_OPTIONS = [
-  { value: 'dir', label: 'Directory' },
-  { value: 'rbd', label: 'Ceph RBD' },
-];
-const DESCRIPTIONS = {
+const TYPE_OPTIONS = Object.entries(POOL_TYPES).map(([value, { label }]) => ({ value, label }));
+const DESCRIPTIONS: Record<PoolType, string> = {
   dir: 'Quorate checks that each node can write to the directory. For a shared pool, Quorate also checks that all nodes see the same files and that file locking works between them.',
   rbd: 'Quorate checks that each node can write to the Ceph pool and can blocklist a client, which high availability (HA) requires.',
 };

@@ -2,6 +2,7 @@
 
 import type { Pool, PoolScanResult, PoolTask, PoolVolume } from '@quorate/core/api/pools';
 import { formatFileSystem } from '@quorate/core/compute/pool-file-system';
+import { POOL_TYPES } from '@quorate/core/compute/pool-types';
 import { useQuery } from '@tanstack/react-query';
 import { HardDrive, Plus } from 'lucide-react';
 import { useState } from 'react';
@@ -170,7 +171,8 @@ const PoolRow = ({ pool, onAction }: { readonly pool: Pool; readonly onAction: (
 };
 
 const SharingStatus = ({ type, isShared, supportsLocks }: Pool) => {
-  if (type === 'rbd') return <StatusLabel tone="ok">Yes, Ceph RBD</StatusLabel>;
+  const { capabilities, label } = POOL_TYPES[type];
+  if (capabilities.isAlwaysShared) return <StatusLabel tone="ok">{`Yes, ${label}`}</StatusLabel>;
   if (!isShared) return <span className="block min-w-32 text-soft">No, local to each node</span>;
   const explanation = supportsLocks
     ? 'File locking prevents a second node from opening a disk that is in use.'

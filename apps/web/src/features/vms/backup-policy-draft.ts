@@ -6,6 +6,7 @@ import {
   type VmBackupPolicySpec,
 } from '@quorate/core/api/vm-backup-policies';
 import { describeDestination } from '@quorate/core/compute/describe-backup-policy';
+import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { toNumber } from '../../components/form/form-rules';
 import { capitalizeSentence } from '../../lib/format';
 
@@ -52,7 +53,7 @@ export const toPolicyInput = ({ name, spec }: PolicyDraft) => ({
 /** Lists the destinations for a policy. The current destination is always included, even if it is unavailable. */
 export const listPolicyDestinations = (pools: readonly Pool[], current: Destination = {}) => {
   const inPools = pools
-    .filter(({ type }) => type === 'dir')
+    .filter((pool) => getPoolCapabilities(pool).storesFiles)
     .flatMap(({ name: pool, isShared, nodes }): Destination[] =>
       isShared ? [{ pool }] : nodes.map(({ node }) => ({ node, pool })),
     );

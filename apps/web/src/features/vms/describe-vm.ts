@@ -4,6 +4,7 @@
  */
 import type { Pool } from '@quorate/core/api/pools';
 import type { Vm } from '@quorate/core/api/vms';
+import { POOL_TYPES } from '@quorate/core/compute/pool-types';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import { findUnmetSpec } from '@quorate/core/compute/unmet-spec';
 import type { VmState } from '@quorate/core/compute/vm';
@@ -188,9 +189,10 @@ export const describeFencing = (
 ): string => {
   if (!pool?.isShared)
     return "High availability requires a shared storage pool, so that another node can access the VM's disks.";
+  const { capabilities, label } = POOL_TYPES[pool.type];
   const storage =
-    pool.type === 'rbd'
-      ? 'Ceph also blocklists the previous process, so a guest on a node that freezes and then resumes cannot write to this pool.'
+    capabilities.fencing === 'blocklist'
+      ? `${label} also blocklists the previous process, so a guest on a node that freezes and then resumes cannot write to this pool.`
       : `${describeFileLocking(pool)} There is no power or storage fencing, so a node that freezes and then resumes may briefly write to the VM's disks.`;
   return `A node that loses contact with the cluster powers off its HA VMs before another node starts them (self-fencing). HA VMs therefore also stop if the cluster has no quorum for about 20 seconds. ${storage}`;
 };

@@ -1,6 +1,7 @@
 'use client';
 
 import type { Vm } from '@quorate/core/api/vms';
+import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { useQuery } from '@tanstack/react-query';
 import { useController } from 'react-hook-form';
 import { useTRPC } from '../../lib/api-context';
@@ -26,7 +27,7 @@ export const useBackupDestination = (vm: Pick<Vm, 'node'>) => {
   const hasObjectStore = backups.data?.status.replicas.some(({ offSite }) => offSite !== undefined) ?? false;
   const isLoading = pools.isPending || backups.isLoading;
   // Only a directory can hold a repository.
-  const directories = useAllowedPools().filter(({ type }) => type === 'dir');
+  const directories = useAllowedPools().filter((pool) => getPoolCapabilities(pool).storesFiles);
   const known = listBackupDestinations(vm.node, { hasObjectStore, pools: directories });
   // A member cannot read whether the cluster has an object store, so the replica chooses by default.
   const destinations = isMember ? [AUTOMATIC, ...known.filter(({ value }) => value !== AUTOMATIC.value)] : known;

@@ -2,6 +2,7 @@
 import type { VmBackupDestination } from '@quorate/core/api/vm-backups';
 import { findMissingCapabilities } from '@quorate/core/compute/capabilities';
 import { isInService } from '@quorate/core/compute/node';
+import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type KnownPool, poolNotFoundError } from '../pools/deps';
 import { requireAllowedPool } from '../projects/admission';
@@ -110,7 +111,7 @@ const choosePoolLocation = async (
 ): Promise<BackupLocation> => {
   const name = await requireAllowedPool(deps.resources, { project, pool: destination.pool }, signal);
   const pool = await getPool(deps, name, signal);
-  if (pool.place.type !== 'dir')
+  if (!getPoolCapabilities(pool.place).storesFiles)
     throw new AppError('INVALID_INPUT', {
       message: `storage pool ${name} cannot store VM backups, because it is not a directory pool`,
       hint: 'Specify a directory pool, or use the object store.',

@@ -2,6 +2,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { withRemoteRepository } from '@quorate/agent/client/remote-repository';
 import { findMissingCapabilities } from '@quorate/core/compute/capabilities';
+import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import {
   type RepositoryAccess,
   type RepositoryDestination,
@@ -66,7 +67,7 @@ const resolveAddress = async (
   const name = [project, deps.ca().clusterId, lineage].filter((part) => part !== '').join('.');
   return {
     identity: isShared ? pool.name : `${pool.name}@${place.node}`,
-    url: `${pool.type === 'dir' && pool.path !== null ? `${pool.path}/` : ''}restic/${name}`,
+    url: `${getPoolCapabilities(pool).storesFiles && pool.path !== null ? `${pool.path}/` : ''}restic/${name}`,
     destination: { kind: 'pool', pool, name } as const,
     directNodes,
   };

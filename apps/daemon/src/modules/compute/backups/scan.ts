@@ -4,6 +4,7 @@
  */
 import { describeUnsupportedBackups, type VmBackupScanResult } from '@quorate/core/api/vm-backups';
 import { getLocationLineage } from '@quorate/core/backup/off-site-location';
+import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { repositoryCalls } from '@quorate/core/compute/repository-calls';
 import { toAppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
@@ -114,7 +115,7 @@ const listProjects = async (deps: BackupsDeps, { place, lineages, isSame }: Scan
 
 const listLocations = async (deps: BackupsDeps, signal: AbortSignal): Promise<ScannedLocation[]> => {
   const { lineage: current, former } = await deps.suspension.lineage(signal);
-  const pools = (await deps.pools.known(signal)).filter(({ place }) => place.type === 'dir');
+  const pools = (await deps.pools.known(signal)).filter(({ place }) => getPoolCapabilities(place).storesFiles);
   const inPools = pools.flatMap(({ place: pool, isShared, nodes }) =>
     (isShared ? nodes.slice(0, 1) : nodes).map(
       (node): ScannedLocation => ({

@@ -3,6 +3,7 @@
  * or a pool was not mounted. The nodes are asked instead.
  */
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
+import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { withTimeout } from '@quorate/kit/abort';
 import { type Directory, getDirectories, listPools, type PoolsDeps, queryDirectory } from './deps';
 import { baseImageVolume, type ReadyImage, toReadyImage } from './ready-image';
@@ -23,8 +24,8 @@ export const lookUpCopies = async function* (
   signal: AbortSignal,
 ): AsyncGenerator<Lookup> {
   const directories = (await listPools(deps, signal))
-    // A base image in Ceph has been converted, so it cannot be verified and is not a source for other pools.
-    .filter(({ place }) => place.type === 'dir')
+    // In any other pool, a base image has been converted, so it cannot be verified and is not a source for copies.
+    .filter(({ place }) => getPoolCapabilities(place).storesFiles)
     .flatMap((pool) =>
       getDirectories(pool).map((directory) => ({ ...directory, pool: pool.place.name, at: pool.place })),
     )

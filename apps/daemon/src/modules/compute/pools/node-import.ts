@@ -8,6 +8,7 @@ import {
   imageImportStream,
 } from '@quorate/core/compute/image-calls';
 import { isInService, type NodeInfo } from '@quorate/core/compute/node';
+import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
@@ -33,7 +34,7 @@ export const isNodeImportAvailable = async ({ nodes }: PoolsDeps, signal: AbortS
 
 /** Returns the pool that stores the first copy of an image for `pool`. That copy must be a file with a checksum. */
 export const toImportPool = (pool: PoolLocation): PoolLocation =>
-  pool.type === 'dir' ? pool : { name: LOCAL_POOL, type: 'dir', path: null };
+  getPoolCapabilities(pool).storesFiles ? pool : { name: LOCAL_POOL, type: 'dir', path: null };
 
 /**
  * Chooses where an image is imported. A node that cannot import is replaced with one that can. Without a preference,

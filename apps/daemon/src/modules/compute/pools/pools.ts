@@ -10,18 +10,18 @@ import {
   type Pool,
   type PoolTask,
 } from '@quorate/core/api/pools';
-import { poolCalls } from '@quorate/core/compute/pool-calls';
+import { POOL_TYPES } from '@quorate/core/compute/pool-types';
 import { getOwnedVolumes } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getLabelFields } from '@quorate/core/resources/metadata';
-import { withTimeout } from '@quorate/kit/abort';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
 import { buildVmJob, VM_JOB_RETRY } from '../vm-job';
 import type { StoredVm } from '../vms/store';
+import type { SavePool } from './controller';
+import { POOL_CONTROLLERS } from './controllers';
 import { findPool, formatNames, type KnownPool, listPools, type PoolsDeps, poolNotFoundError } from './deps';
 import { findImagesOnlyIn } from './image-copies';
-import { probePool, unmarkPool } from './probe';
-import { type CephFields, verifyRbdPool } from './rbd';
+import { unmarkPool } from './probe';
 import { listPoolVolumes } from './scan';
 import { createSpaceCache, type ReadSpace } from './space-cache';
 import { type PoolRecord, type ScanRecord, toScanId } from './store';
@@ -91,12 +91,12 @@ export const createPools = (deps: PoolsDeps) => {
         isComplete: listings.every(({ isComplete }) => isComplete),
       };
     },
-    /** Creates a pool. Throws `CONFLICT`, `NOT_FOUND`, `QUOTA_EXCEEDED`, and the errors of `probePool`. */
+    /** Creates a pool. Throws `CONFLICT`, `NOT_FOUND`, `QUOTA_EXCEEDED`, and the errors of its controller. */
     create: (input: CreatePoolInput, mutation: AuditedMutationContext): Promise<Pool> =>
       create(deps, input, mutation).then(() => show(input.name, mutation.signal)),
     /**
      * Changes the nodes or Ceph settings of a pool. Throws `NOT_FOUND`, `INVALID_INPUT`, `IN_USE`, `STALE_EDIT`, and the
-     * errors of `probePool` or `verifyRbdPool`.
+     * errors of the pool's controller.
      */
     edit: (input: EditPoolInput, mutation: AuditedMutationContext): Promise<Pool> =>
       edit(deps, input, mutation).then(() => show(input.name, mutation.signal)),
@@ -148,11 +148,6 @@ const requireNodes = async (deps: PoolsDeps, nodes: readonly string[], signal: A
     });
 };
 
-const describePool = ({ place: location, nodes, isShared, locksHold }: PoolRecord): string =>
-  location.type === 'rbd'
-    ? `Ceph pool ${location.path} on ${formatNames(nodes)}`
-    : `${isShared ? 'Shared directory' : 'Directory'} ${location.path} on ${formatNames(nodes)}${locksHold === null ? '' : `; file locks ${locksHold ? 'work' : 'do not work'} across nodes`}`;
-
 const create = async (
   deps: PoolsDeps,
   { name, type, path, nodes, shared, ceph }: CreatePoolInput,
@@ -175,8 +170,9 @@ const create = async (
       hint: 'Delete a pool with "quorate pool delete NAME".',
     });
   const location = { name, type, path };
-  const isShared = shared || type === 'rbd';
-  const save = async (locksHold: boolean | null, cephFields: CephFields = {}): Promise<void> => {
+  const controller = POOL_CONTROLLERS[type];
+  const isShared = shared || POOL_TYPES[type].capabilities.isAlwaysShared;
+  const save: SavePool = async (locksHold, driverFields = {}) => {
     const record: PoolRecord = {
       v: 1,
       metadata: { createdBySet: actor.manifestSet },
@@ -184,7 +180,7 @@ const create = async (
       nodes,
       isShared,
       locksHold,
-      ...cephFields,
+      ...driverFields,
       createdAt: new Date(deps.clock.now()).toISOString(),
       createdBy: actor.name,
     };
@@ -195,10 +191,9 @@ const create = async (
     )
       throw existsError;
     audit.change({ after: record });
-    deps.events.record({ type: 'pool.created', subject: name, detail: describePool(record) });
+    deps.events.record({ type: 'pool.created', subject: name, detail: controller.describe(record) });
   };
-  if (type === 'rbd') return save(null, await verifyRbdPool(deps, { place: location, nodes, changes: ceph }, signal));
-  await probePool(deps, { place: location, nodes, isShared, save }, signal);
+  await controller.create(deps, { place: location, nodes, isShared, settings: { ceph }, save }, signal);
 };
 
 const findEditablePool = async ({ store }: PoolsDeps, name: string, signal: AbortSignal) => {
@@ -258,54 +253,33 @@ const edit = async (
   const found = await findEditablePool(deps, name, signal);
   if (found === null) throw poolNotFoundError(name);
   const before = found.value;
-  if (ceph !== undefined && before.place.type !== 'rbd')
-    throw new AppError('INVALID_INPUT', { message: `storage pool ${name} is a directory, so it has no Ceph settings` });
+  const { nouns, settingsField } = POOL_TYPES[before.place.type];
+  if (ceph !== undefined && settingsField !== 'ceph')
+    throw new AppError('INVALID_INPUT', {
+      message: `storage pool ${name} is a ${nouns.path}, so it has no Ceph settings`,
+    });
+  const controller = POOL_CONTROLLERS[before.place.type];
   const nodes = input.nodes ?? (await findPool(deps, name, signal)).nodes;
   const removedNodes = before.nodes.filter((node) => !nodes.includes(node));
   await requireNodes(deps, nodes, signal);
   await requireUnused(deps, { name, nodes: removedNodes }, signal);
-  const save = async (locksHold: boolean | null, cephFields: CephFields = {}): Promise<void> => {
+  const save: SavePool = async (locksHold, driverFields = {}) => {
     // The record is read again, because its labels may have changed while the directory was tested.
     const current = await store.pools.get(name, signal);
     if (current?.createRevision !== found.createRevision || current.metadata.generation !== found.metadata.generation)
       throw new AppError('STALE_EDIT', { message: `storage pool ${name} was modified concurrently` });
-    const record = { ...current.value, nodes, locksHold, ...cephFields };
+    const record = { ...current.value, nodes, locksHold, ...driverFields };
     const allocationGuard = await requireUnused(deps, { name, nodes: removedNodes }, signal);
     const scans = removedNodes.map((node) => store.scans.remove(toScanId({ pool: name, node })));
     const txn = {
       compares: [store.pools.unchanged(name, current.modRevision), ...allocationGuard.compares],
       then: [...allocationGuard.then, store.pools.put(record), ...scans],
     };
-    if (!(await commit(deps, txn, { signal })).ok) return save(locksHold, cephFields);
+    if (!(await commit(deps, txn, { signal })).ok) return save(locksHold, driverFields);
     audit.change({ target: name, before, after: record });
-    deps.events.record({ type: 'pool.changed', subject: name, detail: describePool(record) });
+    deps.events.record({ type: 'pool.changed', subject: name, detail: controller.describe(record) });
   };
-  if (before.place.type === 'rbd') {
-    // A node that is down must not prevent the replacement of a key. It fetches the new key when it returns.
-    const connected = deps.links.connectedNodes();
-    const tested = nodes.filter((node) => connected.includes(node) || !before.nodes.includes(node));
-    await save(
-      null,
-      await verifyRbdPool(deps, { ...before, nodes: tested.length > 0 ? tested : nodes, changes: ceph }, signal),
-    );
-    await unmarkPool(deps, { pool: before.place, nodes: removedNodes });
-    return;
-  }
-  // Check that the remaining nodes still see the pool, so that an unmounted directory is not marked again. A shared
-  // pool needs at least one such node, so that it cannot become a different directory.
-  const remainingNodes = before.nodes.filter((node) => nodes.includes(node));
-  if (before.isShared && remainingNodes.length === 0)
-    throw new AppError('INVALID_INPUT', {
-      message: `at least one of the pool's current nodes (${formatNames(before.nodes)}) must remain, so that Quorate can verify that new nodes see the same directory`,
-    });
-  const checkOptions = { signal: withTimeout(signal, LIST_TIMEOUT_MS) };
-  await Promise.all(
-    remainingNodes.map((node) =>
-      deps.links.call({ node, call: poolCalls.space }, { pool: before.place }, checkOptions),
-    ),
-  );
-  await probePool(deps, { ...before, nodes, save }, signal);
-  if (!before.isShared) await unmarkPool(deps, { pool: before.place, nodes: removedNodes });
+  await controller.edit(deps, { before, nodes, removedNodes, settings: { ceph }, save }, signal);
 };
 
 const remove = async (
@@ -334,7 +308,7 @@ const remove = async (
     deps.events.record({
       type: 'pool.deleted',
       subject: name,
-      detail: `The ${location.type === 'rbd' ? 'Ceph pool' : 'directory'} ${location.path} and its contents were not deleted`,
+      detail: `The ${POOL_TYPES[location.type].nouns.path} ${location.path} and its contents were not deleted`,
     });
     // A suspended clone leaves the marker files alone, because the original cluster still uses the pool.
     if (deps.gate.isOpen()) await unmarkPool(deps, { pool: location, nodes });

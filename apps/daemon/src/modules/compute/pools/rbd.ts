@@ -14,13 +14,12 @@ import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { Resource } from '../../../platform/resources/resource-store';
 import { commit } from '../../../platform/store/txn';
+import type { DriverFields, PoolController } from './controller';
 import { formatNames, listPools, type PoolsDeps, poolNotFoundError } from './deps';
-import { withNodeName } from './probe';
+import { unmarkPool, withNodeName } from './probe';
 import type { PoolRecord } from './store';
 
-/** The fields that only the record of an RBD pool has. */
-export type CephFields = Pick<PoolRecord, 'ceph' | 'cephDaemons' | 'encryptedSecret'>;
-type RbdPool = Pick<PoolRecord, 'place' | 'nodes'> & CephFields;
+type RbdPool = Pick<PoolRecord, 'place' | 'nodes'> & DriverFields;
 
 const TEST_TIMEOUT_MS = 25_000;
 const DISCOVER_EVERY_MS = 60_000;
@@ -51,7 +50,7 @@ export const serveCephConnections = (deps: PoolsDeps): void =>
   });
 
 /** Keeps `cephDaemons` of each RBD pool current, so that new Ceph hosts are protected from guests. */
-export const startCephDiscovery = (deps: PoolsDeps): void => {
+const startCephDiscovery = (deps: PoolsDeps): void => {
   const { clock, links, logger, signal, store } = deps;
   let round = 0;
   const discover = async ({ value, modRevision }: Resource<PoolRecord>): Promise<void> => {
@@ -91,7 +90,7 @@ export const verifyRbdPool = async (
   deps: PoolsDeps,
   { changes, ...pool }: RbdPool & { readonly changes: EditPoolInput['ceph'] },
   signal: AbortSignal,
-): Promise<CephFields> => {
+): Promise<DriverFields> => {
   const { place, nodes } = pool;
   const connection = resolveConnection(deps, pool, changes);
   const options = { signal: withTimeout(signal, TEST_TIMEOUT_MS) };
@@ -119,4 +118,25 @@ export const verifyRbdPool = async (
     cephDaemons: results[0]?.daemons,
     encryptedSecret: requireCipher(deps).encrypt(secret, cephSecretContext(place.name)),
   };
+};
+
+export const RBD_CONTROLLER: PoolController = {
+  start: (deps) => {
+    serveCephConnections(deps);
+    startCephDiscovery(deps);
+  },
+  describe: ({ place, nodes }) => `Ceph pool ${place.path} on ${formatNames(nodes)}`,
+  create: async (deps, { place, nodes, settings, save }, signal) =>
+    save(null, await verifyRbdPool(deps, { place, nodes, changes: settings.ceph }, signal)),
+  edit: async (deps, { before, nodes, removedNodes, settings, save }, signal) => {
+    // A node that is down must not prevent the replacement of a key. It fetches the new key when it returns.
+    const connected = deps.links.connectedNodes();
+    const tested = nodes.filter((node) => connected.includes(node) || !before.nodes.includes(node));
+    const request = { ...before, nodes: tested.length > 0 ? tested : nodes, changes: settings.ceph };
+    await save(null, await verifyRbdPool(deps, request, signal));
+    await unmarkPool(deps, { pool: before.place, nodes: removedNodes });
+  },
+  testNode: async (deps, { record, node }, signal) =>
+    void (await verifyRbdPool(deps, { ...record, nodes: [node], changes: {} }, signal)),
+  reconnect: (_deps, { save }) => save(null),
 };

@@ -1,9 +1,8 @@
 import { poolCalls } from '@quorate/core/compute/pool-calls';
 import { withTimeout } from '@quorate/kit/abort';
 import { commit } from '../../../platform/store/txn';
+import { POOL_CONTROLLERS } from './controllers';
 import { formatNames, type PoolsDeps } from './deps';
-import { probePool, unmarkPool } from './probe';
-import { verifyRbdPool } from './rbd';
 
 const CALL_TIMEOUT_MS = 25_000;
 
@@ -11,7 +10,7 @@ const CALL_TIMEOUT_MS = 25_000;
  * Connects a pool to new nodes after the loss of the site. The pool gets those of `nodes` that can access its storage. A
  * pool that one of its nodes can still use is left as it is.
  *
- * @throws AppError `POOL_UNUSABLE` if no node can access the storage, and the errors of `probePool`.
+ * @throws AppError `POOL_UNUSABLE` if no node can access the storage, and the errors of the pool's controller.
  */
 export const reconnectPool = async (
   deps: PoolsDeps,
@@ -28,17 +27,12 @@ export const reconnectPool = async (
     .map((node) => links.call({ node, call: poolCalls.space }, { pool }, getOptions()));
   if ((await Promise.allSettled(checks)).some(({ status }) => status === 'fulfilled')) return;
 
-  const test = async (node: string): Promise<void> => {
-    if (pool.type === 'rbd') return void (await verifyRbdPool(deps, { ...record, nodes: [node], changes: {} }, signal));
-    const { wasMarked } = await links.call({ node, call: poolCalls.mark }, { pool }, getOptions());
-    // Only a successful probe may leave a marker, because the directory could be an empty mount point.
-    if (!wasMarked) await unmarkPool(deps, { pool, nodes: [node] });
-  };
+  const controller = POOL_CONTROLLERS[pool.type];
   const candidates: string[] = [];
   const errors: unknown[] = [];
   for (const node of nodes) {
     try {
-      await test(node);
+      await controller.testNode(deps, { record, node }, signal);
       candidates.push(node);
     } catch (error) {
       errors.push(error);
@@ -58,6 +52,5 @@ export const reconnectPool = async (
     const detail = `A site restore connected the pool to ${formatNames(candidates)}`;
     deps.events.record({ type: 'pool.changed', subject: name, detail });
   };
-  if (pool.type === 'dir') return probePool(deps, { ...record, nodes: candidates, save }, signal);
-  await save(null);
+  await controller.reconnect(deps, { record, nodes: candidates, save }, signal);
 };

@@ -11,13 +11,13 @@ import { createVmBackupsStore } from '../backups/store';
 import { defineVmJobKind } from '../vm-job';
 import { createVmsStore } from '../vms/store';
 import { createImageProvider } from './base-images';
+import { POOL_CONTROLLERS } from './controllers';
 import { findPool, listPools, type PoolsContext, type PoolsServiceDeps } from './deps';
 import { findImagesOnlyIn, lookUpCopies } from './image-copies';
 import { deleteImage, importImage } from './image-jobs';
 import { createImagesApi, type EnsureImageRequest, ensureImage } from './images';
 import { importDisk } from './node-import';
 import { createPools } from './pools';
-import { serveCephConnections, startCephDiscovery } from './rbd';
 import type { ReadyImage } from './ready-image';
 import { reconnectPool } from './reconnect';
 import { scanPool } from './scan';
@@ -36,8 +36,7 @@ export const createPoolsService = (context: PoolsContext, services: PoolsService
     backups: createVmBackupsStore(context.etcd),
   };
   const { links } = deps;
-  serveCephConnections(deps);
-  startCephDiscovery(deps);
+  for (const controller of Object.values(POOL_CONTROLLERS)) controller.start?.(deps);
   const { usable, getFreeBytes, findHaProblem, ...pools } = createPools(deps);
   const provider = createImageProvider(deps);
   return {

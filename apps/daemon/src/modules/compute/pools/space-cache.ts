@@ -3,6 +3,7 @@ import type { NodeLinks } from '@quorate/agent/client/links';
 import type { Pool } from '@quorate/core/api/pools';
 import { poolCalls } from '@quorate/core/compute/pool-calls';
 import { findHaProblem } from '@quorate/core/compute/pool-file-system';
+import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import type { PoolLocation } from '@quorate/core/compute/vm';
 import { toAppError } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
@@ -57,7 +58,7 @@ export const createSpaceCache = ({ clock, links }: Deps) => {
      * because each node checks its own mount again before it opens a disk.
      */
     findHaProblem: async (pool: PoolLocation, nodes: readonly string[]): Promise<string | null> => {
-      if (pool.type !== 'dir') return null;
+      if (!getPoolCapabilities(pool).storesFiles) return null;
       const check = async (read: ReadSpace, node: string): Promise<string | null> => {
         const { fileSystem } = await read(pool, node);
         const problem = fileSystem === undefined ? null : findHaProblem(fileSystem);

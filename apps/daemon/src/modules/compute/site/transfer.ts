@@ -1,5 +1,6 @@
 /** Uploads and restores one file or image. A replica transfers a file, and a node transfers an image. */
 import { imageBackupCalls } from '@quorate/core/compute/image-backup-calls';
+import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type EncryptedObject, getEncrypted, putEncrypted } from '@quorate/host/encrypted-object';
 import type { ExternalPass } from '@quorate/kit/external-gate';
@@ -55,7 +56,7 @@ const restoreImage = async (
   signal: AbortSignal,
 ): Promise<void> => {
   const [target] = (await deps.pools.usable(signal))
-    .filter(({ place }) => place.type === 'dir')
+    .filter(({ place }) => getPoolCapabilities(place).storesFiles)
     .flatMap(({ place, nodes }) =>
       nodes.flatMap(({ node, freeBytes }) => (freeBytes ? { node, freeBytes, place } : [])),
     )

@@ -3,7 +3,7 @@
  * disconnected, or that a restored cluster has forgotten.
  */
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
-import { isRbdVolume } from '@quorate/core/compute/rbd';
+import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import type { Volume } from '@quorate/core/compute/vm';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -35,15 +35,16 @@ export const requireClosedDisks = async (
     const pool = pools.find(({ place }) => place.name === volume.pool.name);
     if (!pool?.isShared) continue;
     const { use } = await deps.links.call({ node, call: volumeCalls.checkUse }, { volume }, { signal });
+    const usesFileLocks = getPoolCapabilities(volume.pool).fencing === 'file-locks';
     const subject = `volume ${volume.name} in storage pool ${volume.pool.name}`;
     if (use === 'open')
       throw new AppError('IN_USE', {
         message: `no disk of VM ${spec.name} was deleted, because a process has ${subject} open`,
         hint: 'The VM may be running on a host that is disconnected, or that "quorate node list" does not show. Reconnect that host, or stop the process there. If the host has failed, retry in two minutes.',
         // The storage keeps the lock of a dead client for a while: 30 s in Ceph, and by default 90 s in NFS 4.
-        data: { isFinal: !spec.ha && !isRbdVolume(volume) },
+        data: { isFinal: !spec.ha && usesFileLocks },
       });
-    if (use === 'closed' && requiresLocks && !isRbdVolume(volume) && pool.locksHold !== true)
+    if (use === 'closed' && requiresLocks && usesFileLocks && pool.locksHold !== true)
       throw new AppError('IN_USE', {
         message: `VM ${spec.name} was not deleted, because ${subject} still exists, and the pool's file locks cannot show whether another host uses it`,
         hint: `Add the nodes that joined after the cluster backup. If no host runs the VM, move its disks out of ${volume.pool.path}, and delete the VM again.`,

@@ -1,7 +1,7 @@
 /** Safety checks that precede the transfer of a VM's disks. */
 import type { MigrationPlan } from '@quorate/core/compute/migration-plan';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
-import { isRbdVolume } from '@quorate/core/compute/rbd';
+import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { includesVolume, type VmSpec, type Volume } from '@quorate/core/compute/vm';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -25,7 +25,7 @@ type Transfer = Pick<MigrationPlan, 'copies'> & {
 export const requireSameBases = async (source: TaskContext['call'], { spec, copies, bases }: Transfer) => {
   const copied = copies.map(({ from }) => from);
   for (const { image, slot, volume } of getAllDisks(spec)) {
-    if (image === null || isRbdVolume(volume) || !includesVolume(copied, volume)) continue;
+    if (image === null || getPoolCapabilities(volume.pool).hasNativeClones || !includesVolume(copied, volume)) continue;
     const { base } = await source(volumeCalls.inspect, { volume });
     if (base !== undefined && base !== bases.get(slot)?.name)
       throw new AppError('IMAGE_INVALID', {
@@ -36,7 +36,8 @@ export const requireSameBases = async (source: TaskContext['call'], { spec, copi
 };
 
 /**
- * Chooses the node that converts each volume that moves into or out of an RBD pool. That node must reach both pools.
+ * Chooses the node that converts each volume that moves into or out of a pool that does not store files. That node
+ * must reach both pools.
  *
  * @returns The node by the name of the new volume.
  * @throws AppError `VM_STATE` if the VM has snapshots, which would be lost, or if neither node reaches both pools.
@@ -48,7 +49,9 @@ export const planConversions = (
 ): ReadonlyMap<string, string> => {
   const isSharedWith = ({ pool }: Volume, node: string): boolean =>
     pools.some(({ place, isShared, nodes }) => place.name === pool.name && isShared && nodes.includes(node));
+  const storesFiles = ({ pool }: Volume): boolean => getPoolCapabilities(pool).storesFiles;
   const chooseNode = (from: Volume, to: Volume): string => {
+    const { name } = (storesFiles(from) ? to : from).pool;
     const rejection = (reason: string, hint: string) =>
       new AppError('VM_STATE', {
         message: `VM ${spec.name} cannot be migrated from storage pool ${from.pool.name} to ${to.pool.name}: ${reason}`,
@@ -57,16 +60,16 @@ export const planConversions = (
       });
     if (spec.snapshots.length > 0)
       throw rejection(
-        'snapshots cannot be copied into or out of an RBD pool',
+        `snapshots cannot be copied into or out of storage pool ${name}`,
         'Delete the snapshots with "quorate vm snapshot delete".',
       );
     if (route.from === route.to || isSharedWith(to, route.from)) return route.from;
     if (isSharedWith(from, route.to)) return route.to;
     throw rejection(
       `neither node ${route.from} nor node ${route.to} can access both pools`,
-      'Add both nodes to the RBD pool with "quorate pool set".',
+      `Add both nodes to storage pool ${name} with "quorate pool set".`,
     );
   };
-  const converted = copies.filter(({ from, to }) => isRbdVolume(from) || isRbdVolume(to));
+  const converted = copies.filter(({ from, to }) => !storesFiles(from) || !storesFiles(to));
   return new Map(converted.map(({ from, to }) => [to.name, chooseNode(from, to)]));
 };

@@ -1,4 +1,5 @@
 import { LOCAL_POOL } from '@quorate/core/api/pools';
+import { findSettingsProblem, getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { cephSecretContext } from '@quorate/core/compute/rbd';
 import { createNodesStore } from '../../compute/nodes/store';
 import { createPoolsStore } from '../../compute/pools/store';
@@ -47,9 +48,10 @@ export const storagePoolHandler: KindHandler<'StoragePool'> = {
     return [LOCAL, ...described];
   },
   resolve: async ({ name, spec, current }, context) => {
-    if ((spec.type === 'rbd') !== (spec.ceph !== undefined))
-      throw fieldError(['spec', 'ceph'], 'must be set for the type rbd, and only for that type');
-    const resolved = { ...spec, path: spec.path ?? current?.spec.path, shared: spec.shared || spec.type === 'rbd' };
+    const problem = findSettingsProblem(spec);
+    if (problem !== null) throw fieldError(['spec', problem.field], problem.message);
+    const shared = spec.shared || getPoolCapabilities(spec).isAlwaysShared;
+    const resolved = { ...spec, path: spec.path ?? current?.spec.path, shared };
     if (spec.nodes === undefined || spec.nodes.toSorted().join() === current?.spec.nodes?.toSorted().join())
       resolved.nodes = current?.spec.nodes;
     if (spec.ceph?.secret !== undefined && spec.ceph.secret === (await readCephSecret(name, context)))

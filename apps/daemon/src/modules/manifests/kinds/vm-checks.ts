@@ -4,6 +4,7 @@ import { TINY_IMAGE } from '@quorate/core/api/images';
 import { BUILT_IN_CATALOGS } from '@quorate/core/catalog/built-in-catalogs';
 import { chooseVmSettings, validateVmSettings } from '@quorate/core/compute/hardware-rules';
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
+import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { isAllowed } from '@quorate/core/compute/project-limits';
 import { getSnapshotSlots } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -90,7 +91,7 @@ const validateImages = ({ spec }: Described<'VM'>, context: PlanContext): void =
 
 const requireSharedPools = ({ name, spec }: Described<'VM'>, context: PlanContext): void => {
   const shared = [...context.existing('StoragePool').values(), ...context.desired('StoragePool').values()]
-    .filter((pool) => pool.spec.shared || pool.spec.type === 'rbd')
+    .filter((pool) => pool.spec.shared || getPoolCapabilities(pool.spec).isAlwaysShared)
     .map((pool) => pool.name);
   if (shared.length === 0 || spec.disks?.some(({ pool }) => pool !== undefined && !shared.includes(pool)))
     throw fieldError(['spec', 'ha'], 'high availability requires a shared storage pool for every disk');

@@ -1,0 +1,42 @@
+/** Creates the state that all RBD pools of this node share, and registers the calls that only RBD pools have. */
+import { cephDaemonsCall, testRbdPoolCall } from '@quorate/core/compute/rbd';
+import type { PoolLocation } from '@quorate/core/compute/vm';
+import type { AgentContext } from '../../context';
+import type { DriverContext, PoolDriver, PoolTypeDriver } from '../driver';
+import type { PoolWatch } from '../watch';
+import { readDaemons } from './ceph-status';
+import { createCephTools } from './ceph-tools';
+import { createCephConnections } from './connections';
+import { createRbdDriver, testRbdPool } from './driver';
+import { createRbdFencing } from './fencing';
+
+export type RbdTypeContext = DriverContext &
+  Pick<AgentContext, 'callReplica' | 'clock' | 'handle' | 'logger' | 'searchPath' | 'signal'> & {
+    readonly watch: Pick<PoolWatch, 'requireResponsive'>;
+    /** The node's local pool, which stores the temporary files. */
+    readonly staging: PoolDriver;
+  };
+
+/** Creates the driver for the type `rbd`. Call this once for each agent. */
+export const createRbdTypeDriver = (context: RbdTypeContext): PoolTypeDriver => {
+  const storedConnections = createCephConnections(context);
+  // Every Ceph operation starts with `refresh`, so no further process is started for a lost pool.
+  const connections = {
+    ...storedConnections,
+    refresh: (pool: PoolLocation) =>
+      storedConnections.refresh(pool).then(() => context.watch.requireResponsive([pool])),
+  };
+  const fencing = createRbdFencing(context, connections);
+  context.handle(testRbdPoolCall, ({ pool, connection }) =>
+    connections.withTemporaryLogin(connection, async (login) => {
+      const ceph = createCephTools(pool, context.searchPath, () => login);
+      await testRbdPool(pool, ceph);
+      return { fsid: await ceph.readFsid(), daemons: await readDaemons(ceph) };
+    }),
+  );
+  context.handle(cephDaemonsCall, async ({ pool }) => {
+    await connections.refresh(pool);
+    return readDaemons(createCephTools(pool, context.searchPath, () => connections.getLogin(pool)));
+  });
+  return { open: (pool) => createRbdDriver(pool, { ...context, connections, fencing }), activation: fencing, fencing };
+};
