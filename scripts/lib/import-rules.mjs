@@ -3,6 +3,7 @@ import { isBuiltin } from 'node:module';
 import { findCycles } from './cycles.mjs';
 import { parseSource, resolveImport } from './imports.mjs';
 import { isGenerated, locate } from './layers.mjs';
+import { checkDriverImport, findPoolTypeComparisons, readPoolTypes } from './pool-type-rules.mjs';
 
 const KEYS_FILE = 'apps/daemon/src/platform/store/keys.ts';
 const ENVIRONMENT_FILE = 'packages/kit/src/environment.ts';
@@ -12,7 +13,7 @@ const HANDLES_POOL_PATHS = [
   /^apps\/agent\/src\/(?:backups|firmware|pools|repositories)\//,
   /^apps\/agent\/src\/vms\/(?:disk-|live-storage|revert|saved-memory|snapshot-)/,
   /^apps\/daemon\/src\/modules\/(?:compute|backup\/(?:browse|snapshots))\//,
-  /^packages\/qemu\/src\/(?:backup\/|disk|firmware\/small-volume|import\/|seed)/,
+  /^packages\/qemu\/src\/(?:backup\/|block-drivers\/file|disk|firmware\/small-volume|import\/|seed)/,
   /^packages\/restic\/src\/directory-/,
 ];
 /** Exceptions, which access only the data directory. */
@@ -29,6 +30,7 @@ const HARMLESS_FS_NAMES = ['BigIntStats', 'Stats', 'constants', 'mkdtemp'];
 export function checkImports(sources) {
   const problems = [];
   const edges = new Map();
+  const poolTypes = readPoolTypes(sources);
   for (const [path, text] of sources) {
     const source = { path, text, location: locate(path), ...parseSource(path, text) };
     problems.push(...source.syntaxErrors.map((message) => `${path}: syntax error: ${message}`));
@@ -43,11 +45,16 @@ export function checkImports(sources) {
       continue;
     }
     for (const imported of imports) {
-      const problem = checkProjectImport(source, imported) ?? checkExternalImport(source, imported);
+      const problem =
+        checkProjectImport(source, imported) ??
+        checkExternalImport(source, imported) ??
+        checkDriverImport(source, imported);
       if (problem === undefined) continue;
       problems.push(`${path}:${lineAt(text, imported.offset)} imports ${imported.target}: ${problem}`);
     }
     problems.push(...findKeyLiterals(source));
+    for (const { offset, message } of findPoolTypeComparisons(source, poolTypes))
+      problems.push(`${path}:${lineAt(text, offset)} ${message}`);
   }
   for (const cycle of findCycles(edges)) problems.push(`import cycle: ${cycle.join(' -> ')}`);
   return problems;

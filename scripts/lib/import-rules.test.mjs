@@ -6,6 +6,8 @@ const DAEMON = 'apps/daemon/src';
 /** The files that the test cases import. */
 const FIXTURES = {
   'packages/core/src/version.ts': 'export const version = 1;',
+  'packages/core/src/compute/pool-types.ts': 'export const POOL_TYPES = {\n  dir: {\n  },\n  lvm: {\n  },\n};',
+  'apps/agent/src/pools/lvm/tools.ts': 'export const tools = 1;',
   'packages/kit/src/clock.ts': 'export const clock = 1;',
   'packages/pki/src/leaf.ts': 'export const leaf = 1;',
   [`${DAEMON}/platform/store/keys.ts`]: "export const nodes = '/quorate/nodes/';",
@@ -29,6 +31,9 @@ describe('the import check', () => {
     ['apps/web/src/lib/x.ts', "import type { AppRouter } from '@quorate/daemon/router';"],
     ['apps/web/src/app/x.tsx', "import { Table } from '@/features/replicas/table';"],
     ['e2e/src/ui/testing/x.ts', "import { start } from '@quorate/daemon/fake-replica';"],
+    ['apps/agent/src/pools/lvm/x.ts', "import { tools } from './tools'; const isLvm = pool.type === 'lvm';"],
+    ['apps/agent/src/pools/drivers.ts', "import { tools } from './lvm/tools';"],
+    ['apps/agent/src/vms/x.ts', "const local = { type: 'dir' }; const isDir = field === 'dir';"],
   ])('accepts %s with %s', (path, text) => {
     expect(check({ [path]: text })).toEqual([]);
   });
@@ -57,6 +62,11 @@ describe('the import check', () => {
     ['contains an etcd key literal', `${DAEMON}/platform/store/x.ts`, 'const key = `/quorate/jobs/${id}`;'],
     ['may read environment variables', 'packages/kit/src/x.ts', "import { env } from 'node:process';"],
     ['may start processes', 'packages/host/src/x.ts', "import { spawn } from 'node:child_process';"],
+    ['compares a pool type', 'apps/agent/src/vms/x.ts', "const isLvm = volume.pool.type === 'lvm';"],
+    ['compares a pool type', 'apps/web/src/lib/x.ts', "pools.filter(({ type }) => type !== 'dir');"],
+    ['compares a pool type', 'apps/cli/src/x.ts', "switch (pool.type) { case 'dir': break; }"],
+    ['compares a pool type', 'apps/cli/src/x.ts', "const isKnown = ['lvm'].includes(type);"],
+    ['may import this storage driver', 'apps/agent/src/vms/x.ts', "import { tools } from '../pools/lvm/tools';"],
   ])('reports "%s"', (message, path, text) => {
     const problems = check({ [path]: text });
     expect(problems).toEqual([expect.stringContaining(message)]);
