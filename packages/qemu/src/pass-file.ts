@@ -4,6 +4,9 @@
  * QMP's `add-fd` takes a file descriptor that is sent over the monitor's socket with SCM_RIGHTS (see unix(7)). The
  * public API of Node.js sends only sockets, and only to child processes. This file therefore uses the two classes that
  * implement that API, which `process.binding` exposes. No other file may depend on them.
+ *
+ * A native module could send the message, but the descriptor of a socket that Node.js created is available only through
+ * its private handle. See docs/decisions/0019-pass-descriptors-without-a-native-module.md.
  */
 import { randomUUID } from 'node:crypto';
 import { constants, existsSync } from 'node:fs';
