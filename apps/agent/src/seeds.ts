@@ -2,7 +2,7 @@
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
-import { type SeedChange, type SeedSettings, type SeedVm, seedCalls } from '@quorate/core/compute/seed-calls';
+import { type SeedChange, type SeedVm, seedCalls } from '@quorate/core/compute/seed-calls';
 import type { Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getBlockDriver, locateVolume } from '@quorate/qemu/block-drivers/volumes';
@@ -45,22 +45,16 @@ export const startSeedService = async (context: Pick<AgentContext, 'dir' | 'hand
         hint: 'Change the settings inside the guest.',
       });
     if (current === null) return;
-    const state = change === undefined ? adaptSeedState(current.state, vm) : changeSeedState(current.state, change, vm);
-    if (state !== current.state || current.needsRewrite)
-      await pools.replace(volume, (to) => writeSeed(state, toSeedImage(to, volume), signal));
+    const state = change === undefined ? adaptSeedState(current, vm) : changeSeedState(current, change, vm);
+    if (state !== current) await pools.replace(volume, (to) => writeSeed(state, toSeedImage(to, volume), signal));
   };
 
-  const create = async (vm: SeedVm, settings: Partial<SeedSettings>, signal: AbortSignal) => {
+  context.handle(seedCalls.create, async ({ vm, settings }, { signal }) => {
     const { seed: volume } = vm;
     if (volume !== null)
       await pools.create(volume, (path) => writeSeed(newSeedState(vm, settings), toSeedImage(path, volume), signal));
     return {};
-  };
-
-  context.handle(seedCalls.write, ({ volume, instanceId, hostname, cloudInit, nics }, { signal }) =>
-    create({ id: instanceId, name: hostname, seed: volume, nics }, cloudInit ?? {}, signal),
-  );
-  context.handle(seedCalls.create, ({ vm, settings }, { signal }) => create(vm, settings, signal));
+  });
   context.handle(seedCalls.update, async (vm, { signal }) => {
     await update(vm, signal);
     return {};

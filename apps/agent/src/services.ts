@@ -87,7 +87,6 @@ export const startServices = async (
   const getQemuCapabilities = watchQemuCapabilities(qemu);
   return () => ({
     capabilities: [
-      'projects',
       ...getQemuCapabilities(),
       ...networks.getCapabilities(),
       ...listFirmwareCapabilities(listUefiFirmware(), context.searchPath),

@@ -20,24 +20,29 @@ const retry = (host: SystemdHost, command: string): Promise<string> =>
 
 const install = async (hosts: NetworkHosts): Promise<void> => {
   const [replica, agent, outside] = hosts;
-  await step('an upgraded node and "agent --invite" install the packages and start the unit', async () => {
-    const configure = `echo 'node: { accel: tcg }' >> /etc/quorate/quorate.yaml && echo 'nameserver ${outside.address}' > /etc/resolv.conf`;
-    await Promise.all(hosts.map((host) => host.runOrThrow(`${INSTALL} && ${configure} && ! command -v haproxy`, WAIT)));
-    await outside.runOrThrow(`systemd-run ${SERVER}`);
-    await outside.runOrThrow('apt-get install --yes --no-install-recommends dnsmasq-base', WAIT);
-    await outside.runOrThrow(`dnsmasq --no-resolv --local=/#/ --host-record=outside.example,${outside.address}`);
-    // After a rolling upgrade from 0.3.2, a node is already enabled and lacks the unit.
-    await replica.write('/etc/quorate/quorate.yaml', 'node: { enabled: true, accel: tcg }\n');
-    await replica.runOrThrow('rm /usr/lib/systemd/system/quorate-network.service && systemctl daemon-reload');
-    await replica.runOrThrow('systemctl start quorated', WAIT);
-    const { invitation } = JSON.parse(await replica.runOrThrow('quorate node token create --json'));
-    await agent.runOrThrow(`quorated agent --invite ${invitation}`, WAIT);
-    await retry(replica, 'systemctl is-active quorate-network');
-    await replica.runOrThrow('quorated node enable', WAIT);
-    for (const host of [replica, agent])
-      await host.runOrThrow('systemctl is-active quorate-network && ! systemctl is-active haproxy dnsmasq nftables');
-    return retry(replica, 'systemd-analyze security --no-pager quorate-network | grep -o "level for .*: [0-9.]*"');
-  });
+  await step(
+    'a node that is enabled in its configuration and "agent --invite" install the packages and start the unit',
+    async () => {
+      const configure = `echo 'node: { accel: tcg }' >> /etc/quorate/quorate.yaml && echo 'nameserver ${outside.address}' > /etc/resolv.conf`;
+      await Promise.all(
+        hosts.map((host) => host.runOrThrow(`${INSTALL} && ${configure} && ! command -v haproxy`, WAIT)),
+      );
+      await outside.runOrThrow(`systemd-run ${SERVER}`);
+      await outside.runOrThrow('apt-get install --yes --no-install-recommends dnsmasq-base', WAIT);
+      await outside.runOrThrow(`dnsmasq --no-resolv --local=/#/ --host-record=outside.example,${outside.address}`);
+      // The node must install whatever is missing, including the unit.
+      await replica.write('/etc/quorate/quorate.yaml', 'node: { enabled: true, accel: tcg }\n');
+      await replica.runOrThrow('rm /usr/lib/systemd/system/quorate-network.service && systemctl daemon-reload');
+      await replica.runOrThrow('systemctl start quorated', WAIT);
+      const { invitation } = JSON.parse(await replica.runOrThrow('quorate node token create --json'));
+      await agent.runOrThrow(`quorated agent --invite ${invitation}`, WAIT);
+      await retry(replica, 'systemctl is-active quorate-network');
+      await replica.runOrThrow('quorated node enable', WAIT);
+      for (const host of [replica, agent])
+        await host.runOrThrow('systemctl is-active quorate-network && ! systemctl is-active haproxy dnsmasq nftables');
+      return retry(replica, 'systemd-analyze security --no-pager quorate-network | grep -o "level for .*: [0-9.]*"');
+    },
+  );
   await step('create a web VM on each node and a load balancer, and log in with "quorate ssh"', async () => {
     await replica.runOrThrow(
       "quorate image create tiny-linux --file /tiny-linux.qcow2 && ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519",

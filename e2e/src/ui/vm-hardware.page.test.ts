@@ -108,14 +108,6 @@ test.describe("a VM's hardware in the dashboard", { tag: '@extended' }, () => {
     expect(await submit(page, 'Start')).toEqual([['start', { name: 'old', bootIso: 'installer' }]]);
   });
 
-  test('explains the restrictions of hardware version 1', async ({ page }) => {
-    await showHardware(page, 'web1');
-    await expect(page.getByRole('button', { name: 'Add disk' })).toHaveAccessibleDescription(/hardware version 2/);
-    await press(page, 'Change CD drive 1…');
-    await expect(dialog(page)).toContainText('The change applies at the next start.');
-    await press(page, 'Cancel');
-  });
-
   test('removes, changes and adds NICs, and identifies an existing NIC by its MAC address', async ({ page }) => {
     await showHardware(page, 'db1');
     await press(page, 'Edit…');

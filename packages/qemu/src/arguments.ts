@@ -1,7 +1,6 @@
 /** The names that a VM's QEMU command line uses for its files and disks. `hardware/` builds the command line. */
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { getDiskLayout } from '@quorate/core/compute/vm-disks';
-import { getHardware, isSameHardware } from '@quorate/core/compute/vm-hardware';
 import { haveBootSettingsChanged } from '@quorate/core/compute/vm-settings';
 
 /** The names of the files in a VM's directory. */
@@ -9,11 +8,11 @@ export const FILES = {
   monitor: 'qmp.sock',
   /** A QMP monitor for administrators and their tools. Each monitor serves one client, and the agent uses the first. */
   spareMonitor: 'qmp-spare.sock',
-  /** The QMP monitor through which the agent passes files to QEMU. Hardware version 1 does not have it. */
+  /** The QMP monitor through which the agent passes files to QEMU. */
   fileMonitor: 'qmp-files.sock',
   serial: 'serial.sock',
   vnc: 'vnc.sock',
-  /** The channel to the QEMU guest agent. Hardware version 1 does not have it. */
+  /** The channel to the QEMU guest agent. */
   guestAgent: 'guest-agent.sock',
   incoming: 'incoming.sock',
   /** Contains the key of an RBD pool while a running QEMU opens a volume in that pool. */
@@ -38,8 +37,8 @@ const describeStorage = (spec: VmSpec): string =>
 /** Returns true if a QEMU process that was started with one spec also matches the other spec. */
 export const isSameVmConfig = (a: VmSpec, b: VmSpec): boolean =>
   a.cloudInit?.changeId === b.cloudInit?.changeId &&
-  // A VM that was migrated to this node while the node ran 0.3.2 has memory padding in its spec, which is ignored here.
-  isSameHardware(getHardware(a), getHardware(b)) &&
+  a.cpus === b.cpus &&
+  a.memoryBytes === b.memoryBytes &&
   describeStorage(a) === describeStorage(b) &&
   JSON.stringify(a.nics) === JSON.stringify(b.nics) &&
   !haveBootSettingsChanged(a, b);

@@ -1,5 +1,5 @@
 /**
- * Changes the disks and CDs of a running QEMU process with hardware version 2. Each function can be repeated after it
+ * Changes the disks and CDs of a running QEMU process. Each function can be repeated after it
  * was interrupted at any point.
  */
 

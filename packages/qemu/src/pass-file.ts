@@ -9,7 +9,7 @@
  * its private handle. See docs/decisions/0019-pass-descriptors-without-a-native-module.md.
  */
 import { randomUUID } from 'node:crypto';
-import { constants, existsSync } from 'node:fs';
+import { constants } from 'node:fs';
 import { type Server, Socket, type SocketConstructorOpts } from 'node:net';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -35,10 +35,6 @@ type Bindings = {
   binding(name: 'pipe_wrap'): { Pipe: new (type: number) => Pipe; constants: { IPC: number } };
   binding(name: 'stream_wrap'): { WriteWrap: new () => { oncomplete?: (status: number) => void } };
 };
-
-/** Hardware version 1 has no monitor for files. */
-const chooseMonitor = (dir: string): string =>
-  existsSync(join(dir, FILES.fileMonitor)) ? FILES.fileMonitor : FILES.spareMonitor;
 
 const formatCommand = (command: object): string => `{"execute":"qmp_capabilities"}\n${JSON.stringify(command)}\n`;
 
@@ -107,7 +103,7 @@ export const passSockets = async (
   sockets: ReadonlyMap<string, Server | Socket>,
   signal: AbortSignal,
 ): Promise<Qmp> => {
-  const monitorPath = join(dir, chooseMonitor(dir));
+  const monitorPath = join(dir, FILES.fileMonitor);
   let qmp = await waitForMonitor(monitorPath, signal);
   for (const [fdname, socket] of sockets) {
     qmp.close();
@@ -132,7 +128,7 @@ export const passDevice = async (
   { path, name }: { readonly path: string; readonly name: string },
   signal: AbortSignal,
 ): Promise<Qmp> => {
-  const monitorPath = join(dir, chooseMonitor(dir));
+  const monitorPath = join(dir, FILES.fileMonitor);
   const command = { execute: 'getfd', arguments: { fdname: name } };
   const connection = await connectSocket(monitorPath);
   try {
@@ -177,14 +173,14 @@ export type PassFile = (
  * and locks the file as usual. The passed descriptors are closed afterward, including those of an agent that died here.
  * Calls for the same process must not overlap.
  *
- * @param dir - The VM's directory. Hardware version 1 has no monitor for files, so its spare monitor must be free.
+ * @param dir - The VM's directory.
  * @throws AppError `QEMU_FAILED`, `POOL_UNUSABLE` or a timeout.
  */
 export const withPassedFiles = async <T>(
   { qmp, dir, signal }: { readonly qmp: Qmp; readonly dir: string; readonly signal: AbortSignal },
   use: (pass: PassFile) => Promise<T>,
 ): Promise<T> => {
-  const monitor = chooseMonitor(dir);
+  const monitor = FILES.fileMonitor;
   const pass: PassFile = async (path, { isWritable, isDirect }) => {
     const opaque = LABEL_PREFIX + randomUUID();
     const command = { execute: 'add-fd', arguments: { opaque } };

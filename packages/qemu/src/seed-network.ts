@@ -3,25 +3,18 @@
 import { getEui64Address } from '@quorate/core/compute/ip-ranges';
 import { parseCidr } from '@quorate/core/compute/network';
 import { getIpv6Cidr, getNetworkDomain, getOverlayMtu } from '@quorate/core/compute/overlay';
-import type { VmNic } from '@quorate/core/compute/vm';
-
-/** A NIC of hardware version 1 has no slot, and uses its index instead. */
-const getSlot = ({ slot }: VmNic, index: number): number => slot ?? index;
+import { getSlot, type VmNic } from '@quorate/core/compute/vm';
 
 /** Returns the MAC of each NIC by its slot. */
 export const getMacsBySlot = (nics: readonly VmNic[]): Record<string, string> =>
   Object.fromEntries(nics.map((nic, index) => [getSlot(nic, index), nic.mac]));
 
-/**
- * Returns a network configuration of version 2 that names each NIC `eth<slot>`, or null for a VM without NICs.
- *
- * @param isLegacy - Leaves out the settings of overlay networks, as in the seeds of 0.3.2.
- */
-export const buildNetworkConfig = (nics: readonly VmNic[], isLegacy = false): string | null => {
+/** Returns a network configuration of version 2 that names each NIC `eth<slot>`, or null for a VM without NICs. */
+export const buildNetworkConfig = (nics: readonly VmNic[]): string | null => {
   if (nics.length === 0) return null;
   const ethernets = nics.map((nic, index) => {
     const name = `eth${getSlot(nic, index)}`;
-    return [name, nic.network.type === 'nat' && !isLegacy ? buildOverlayConfig(nic, name) : buildNicConfig(nic, name)];
+    return [name, nic.network.type === 'overlay' ? buildOverlayConfig(nic, name) : buildBridgeConfig(nic, name)];
   });
   return toYaml({ version: 2, ethernets: Object.fromEntries(ethernets) });
 };
@@ -32,16 +25,15 @@ export const buildNetworkConfig = (nics: readonly VmNic[], isLegacy = false): st
  *
  * The order of the keys matters. The `tiny-linux` image takes the first `addresses` after the MAC as a static address.
  */
-const buildNicConfig = ({ mac, address, network }: VmNic, name: string) => {
-  const { type, cidr, gateway, mtu, dns = [], searchDomains = [] } = network;
+const buildBridgeConfig = ({ mac, address, network }: VmNic, name: string) => {
+  const { cidr, gateway, mtu, dns = [], searchDomains = [] } = network;
   const servers = {
     ...(dns.length > 0 && { addresses: dns }),
     ...(searchDomains.length > 0 && { search: searchDomains }),
   };
   const nameservers = Object.keys(servers).length > 0 && { nameservers: servers };
   const link = { match: { macaddress: mac }, 'set-name': name, ...(mtu !== undefined && { mtu }) };
-  if (type === 'nat' || address === null || cidr === null)
-    return { ...nameservers, ...link, dhcp4: true, 'dhcp-identifier': 'mac' };
+  if (address === null || cidr === null) return { ...nameservers, ...link, dhcp4: true, 'dhcp-identifier': 'mac' };
   return {
     ...link,
     addresses: [`${address}/${parseCidr(cidr).prefix}`],
@@ -76,19 +68,6 @@ export const replaceMacs = (
     const slot = Object.keys(oldMacs).find((key) => oldMacs[key] === mac);
     return slot === undefined || Object.values(newMacs).includes(mac) ? found : (newMacs[slot] ?? found);
   });
-};
-
-/** Ignores `dhcp-identifier`: seeds of 0.3.2 lack it, and an upgrade must not change the DHCP address of those VMs. */
-export const canonicalNetwork = (text: string | null): string =>
-  JSON.stringify(parseJson(text) ?? text, (key, value) => (key === 'dhcp-identifier' ? undefined : value));
-
-/** Returns null if the text is absent or is not JSON. */
-export const parseJson = (text: string | null | undefined): unknown => {
-  try {
-    return JSON.parse(text ?? 'null');
-  } catch {
-    return null;
-  }
 };
 
 /**

@@ -14,7 +14,7 @@ import { type SeedChange, type SeedSettings, SeedSettingsSchema, type SeedVm } f
 import { VmIdSchema } from '@quorate/core/compute/vm';
 import { getLocalName } from '@quorate/core/resources/names';
 import { z } from 'zod';
-import { buildNetworkConfig, canonicalNetwork, getMacsBySlot, parseJson, replaceMacs } from './seed-network';
+import { buildNetworkConfig, getMacsBySlot, replaceMacs } from './seed-network';
 
 /** Bounds the size of a seed. A guest removes a key at its first boot after the reset, so old entries are rarely used. */
 const MAX_REPLACED_KEYS = 200;
@@ -64,10 +64,11 @@ export const adaptSeedState = (state: SeedState, vm: Vm): SeedState => {
   const { networkConfig, macs, originId } = state;
   const network = networkConfig === null ? buildNetworkConfig(vm.nics) : replaceMacs(networkConfig, macs, vm.nics);
   const belongsToVm = state.vmId === vm.id;
-  // An upgrade from 0.3.2 must not make cloud-init run again, so a seed without the overlay settings is still current.
-  const current = networkConfig === null ? [network, buildNetworkConfig(vm.nics, true)] : [network];
-  if (belongsToVm && current.map(canonicalNetwork).includes(canonicalNetwork(state.network))) return state;
-  const networkHash = createHash('sha256').update(canonicalNetwork(network)).digest('hex').slice(0, 12);
+  if (belongsToVm && network === state.network) return state;
+  const networkHash = createHash('sha256')
+    .update(network ?? '')
+    .digest('hex')
+    .slice(0, 12);
   const hostname = belongsToVm ? state.hostname : getLocalName(vm.name);
   return { ...state, instanceId: `${originId}_${vm.id}_${networkHash}`, vmId: vm.id, hostname, network };
 };
@@ -93,25 +94,4 @@ export const changeSeedState = (state: SeedState, { id, ...change }: SeedChange,
     }),
   };
   return adaptSeedState(changed, vm);
-};
-
-const LegacyMetaDataSchema = z.object({ 'instance-id': VmIdSchema, 'local-hostname': z.string() });
-const LegacyUserDataSchema = z.object({
-  user: z
-    .object({
-      name: z.string(),
-      hashed_passwd: z.string().optional(),
-      ssh_authorized_keys: z.array(z.string()).optional(),
-    })
-    .optional(),
-});
-
-/** Derives the state from the files of a seed that 0.3.2 wrote. Returns null for any other seed. */
-export const parseLegacySeed = (read: (name: 'meta-data' | 'user-data' | 'network-config') => string | null) => {
-  const metaData = LegacyMetaDataSchema.safeParse(parseJson(read('meta-data'))).data;
-  const userData = LegacyUserDataSchema.safeParse(parseJson(read('user-data')?.replace(/^#cloud-config\n/, ''))).data;
-  if (metaData === undefined || userData === undefined) return null;
-  const vm = { id: metaData['instance-id'], name: metaData['local-hostname'], nics: [] };
-  const { name: user, hashed_passwd: passwordHash, ssh_authorized_keys: sshKeys } = userData.user ?? {};
-  return { ...newSeedState(vm, { user, passwordHash, sshKeys }), network: read('network-config') };
 };

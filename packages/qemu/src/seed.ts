@@ -9,8 +9,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
 import { createReadStream, rm, writeFile } from '@quorate/kit/isolated-fs';
 import { renderSeedFiles, STATE_FILE } from './seed-files';
-import { parseJson } from './seed-network';
-import { parseLegacySeed, type SeedState, SeedStateSchema } from './seed-state';
+import { type SeedState, SeedStateSchema } from './seed-state';
 
 /** `img` is the path of qemu-img. `scratch` is a directory that no other user can read. */
 type SeedImage = {
@@ -23,11 +22,6 @@ type SeedImage = {
 };
 
 const FAT_ENTRY_BYTES = 32;
-const LEGACY_FILE_STARTS = {
-  'meta-data': '{\n "instance-id": ',
-  'user-data': '#cloud-config\n{\n "hostname": ',
-  'network-config': '{\n "version": 2,',
-} as const;
 
 /**
  * Writes a seed image of `SEED_BYTES` to `path`.
@@ -49,16 +43,15 @@ export const writeSeed = (
   });
 
 /**
- * Reads the state of a seed that this version or 0.3.2 wrote.
+ * Reads the state of a seed.
  *
- * @returns Null if the image is not such a seed. `needsRewrite` is true for the seed that 0.3.2 gave to a copy, which
- *   has no user setting and would therefore lock the default user's password on the first boot.
+ * @returns Null if Quorate did not write the image.
  * @throws AppError `QEMU_FAILED`.
  */
 export const readSeed = async (
   { img, path, format, scratch, requiresQemu = false }: SeedImage,
   signal: AbortSignal,
-): Promise<{ readonly state: SeedState; readonly needsRewrite: boolean } | null> => {
+): Promise<SeedState | null> => {
   const read = (file: string) => buffer(createReadStream(file, { end: SEED_BYTES - 1, signal }));
   const readConverted = async (dir: string) => {
     await convert(img, ['-f', format, '-O', 'raw', path, join(dir, 'raw')], signal);
@@ -66,18 +59,12 @@ export const readSeed = async (
   };
   const image = await (format === 'raw' && !requiresQemu ? read(path) : inTemporaryDirectory(scratch, readConverted));
   const stateFile = readFatFile(image, STATE_FILE);
-  if (stateFile !== null) {
-    const state = SeedStateSchema.safeParse(parseJson(stateFile.toString())).data;
-    return state === undefined ? null : { state, needsRewrite: false };
+  if (stateFile === null) return null;
+  try {
+    return SeedStateSchema.parse(JSON.parse(stateFile.toString()));
+  } catch {
+    return null;
   }
-  // Each file of 0.3.2 starts with a known text, and ends at the first "}" in column one.
-  const text = image.toString();
-  const state = parseLegacySeed((name) => {
-    const from = text.indexOf(LEGACY_FILE_STARTS[name]);
-    const to = from < 0 ? -1 : text.indexOf('\n}\n', from);
-    return to < 0 ? null : text.slice(from, to + 3);
-  });
-  return state && { state, needsRewrite: state.user === null };
 };
 
 /**

@@ -86,7 +86,6 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     expect(await withSpareMonitor(vm.dir, listLeftovers)).toEqual([]);
   };
   it('stores the disks as of the start, and then reads only the changes', testIncrements(VERSION_2));
-  it('is incremental with hardware version 1', EXTENDED, testIncrements({}));
   it('is incremental with SATA disks', EXTENDED, testIncrements({ ...VERSION_2, profile: 'windows' }));
 
   it('contains what the guest flushes for a freeze, and nothing that it writes after the thaw', EXTENDED, async () => {
@@ -317,18 +316,5 @@ describe.skipIf(installedQemu === null || installedRestic === null)('failed VM b
         node.restore({ ...backup, files: [{ name: 'disk0.raw', sizeBytes }] }, 'disk0.raw', volume),
       ).rejects.toMatchObject({ code: 'REPOSITORY_CORRUPT' });
     expect(readdirSync(pool)).toEqual([]);
-  });
-
-  it('cancels the backup job that a 0.3.2 agent left running', EXTENDED, async () => {
-    const node = await openBackupNode();
-    const { vm } = await boot(node, {});
-    await withSpareMonitor(vm.dir, async (qmp) => {
-      await qmp.run('blockdev-add', { driver: 'null-co', 'node-name': 'backup1', size: DISK_BYTES });
-      const job = { 'job-id': 'backup1', device: 'disk1', target: 'backup1', 'auto-dismiss': false };
-      await qmp.run('blockdev-backup', { ...job, sync: 'full', speed: 1 });
-      await node.restart();
-      await expect.poll(() => listLeftovers(qmp)).toEqual([]);
-      expect(await qmp.run('query-jobs')).toEqual([]);
-    });
   });
 });

@@ -34,7 +34,6 @@ export const createChannelService = (
   serve(channelStreams.client, async ({ id }) =>
     clients.create(id, () => Promise.reject(new AppError('FORBIDDEN', { message: 'this node serves no stream' }))),
   );
-  handle(channelCalls.probe, async () => ({}));
   handle(channelCalls.listen, ({ id, key }) => {
     const { attach, closed } = servers.require(id);
     const pskCallback = () => Buffer.from(key, 'hex');

@@ -33,7 +33,7 @@ const MAX_REASON_LENGTH = 200;
  * Keeps a channel open while `use` runs. Send the channel's ID to the client node, which can then open any number of
  * streams with `context.channels.connect`. All of them close when `use` ends or this replica loses either node.
  *
- * @throws AppError `NODE_UNREACHABLE`, or `NODE_UNSCHEDULABLE` if a node is older than 0.4.0.
+ * @throws AppError `NODE_UNREACHABLE`.
  */
 export const withNodeChannel = async <I extends z.ZodType, T>(
   links: NodeLinks,
@@ -72,22 +72,4 @@ export const tryDirectConnection = async (
     if (!isAppError(error, 'NODE_PEER_UNREACHABLE')) throw error;
     return `node ${client} cannot connect to node ${server}: ${error.message.slice(0, MAX_REASON_LENGTH)}`;
   }
-};
-
-/** Returns false if the node is older than 0.4.0 and therefore has no channels. */
-export const supportsChannels = (links: NodeLinks, node: string, signal: AbortSignal): Promise<boolean> =>
-  links.call({ node, call: channelCalls.probe }, {}, { signal }).then(
-    () => true,
-    (error: unknown) => (isAppError(error, 'NODE_UNSCHEDULABLE') ? false : Promise.reject(error)),
-  );
-
-/** Returns a reason if one of the nodes has no channels, and null otherwise. */
-export const findChannelBlocker = async (
-  links: NodeLinks,
-  nodes: readonly string[],
-  signal: AbortSignal,
-): Promise<string | null> => {
-  for (const node of nodes)
-    if (!(await supportsChannels(links, node, signal))) return `node ${node} runs a Quorate version before 0.4.0`;
-  return null;
 };

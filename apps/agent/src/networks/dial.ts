@@ -48,12 +48,13 @@ export const createGuestDialer =
     if (vm === undefined) throw new AppError('VM_STATE', { message: 'the VM is not running on this node' });
     const { name } = vm.spec;
     const nics = listSlottedNics(vm.spec).filter(({ isDetaching }) => !isDetaching);
-    const nic = nics.find(({ network }) => network.type === 'nat') ?? nics.find(({ address }) => address) ?? nics[0];
+    const nic =
+      nics.find(({ network }) => network.type === 'overlay') ?? nics.find(({ address }) => address) ?? nics[0];
     if (nic === undefined) throw new AppError('VM_STATE', { message: `VM ${name} has no NIC` });
     const target = { vm, nic, port, signal };
     try {
       if (hasUserStack(nic, vm.networkBackend)) return await dialUserStack(target);
-      return await (nic.network.type === 'nat' ? dialOverlay(deps, target) : dialBridge(deps, target));
+      return await (nic.network.type === 'overlay' ? dialOverlay(deps, target) : dialBridge(deps, target));
     } catch (cause) {
       signal.throwIfAborted();
       if (isAppError(cause, 'DAEMON_UNREACHABLE'))
@@ -90,7 +91,7 @@ const dialUserStack = async ({ vm, nic, port, signal }: Target): Promise<Socket>
   await once(probe, 'listening');
   const forward = { protocol: 'tcp', hostPort: (probe.address() as AddressInfo).port, guestPort: port } as const;
   await once(probe.close(), 'close');
-  const forwards = createUserForwards(vm, nic, LOOPBACK);
+  const forwards = createUserForwards(vm.qmp, nic, LOOPBACK);
   await forwards.add(forward);
   try {
     return await connectTcp(LOOPBACK, forward.hostPort, signal);

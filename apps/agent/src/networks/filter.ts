@@ -21,10 +21,7 @@ const ReportsSchema = z.object({
 type Reports = z.infer<typeof ReportsSchema>;
 
 const EVERYWHERE = '0.0.0.0/0';
-/**
- * Until the first report arrives, for example during an upgrade from 0.3.2, the default management ports are blocked on
- * every address.
- */
+/** Until the first report arrives, the default management ports are blocked on every address. */
 const BEFORE_FIRST_REPORT: Endpoints = { service: 'cluster', hosts: [EVERYWHERE], ports: [2_379, 2_380, 8_080, 8_443] };
 
 /** Loads the reports that are stored in `dir`. */

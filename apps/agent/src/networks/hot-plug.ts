@@ -57,7 +57,7 @@ export const createNicHotPlug = ({ forwarding, launcher, attachments }: HotPlugD
   const removeForwards = async (vm: RunningVm, nic: SlottedNic, removed: readonly Forward[]): Promise<void> => {
     const forwards = nic.forwards.filter((forward) => !removed.some((entry) => isDeepStrictEqual(entry, forward)));
     if (!hasUserStack(nic, vm.networkBackend)) return attachments.activate(vm, [{ ...nic, forwards }]);
-    for (const forward of removed) await createUserForwards(vm, nic, forwarding.forward_address).remove(forward);
+    for (const forward of removed) await createUserForwards(vm.qmp, nic, forwarding.forward_address).remove(forward);
   };
 
   return {
@@ -71,14 +71,14 @@ export const createNicHotPlug = ({ forwarding, launcher, attachments }: HotPlugD
     /** Creates the backend `net<slot>`. After a failure, call `disconnect` and `release`. */
     connect: async (vm: RunningVm, nic: SlottedNic): Promise<void> => {
       await attachments.prepare(vm, [nic], launcher.users?.forVm(vm.spec.id));
-      for (const netdev of attachments.plan(vm, nic, await canUseVhost(vm.accel)).netdevs) await addNetdev(vm, netdev);
+      await addNetdev(vm, attachments.plan(vm, nic, await canUseVhost(vm.accel)).netdev);
       await attachments.activate(vm, [nic]);
     },
     /** Stops all traffic of a NIC, and closes its forwarded ports. The guest then sees a NIC without a link. */
     disconnect: async (vm: RunningVm, nic: SlottedNic): Promise<void> => {
       // QEMU 10 keeps the ports of a deleted backend open until the guest has released the NIC.
       if (hasUserStack(nic, vm.networkBackend)) await removeForwards(vm, nic, nic.forwards);
-      await deleteNetdevs(vm.qmp, attachments.plan(vm, nic).netdevs);
+      await deleteNetdev(vm.qmp, attachments.plan(vm, nic).netdev);
       await attachments.disconnect(vm, nic);
     },
     /** Deletes the TAP device of a NIC. Call this only after QEMU has removed the NIC. */
@@ -91,7 +91,7 @@ export const createNicHotPlug = ({ forwarding, launcher, attachments }: HotPlugD
       await removeForwards(vm, nic, [forward]);
       await attachments.requirePort(vm, forward);
       if (hasUserStack(nic, vm.networkBackend))
-        return createUserForwards(vm, nic, forwarding.forward_address).add(forward);
+        return createUserForwards(vm.qmp, nic, forwarding.forward_address).add(forward);
       try {
         await attachments.activate(vm, [{ ...nic, forwards: [...nic.forwards, forward] }]);
       } catch (error) {
@@ -111,9 +111,8 @@ const addNetdev = async ({ qmp, dir, signal }: RunningVm, netdev: Netdev): Promi
 };
 
 /** QEMU rejects the command only for a backend that does not exist. */
-const deleteNetdevs = async (qmp: Qmp, netdevs: readonly Netdev[]): Promise<void> => {
-  for (const { id } of netdevs)
-    await qmp.run('netdev_del', { id }).catch((error: unknown) => {
-      if (!isAppError(error, 'QEMU_FAILED')) throw error;
-    });
+const deleteNetdev = async (qmp: Qmp, { id }: Netdev): Promise<void> => {
+  await qmp.run('netdev_del', { id }).catch((error: unknown) => {
+    if (!isAppError(error, 'QEMU_FAILED')) throw error;
+  });
 };

@@ -31,7 +31,8 @@ const SETTLE = { timeoutMs: 5_000, everyMs: 100 };
 
 const isFilteredOnBridge = ({ network, securityGroups, antiSpoofing }: VmNic): boolean =>
   network.type === 'bridge' && (securityGroups === true || antiSpoofing === true);
-const isOnOverlay = (vm: Vm, { network }: VmNic): boolean => network.type === 'nat' && vm.networkBackend === 'overlay';
+const isOnOverlay = (vm: Vm, { network }: VmNic): boolean =>
+  network.type === 'overlay' && vm.networkBackend === 'overlay';
 
 /** Creates the operations. The caller holds the VM's lock. All throw `NODE_UNSCHEDULABLE`. */
 export const createNicAttachments = (deps: AttachmentDeps) => {
@@ -61,7 +62,7 @@ export const createNicAttachments = (deps: AttachmentDeps) => {
       const filtered = nics.filter(isFilteredOnBridge);
       const needsService = filtered.length > 0 || nics.some((nic) => isOnOverlay(vm, nic));
       if (needsService) await sync.requireService(signal);
-      if (needsService || nics.some(({ network }) => network.type === 'nat')) await sync.refreshState(signal);
+      if (needsService || nics.some(({ network }) => network.type === 'overlay')) await sync.refreshState(signal);
       for (const nic of nics) if (hasUserStack(nic, vm.networkBackend)) requireNoSecurityGroup(sync, vm, nic);
       // This also removes the ports of an earlier process, which would hold the forwarded ports and make the service
       // move a new device before QEMU has opened it.
@@ -126,13 +127,13 @@ const createPortOperations = ({ clock, nicFiles, taps, sync }: AttachmentDeps) =
       return { ...port, vni: overlay.vni, network: overlay.name };
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `this node has not received the configuration of network ${nic.network.name} for VM ${spec.name}`,
-      hint: 'Check that the cluster has quorum and that its replicas run Quorate 0.4.0 or newer, then retry.',
+      hint: 'Check that the cluster has quorum, then retry.',
     });
   };
   const operations = {
     /** Adds or replaces the ports of these NICs, and resolves when the service enforces them. */
     put: async (vm: Vm, nics: readonly SlottedNic[]): Promise<void> => {
-      // A 0.3.2 replica rejects the request for the current state, which an upgraded replica then sends a little later.
+      // If the request for the current state has failed, a replica may still send the state a little later.
       const added = await retryBriefly(async () => nics.map((nic) => toPort(vm, nic)), clock, vm.signal);
       const others = nicFiles.get(vm.spec.id).ports.filter(({ tap }) => !added.some((port) => port.tap === tap));
       nicFiles.update(vm.spec.id, { ports: [...others, ...added] });

@@ -8,11 +8,9 @@ import { z } from 'zod';
 import { TapSchema } from './taps';
 
 const VmNicsSchema = z.object({
-  /** The ports on the switch of 0.3.2. That switch reads every file, and crashes if this field is missing. */
-  plugs: z.array(z.unknown()),
   taps: z.array(TapSchema),
   /** The NICs that the network service connects or filters. */
-  ports: z.array(LocalPortSchema).default([]),
+  ports: z.array(LocalPortSchema),
 });
 type VmNics = z.infer<typeof VmNicsSchema>;
 export type NicFiles = Awaited<ReturnType<typeof openNicFiles>>;
@@ -36,10 +34,9 @@ export const openNicFiles = async (dir: string) => {
   await mkdir(dir, { recursive: true });
   const ids = (await readdir(dir)).flatMap((name) => /^(.+)\.json$/.exec(name)?.[1] ?? []);
   for (const id of ids) await read(id);
-  const get = (id: string): VmNics => nicsByVm.get(id) ?? { plugs: [], taps: [], ports: [] };
+  const get = (id: string): VmNics => nicsByVm.get(id) ?? { taps: [], ports: [] };
   return {
     get,
-    hasPlugs: () => [...nicsByVm.values()].some(({ plugs }) => plugs.length > 0),
     taps: () => [...nicsByVm.values()].flatMap(({ taps }) => taps),
     /** Updates the VNIs of all ports and returns the ports. A cluster restore can give a network another VNI. */
     resolvePorts: (overlays: readonly Pick<Overlay, 'name' | 'vni'>[]): LocalPort[] => {

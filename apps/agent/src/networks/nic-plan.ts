@@ -1,9 +1,8 @@
-/** Plans what one NIC needs on its node: QEMU's network backends, and usually a TAP device. Pure. */
+/** Plans what one NIC needs on its node: QEMU's network backend, and usually a TAP device. Pure. */
 import { getNatAddresses } from '@quorate/core/compute/network';
 import type { NetworkBackend } from '@quorate/core/compute/network-backend';
 import { getNicModel, getVlan } from '@quorate/core/compute/nic-options';
 import { type Forward, getSlot, type VmNic, type VmSpec } from '@quorate/core/compute/vm';
-import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getLocalName } from '@quorate/core/resources/names';
 import type { Tap } from './taps';
@@ -22,7 +21,7 @@ type NicPlanOptions = {
   readonly hasVhost?: boolean;
 };
 /** `tap` is null for user networking. */
-type NicPlan = { readonly netdevs: readonly Netdev[]; readonly tap: Tap | null };
+type NicPlan = { readonly netdev: Netdev; readonly tap: Tap | null };
 
 /** Returns the NICs of a VM in the order of their slots. */
 export const listSlottedNics = ({ nics }: Pick<VmSpec, 'nics'>): SlottedNic[] =>
@@ -30,7 +29,7 @@ export const listSlottedNics = ({ nics }: Pick<VmSpec, 'nics'>): SlottedNic[] =>
 
 /** Returns true if QEMU's user networking serves the NIC, and therefore listens on its forwarded ports. */
 export const hasUserStack = ({ network }: VmNic, backend: NetworkBackend): boolean =>
-  network.type === 'nat' && backend !== 'overlay';
+  network.type === 'overlay' && backend !== 'overlay';
 
 /** Formats the node's side of a port forward, which identifies the forward in QEMU. */
 export const formatHostSide = ({ protocol, hostPort }: Forward, forwardAddress: string): string =>
@@ -53,21 +52,18 @@ export const planNic = (vm: VmSpec, nic: SlottedNic, options: NicPlanOptions): N
   const vhost = options.hasVhost === true && getNicModel(vm, nic) === 'virtio';
   // QEMU enables checksum and segmentation offloads on every TAP device.
   const tapNetdev = { type: 'tap', id, ifname: name, script: 'no', downscript: 'no', vhost };
-  if (bridge !== null) return { netdevs: [tapNetdev], tap: { name, bridge, vlan: getVlan(nic), mtu, rateLimitMbps } };
+  if (bridge !== null) return { netdev: tapNetdev, tap: { name, bridge, vlan: getVlan(nic), mtu, rateLimitMbps } };
   if (cidr === null || address === null)
     throw new AppError('INVALID_INPUT', { message: `VM ${vm.name} has no IP address in network ${network.name}` });
-  const restricted = { type: 'user', ipv6: false, restrict: true };
   if (hasUserStack(nic, options.backend)) {
     const { gateway, dns } = getNatAddresses(cidr);
     const hostfwd = nic.forwards.map((rule) => ({ str: formatForwardRule(rule, options.forwardAddress, address) }));
     // The stack serves only this NIC, so the first DHCP address is the only one that it assigns.
     const addresses = { net: cidr, host: gateway, dns, dhcpstart: address };
-    return { netdevs: [{ ...restricted, id, ...addresses, hostname: getLocalName(vm.name), hostfwd }], tap: null };
+    const restricted = { type: 'user', ipv6: false, restrict: true };
+    return { netdev: { ...restricted, id, ...addresses, hostname: getLocalName(vm.name), hostfwd }, tap: null };
   }
-  // Memory that 0.3.2 has saved or migrated contains the state of a user network stack, and QEMU rejects state for
-  // which it has no object. Hardware version 1 therefore keeps a stack that is not connected to anything.
-  const placeholder = getVmSettings(vm).hardwareVersion === 1 ? [{ ...restricted, id: `user${slot}` }] : [];
-  return { netdevs: [tapNetdev, ...placeholder], tap: { name, bridge: null } };
+  return { netdev: tapNetdev, tap: { name, bridge: null } };
 };
 
 /** Formats a backend as the `-netdev` option, which does not accept JSON for all types. No value contains a comma. */

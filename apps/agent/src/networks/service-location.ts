@@ -32,9 +32,9 @@ export const locateNetworkService = async ({ network }: Pick<Config['node'], 'ne
 };
 
 /**
- * Asks systemd to install the service if it has never run on this host, and does not wait for the result. An upgrade
- * from 0.3.2 installs neither units nor packages, and VMs could otherwise not restart or fail over until an
- * administrator had logged in to every node. Masking the unit prevents the installation. Never throws.
+ * Asks systemd to install the service if it has never run on this host, and does not wait for the result. A node that
+ * was enabled only in its configuration file has neither the unit nor the packages, and could otherwise not start VMs.
+ * Masking the unit prevents the installation. Never throws.
  */
 export const requestServiceInstallation = async (
   { logger, searchPath, signal }: Pick<AgentContext, 'logger' | 'searchPath' | 'signal'>,

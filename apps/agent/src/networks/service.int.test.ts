@@ -121,7 +121,7 @@ describe.skipIf(installedQemu === null || !existsSync(IMAGE))('guest networking'
     return { ...link, networks, openConsole, to: <Call>(call: Call) => ({ node: link.node, call }) };
   };
   const boot = async (spec: VmSpec) => {
-    const { id, name, nics } = spec;
+    const { id, name } = spec;
     const base = 'image-tiny-linux@0123456789abcdef.qcow2';
     if (!existsSync(join(dir, base))) copyFileSync(IMAGE, join(dir, base));
     execFileSync(installedQemu?.img ?? '', [
@@ -135,12 +135,8 @@ describe.skipIf(installedQemu === null || !existsSync(IMAGE))('guest networking'
       base,
       join(dir, `${name}.qcow2`),
     ]);
-    const cloudInit = { user: 'ada', passwordHash: encrypt(PASSWORD), sshKeys: [] };
-    await agent.links.call(
-      agent.to(seedCalls.write),
-      { volume: localVolume(`${name}.seed`, 'raw'), instanceId: id, hostname: name, cloudInit, nics },
-      { signal },
-    );
+    const settings = { user: 'ada', passwordHash: encrypt(PASSWORD) };
+    await agent.links.call(agent.to(seedCalls.create), { vm: spec, settings }, { signal });
     await agent.links.call(agent.to(vmCalls.start), { id, fence: '1', spec }, { signal });
     const terminal = await agent.openConsole(spec);
     await expect.poll(terminal.text, { timeout: 150_000 }).toContain(`${name} login:`);

@@ -13,7 +13,6 @@ import type { AgentContext } from '../context';
 import { createGuestDialer } from './dial';
 import { type Forwarding, findFreePort } from './forward-ports';
 import { createNicHotPlug, type RunningVm } from './hot-plug';
-import { createLegacySwitch } from './legacy-switch';
 import { createNicAttachments, type NicAttachments } from './nic-attachments';
 import { type NicFiles, openNicFiles } from './nic-files';
 import { listSlottedNics, toNetdevOption } from './nic-plan';
@@ -25,7 +24,7 @@ type NetworkContext = SyncContext & Pick<AgentContext, 'dir' | 'getHost' | 'sear
 type NetworkOptions = {
   readonly config: Forwarding & Pick<Config['node'], 'network'>;
   readonly location: ServiceLocation;
-  readonly launcher: Pick<Launcher, 'helper' | 'users'>;
+  readonly launcher: Pick<Launcher, 'users'>;
   /** Called only for a replica's request, and therefore after the VM service has started. */
   readonly listRunningVms: () => readonly RunningVm[];
 };
@@ -33,7 +32,6 @@ type Parts = {
   readonly nicFiles: NicFiles;
   readonly sync: ServiceSync;
   readonly attachments: NicAttachments;
-  readonly legacySwitch: ReturnType<typeof createLegacySwitch>;
 };
 export type NetworkService = Awaited<ReturnType<typeof startNetworkService>>;
 
@@ -55,7 +53,7 @@ export const startNetworkService = async (context: NetworkContext, options: Netw
   const taps = createTapManager(context.dir, runTool, commandPrefix.length > 0 ? 0 : undefined);
   const sync = await startServiceSync(context, { dir, config, socketPath, listPorts: nicFiles.resolvePorts });
   const attachments = createNicAttachments({ clock: context.clock, forwarding: config, nicFiles, taps, sync });
-  const parts = { nicFiles, sync, attachments, legacySwitch: createLegacySwitch(dir, launcher) };
+  const parts = { nicFiles, sync, attachments };
   const dial = createGuestDialer({ clock: context.clock, runTool, listRunningVms, nicFiles, sync });
 
   context.handle(networkCalls.findFreePort, async ({ ports }) => ({ port: await findFreePort(ports, config) }));
@@ -85,7 +83,7 @@ export const startNetworkService = async (context: NetworkContext, options: Netw
       await attachments.prepare(vm, nics);
       const hasVhost = await canUseVhost(accel);
       const args = nics.flatMap((nic) => [
-        ...attachments.plan(vm, nic, hasVhost).netdevs.flatMap(toNetdevOption),
+        ...toNetdevOption(attachments.plan(vm, nic, hasVhost).netdev),
         ...nicDeviceOption(spec, nic, nic.slot),
       ]);
       return { args };
@@ -124,25 +122,20 @@ const buildReport = async (
 };
 
 const createMaintenance = ({ clock, logger, signal }: NetworkContext, parts: Parts) => {
-  const { nicFiles, sync, attachments, legacySwitch } = parts;
+  const { nicFiles, sync, attachments } = parts;
   const warn = (err: unknown): [] => {
     if (!signal.aborted) logger.warn({ err }, 'failed to reconcile the VM networks');
     return [];
   };
-  /** Reads the counters by TAP device or, on the old switch, by VM ID. This also reattaches devices to their bridges. */
+  /** Reads the counters by TAP device. This also reattaches devices to their bridges. */
   const readCounters = async (): Promise<(readonly [string, Counters])[]> => {
-    const [onSwitch, onBridges, onOverlays] = await Promise.all([
-      nicFiles.hasPlugs() ? legacySwitch.reconcile().catch(warn) : [],
+    const [onBridges, onOverlays] = await Promise.all([
       nicFiles.taps().some(({ bridge }) => bridge !== null) ? attachments.reconcileTaps(signal).catch(warn) : [],
       sync.call('counters', null, withTimeout(signal, CALL_TIMEOUT_MS)).catch(() => lastOnOverlays),
     ]);
     // Totals must not drop to zero while the service restarts.
     lastOnOverlays = onOverlays;
-    return [
-      ...onSwitch.map((port) => [port.vm, port] as const),
-      ...onBridges.map((tap) => [tap.name, tap] as const),
-      ...Object.entries(onOverlays),
-    ];
+    return [...onBridges.map((tap) => [tap.name, tap] as const), ...Object.entries(onOverlays)];
   };
   let lastOnOverlays: Record<string, Counters> = {};
   let reading: { readonly atMs: number; readonly result: ReturnType<typeof readCounters> } | undefined;
@@ -150,19 +143,18 @@ const createMaintenance = ({ clock, logger, signal }: NetworkContext, parts: Par
   return {
     /** Removes a VM's NICs after its process has exited or has failed to start. */
     release: async ({ id }: VmSpec): Promise<void> => {
-      const { plugs, ports, taps } = nicFiles.get(id);
+      const { ports, taps } = nicFiles.get(id);
       // Remove the TAP devices before the file. If the agent dies in between, the file still records that they exist.
       nicFiles.forget(id);
       if (taps.length > 0) await attachments.reconcileTaps(signal).catch(warn);
       await nicFiles.remove(id);
       if (ports.length > 0) await sync.tryApply();
-      if (plugs.length > 0 && !nicFiles.hasPlugs()) await legacySwitch.remove();
     },
     /** Returns the traffic totals of all NICs of a VM. User networking has no counters. */
     counters: async ({ id }: Pick<VmSpec, 'id'>): Promise<Counters> => {
       if (reading === undefined || clock.monotonic() - reading.atMs > COUNTERS_CACHE_MS)
         reading = { atMs: clock.monotonic(), result: readCounters() };
-      const keys = [id, ...nicFiles.get(id).taps.map(({ name }) => name)];
+      const keys = nicFiles.get(id).taps.map(({ name }) => name);
       const nics = (await reading.result).filter(([key]) => keys.includes(key));
       const total = (field: keyof Counters) => nics.reduce((sum, [, counters]) => sum + counters[field], 0);
       return { receivedBytes: total('receivedBytes'), sentBytes: total('sentBytes') };

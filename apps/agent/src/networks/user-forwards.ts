@@ -2,19 +2,14 @@
  * Changes the port forwards of QEMU's user networking. QMP has no commands for them, so these functions use the human
  * monitor, which reports errors as text.
  */
-import type { NetworkBackend } from '@quorate/core/compute/network-backend';
 import type { Forward } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Qmp } from '@quorate/qemu/qmp';
 import { formatForwardRule, formatHostSide, type SlottedNic } from './nic-plan';
 
 /** Returns the operations on the forwards of one NIC that listen on `listenAddress`. */
-export const createUserForwards = (
-  { qmp, networkBackend }: { readonly qmp: Qmp; readonly networkBackend: NetworkBackend },
-  { slot, address }: SlottedNic,
-  listenAddress: string,
-) => {
-  const stackId = networkBackend === 'switch' ? `user${slot}` : `net${slot}`;
+export const createUserForwards = (qmp: Qmp, { slot, address }: SlottedNic, listenAddress: string) => {
+  const stackId = `net${slot}`;
   const run = async (line: string): Promise<string> =>
     String(await qmp.run('human-monitor-command', { 'command-line': line })).trim();
   return {

@@ -10,6 +10,7 @@ import type { NodeFacts } from '@quorate/core/compute/node';
 import { NODE_JOIN_PATH, NodeCertificateSchema, nodeCalls, nodeRequests } from '@quorate/core/compute/node-wire';
 import { poolCalls, poolStreams, volumeCalls } from '@quorate/core/compute/pool-calls';
 import { seedCalls } from '@quorate/core/compute/seed-calls';
+import { X86_CAPABILITIES } from '@quorate/core/compute/testing/placement-cluster';
 import { parseInvitation } from '@quorate/core/join/invitation';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { createReplicaClient } from '@quorate/host/replica-client';
@@ -55,6 +56,7 @@ export const createSimulator = async (invitationText: string, signal: AbortSigna
       accel: 'kvm',
       qemuVersion: '10.0.0',
       quorateVersion: QUORATE_VERSION,
+      capabilities: X86_CAPABILITIES,
       addresses: [address],
     };
     const { keyPem } = await generateKey(leafKeyType(caCertPem));
@@ -124,8 +126,7 @@ const handleHostCalls = (
   handle(networkCalls.report, async () => ({ mode: 'kernel' as const, identity }));
   handle(networkCalls.state, async () => ({ isBaseKnown: true }));
   handle(networkCalls.filter, succeed);
-  handle(networkCalls.bridges, async () => ({ bridges: [] }));
-  handle(seedCalls.write, succeed);
+  handle(networkCalls.bridges, async () => ({ bridges: [], details: [] }));
   handle(seedCalls.create, succeed);
   handle(seedCalls.update, succeed);
   handle(volumeCalls.create, succeed);

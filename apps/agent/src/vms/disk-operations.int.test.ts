@@ -5,7 +5,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
-import type { VmSnapshot, VmSpec } from '@quorate/core/compute/vm';
+import type { SnapshotMemory, VmSnapshot, VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
@@ -23,7 +23,10 @@ const inspectImage = (disk: string) => {
   };
 };
 
-const withBoard = (saved: VmSnapshot, board: string) => ({ ...saved, fits: saved.fits && { ...saved.fits, board } });
+const withMemory = (saved: VmSnapshot, changes: Partial<SnapshotMemory>): VmSnapshot => ({
+  ...saved,
+  memory: saved.memory && { ...saved.memory, ...changes },
+});
 /** QEMU opens a qcow2 image with this flag only for reading. The flag is bit 1 of `incompatible_features`. */
 const toggleCorruptFlag = (disk: string): void => {
   const content = readFileSync(disk);
@@ -55,26 +58,29 @@ describe.skipIf(installedQemu === null)('VM snapshots', () => {
   });
 
   it.each([
-    ['saved with KVM', (saved: VmSnapshot) => ({ ...saved, accel: 'kvm' as const })],
-    ['machine type pc-i440fx-99.0', (saved: VmSnapshot) => withBoard(saved, 'pc-i440fx-99.0')],
-    ['Machine type received is', (saved: VmSnapshot) => withBoard(saved, 'pc-i440fx-6.2')],
-  ])('boots from the reverted disks if the memory cannot be loaded, and reports "%s"', async (reason, change) => {
-    const node = await openTestNode();
-    const vm = await node.boot();
-    const saved = await node.call(vmCalls.snapshot, { ...vm, name: 'before' });
-    expect(saved.accel).toBe('tcg');
-    await vm.terminal.type('CW', 'disk 1');
-    await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, snapshots: [change(saved)] } });
-    const status = await node.call(vmCalls.revert, { ...vm, ...saved });
-    expect(status).toMatchObject({ state: 'running', detail: expect.stringContaining(reason) });
-    await vm.terminal.waitFor(TINY_GREETING);
-    await vm.terminal.type('D', 'disk 0');
-  });
+    ['saved with KVM', { accel: 'kvm' }],
+    ['machine type pc-q35-99.0', { machineType: 'pc-q35-99.0' }],
+    ['Machine type received is', { machineType: 'pc-q35-6.2' }],
+  ] as const)(
+    'boots from the reverted disks if the memory cannot be loaded, and reports "%s"',
+    async (reason, change) => {
+      const node = await openTestNode();
+      const vm = await node.boot();
+      const saved = await node.call(vmCalls.snapshot, { ...vm, name: 'before' });
+      expect(saved.memory?.accel).toBe('tcg');
+      await vm.terminal.type('CW', 'disk 1');
+      await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, snapshots: [withMemory(saved, change)] } });
+      const status = await node.call(vmCalls.revert, { ...vm, ...saved });
+      expect(status).toMatchObject({ state: 'running', detail: expect.stringContaining(reason) });
+      await vm.terminal.waitFor(TINY_GREETING);
+      await vm.terminal.type('D', 'disk 0');
+    },
+  );
 
   it('changes no disk if a volume is missing or corrupt, or if the VM cannot start', async () => {
     const node = await openTestNode();
     const second = node.createVm();
-    const vm = await node.boot({ hardwareVersion: 2, disks: [...node.createVm().spec.disks, ...second.spec.disks] });
+    const vm = await node.boot({ disks: [...node.createVm().spec.disks, ...second.spec.disks] });
     const saved = await node.call(vmCalls.snapshot, { ...vm, name: 'before' });
     await vm.terminal.type('CW', 'disk 1');
     const revert = async (changes: Partial<VmSpec>, hasMemory = true) => {
@@ -88,7 +94,7 @@ describe.skipIf(installedQemu === null)('VM snapshots', () => {
     await expect(node.call(vmCalls.deleteSnapshot, { ...vm, ...saved })).rejects.toThrow('lost.qcow2');
     expect(await node.status(vm)).toMatchObject({ state: 'running', pid: vm.pid });
 
-    await expect(revert({ cpuModel: 'x86-64-v4', snapshots: [{ ...saved, accel: 'kvm' }] })).rejects.toThrow(
+    await expect(revert({ cpuModel: 'x86-64-v4', snapshots: [withMemory(saved, { accel: 'kvm' })] })).rejects.toThrow(
       /is stopped and was not reverted: .*x86-64-v4: avx512f/,
     );
     toggleCorruptFlag(second.disk);
@@ -169,6 +175,7 @@ describe.skipIf(installedQemu === null)('VM snapshots', () => {
     });
     await expect(node.call(vmCalls.revert, { ...vm, name: 'warm', hasMemory: true })).rejects.toMatchObject({
       code: 'VM_STATE',
+      message: expect.stringContaining('(memory: 16 MiB)'),
     });
     for (const _ of ['first call', 'retry']) await node.call(vmCalls.deleteSnapshot, { ...vm, name: 'warm' });
     await terminal.type('C', 'count 4');

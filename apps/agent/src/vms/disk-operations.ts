@@ -1,4 +1,4 @@
-import { getNicAddresses, type VmDisk, type VmSnapshot } from '@quorate/core/compute/vm';
+import { getNicAddresses, type SnapshotMemory, type VmDisk, type VmSnapshot } from '@quorate/core/compute/vm';
 import {
   findDisk,
   getAllDisks,
@@ -7,7 +7,6 @@ import {
   type SlottedDisk,
   withChangedDisk,
 } from '@quorate/core/compute/vm-disks';
-import { encodeHardware, getHardware } from '@quorate/core/compute/vm-hardware';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
@@ -15,6 +14,7 @@ import { diskNode } from '@quorate/qemu/arguments';
 import { resolveBacking } from '@quorate/qemu/disk-chain';
 import { type Disks, findSnapshot, offlineDisks, onlineDisks } from '@quorate/qemu/disks';
 import type { Qmp } from '@quorate/qemu/qmp';
+import type { ActiveRun } from './active-run';
 import { toFirmwareVm } from './firmware-sync';
 import { poolFullError, withPoolFullError } from './full-pool';
 import type { ManagedVm } from './managed-vm';
@@ -61,7 +61,7 @@ export const openDisk = async (vm: ManagedVm, disk: SlottedDisk) => {
   return { disks, index, image: (await disks.query())[index] };
 };
 
-/** Returns the exact machine type that a QEMU process emulates, such as "pc-i440fx-7.2". */
+/** Returns the exact machine type that a QEMU process emulates, such as "pc-q35-7.2". */
 export const queryMachineType = async (qmp: Qmp): Promise<string> =>
   String(await qmp.run('qom-get', { path: '/machine', property: 'type' })).replace(/-machine$/, '');
 
@@ -110,20 +110,7 @@ export const createSnapshot = async (vm: ManagedVm, name: string, signal: AbortS
     vm.throwInvalidState('a snapshot requires a running, paused or stopped VM');
   // A snapshot with this name that the spec does not list was left by an earlier attempt, and may be of any age.
   await deleteSnapshot(vm, name);
-  // `fits` describes the hardware into which the memory can be loaded. The actual memory size is part of `hardware`,
-  // which 0.3.2 forwards unchanged and checks before it reverts any disk.
-  const memoryFields = activeRun?.qmp
-    ? {
-        fits: {
-          hardware: encodeHardware(getHardware({ ...activeRun.run.spec, memoryBytes: vm.processMemoryBytes() })),
-          board: await queryMachineType(activeRun.qmp),
-        },
-        accel: activeRun.run.accel,
-        nics: getNicAddresses(activeRun.run.spec.nics),
-        networkBackend: activeRun.run.networkBackend,
-        settings: getVmSettings(activeRun.run.spec),
-      }
-    : {};
+  const memory = activeRun?.qmp ? await describeMemory(vm, activeRun.run, activeRun.qmp) : undefined;
   const captured = activeRun?.run.spec ?? record.spec;
   try {
     await withPoolFullError(vm, () =>
@@ -139,10 +126,20 @@ export const createSnapshot = async (vm: ManagedVm, name: string, signal: AbortS
     name,
     createdAt: new Date(context.clock.now()).toISOString(),
     hasMemory: activeRun !== null,
-    ...(getVmSettings(captured).hardwareVersion > 1 && { disks: getDiskLayout(captured) }),
-    ...memoryFields,
+    ...(memory && { memory }),
+    disks: getDiskLayout(captured),
   };
 };
+
+const describeMemory = async (vm: ManagedVm, run: ActiveRun['run'], qmp: Qmp): Promise<SnapshotMemory> => ({
+  sizeBytes: vm.processMemoryBytes(),
+  cpus: run.spec.cpus,
+  machineType: await queryMachineType(qmp),
+  settings: getVmSettings(run.spec),
+  accel: run.accel,
+  nics: getNicAddresses(run.spec.nics),
+  networkBackend: run.networkBackend,
+});
 
 /** Deletes a snapshot from every attached or unused disk that contains it. */
 export const deleteSnapshot = async (vm: ManagedVm, name: string): Promise<void> => {

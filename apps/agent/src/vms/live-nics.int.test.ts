@@ -21,7 +21,6 @@ import { openTestNode, withoutNetworkService } from '../testing/test-node';
 const LINUX_IMAGE = join(import.meta.dirname, '../../../../.quorate/tools/tiny-linux.qcow2');
 const PATH = `${TEST_SEARCH_PATH}:/usr/sbin:/sbin`;
 const FORWARD_ADDRESS = '127.0.172.2';
-const VERSION_2 = { hardwareVersion: 2 } as const;
 const POLL = { timeout: 45_000, interval: 20 };
 const canHotPlugTaps =
   isTunOpenToAllUsers() &&
@@ -29,7 +28,7 @@ const canHotPlugTaps =
 
 /** Returns a NIC in the overlay network 10.93.`id`.0/24. */
 const natNic = (id: number, fields: Partial<VmNic> = {}, options: Partial<NetworkConfig> = {}): VmNic => ({
-  network: { name: `nat${id}`, type: 'nat', bridge: null, cidr: `10.93.${id}.0/24`, gateway: null, ...options },
+  network: { name: `nat${id}`, type: 'overlay', bridge: null, cidr: `10.93.${id}.0/24`, gateway: null, ...options },
   ...{ mac: `52:54:00:00:01:0${id}`, address: `10.93.${id}.3`, forwards: [], ...fields },
 });
 const BRIDGED_NIC: VmNic = {
@@ -87,7 +86,7 @@ const setUp = async ({ hasBridge = false, ...overrides }: Partial<Launcher> & { 
     return String(await qmp.run('human-monitor-command', { 'command-line': command }).finally(qmp.close));
   };
   const bootLinux = async (nics: VmNic[]) => {
-    const vm = node.createVm({ ...VERSION_2, memoryBytes: 2 ** 28, nics });
+    const vm = node.createVm({ memoryBytes: 2 ** 28, nics });
     copyFileSync(LINUX_IMAGE, vm.disk);
     await node.call(vmCalls.start, vm);
     const terminal = await node.serial(vm);
@@ -102,7 +101,7 @@ const APPLIED = { isRestartNeeded: false, error: undefined };
 const RESTART_NEEDED = { isRestartNeeded: true, error: undefined };
 
 describe.skipIf(installedQemu === null)('the NICs of a running VM', () => {
-  it('get new port forwards, also with hardware version 1, whose NICs change only with a restart', async () => {
+  it('get new port forwards', async () => {
     const { node, launcher, setNics, monitor } = await setUp();
     const vm = await node.boot({ nics: [natNic(0, { forwards: toForwards(18_101) })] });
     const listPorts = async () => (await monitor(vm, 'info usernet')).match(/\b181\d\d\b/g)?.sort();
@@ -114,14 +113,13 @@ describe.skipIf(installedQemu === null)('the NICs of a running VM', () => {
     onTestFinished(() => void occupant.close());
     expect((await setForwards(18_102, 18_104)).error).toContain('cannot forward port 18104/tcp');
     if (launcher.users !== null) expect(await setForwards(18_102, 80)).toEqual(RESTART_NEEDED);
-    expect(await setNics(vm, [natNic(0, { forwards: toForwards(18_102) }), natNic(1)])).toEqual(RESTART_NEEDED);
     expect(await setForwards(18_102)).toEqual(APPLIED);
     expect(await listPorts()).toEqual(['18102']);
   });
 
   it('are attached with the hardware that a new process has, so that the memory of the VM loads there', async () => {
     const { node, setNics, monitor } = await setUp();
-    const vm = await node.boot({ ...VERSION_2, nics: [natNic(2, { slot: 2 })] });
+    const vm = await node.boot({ nics: [natNic(2, { slot: 2 })] });
     const nics = [
       natNic(2, { slot: 2 }),
       natNic(0, { slot: 3 }, { mtu: 1_400 }),
@@ -143,12 +141,12 @@ describe.skipIf(installedQemu === null)('the NICs of a running VM', () => {
 
   it('wait for a restart if the sandbox of the process does not allow their network', async () => {
     const { node, setNics } = await setUp({ getNetworkAccess: () => 'tap' });
-    expect(await setNics(await node.boot(VERSION_2), [natNic(0)])).toEqual(RESTART_NEEDED);
+    expect(await setNics(await node.boot(), [natNic(0)])).toEqual(RESTART_NEEDED);
   });
 
   it('are disconnected even if the guest does not release them', { tags: ['extended'] }, async () => {
     const { node, setNics, monitor } = await setUp();
-    const vm = await node.boot({ ...VERSION_2, nics: [natNic(0, { forwards: toForwards(18_105) })] });
+    const vm = await node.boot({ nics: [natNic(0, { forwards: toForwards(18_105) })] });
     expect(await setNics(vm, [])).toEqual(RESTART_NEEDED);
     expect(await monitor(vm, 'info usernet')).not.toContain('18105');
     await node.restart(() => monitor(vm, 'system_reset'));
@@ -157,7 +155,7 @@ describe.skipIf(installedQemu === null)('the NICs of a running VM', () => {
 
   it.skipIf(!canHotPlugTaps)('leave their bridge before the guest releases them', { tags: ['extended'] }, async () => {
     const { node, setNics, monitor, listLinks } = await setUp({ hasBridge: true });
-    const vm = await node.boot({ ...VERSION_2, nics: [BRIDGED_NIC] });
+    const vm = await node.boot({ nics: [BRIDGED_NIC] });
     expect(await setNics(vm, [])).toEqual(RESTART_NEEDED);
     expect(listLinks()).toMatch(/: qt.*state DOWN/);
     expect(listLinks()).not.toContain('master br0');

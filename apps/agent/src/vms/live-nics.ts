@@ -6,7 +6,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { getNicModel } from '@quorate/core/compute/nic-options';
 import type { Forward, VmNic } from '@quorate/core/compute/vm';
-import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { buildNicDevice, nicDeviceId } from '@quorate/qemu/hardware/devices';
 import { removeDevice } from '@quorate/qemu/hot-plug';
 import type { Qmp } from '@quorate/qemu/qmp';
@@ -38,8 +37,8 @@ export const applyNics = async (vm: ManagedVm, signal: AbortSignal, releaseWaitM
   const { hotPlug } = vm.context.networks;
   if (!activeRun?.qmp || hotPlug === undefined || vm.transientState !== null) return;
   const session = openSession(vm, { activeRun, qmp: activeRun.qmp, hotPlug, signal });
-  // A paused guest misses a hot-plug event, and hardware version 1 has no slots.
-  const canHotPlug = vm.record.state === 'running' && getVmSettings(activeRun.run.spec).hardwareVersion > 1;
+  // A paused guest misses a hot-plug event.
+  const canHotPlug = vm.record.state === 'running';
   // Removals come first, because they free the slots and the ports that other NICs may need.
   await removeForwards(session);
   if (canHotPlug) await detachNics(session, releaseWaitMs);

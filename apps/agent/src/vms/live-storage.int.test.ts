@@ -149,17 +149,6 @@ describe.skipIf(installedQemu === null)('disks and CDs of a running VM', () => {
     expect(listSnapshots(old)).toBe('');
   });
 
-  it('reverts an upgraded VM to memory that was saved with hardware version 1 and an ISO', EXTENDED, async () => {
-    const { node, vm, createIso } = await boot();
-    const original = { ...vm.spec, hardwareVersion: 1, cpuModel: 'host', iso: createIso('a', 4096) } as const;
-    await node.call(vmCalls.stop, { ...vm, waitMs: 0, isForced: true });
-    await node.call(vmCalls.start, { ...vm, spec: original });
-    const snapshots = [await node.call(vmCalls.snapshot, { ...vm, name: 'old' })];
-    await node.call(vmCalls.define, { ...vm, spec: { ...original, hardwareVersion: 2, snapshots } });
-    const status = await node.call(vmCalls.revert, { ...vm, name: 'old', hasMemory: true });
-    expect(status).toMatchObject({ state: 'running', isRestartNeeded: true });
-  });
-
   it('boots from an ISO for one run only', EXTENDED, async () => {
     const { node, vm, qmp, apply, findNode, createIso } = await boot();
     const getBootIndex = (path: string) => qmp('qom-get', { path, property: 'bootindex' }).then(Number);

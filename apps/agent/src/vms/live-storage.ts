@@ -34,8 +34,6 @@ type Target = LiveProcess & { readonly vm: ManagedVm; readonly activeRun: Active
 const canOpen = ({ activeRun }: Target, volume: Volume): boolean =>
   !getBlockDriver(volume).needsNetwork || activeRun.run.networkAccess === 'ip';
 
-const canChangeLive = (spec: VmSpec): boolean => getVmSettings(spec).hardwareVersion >= 2;
-
 /** Returns the spec from which a run's command line is built. A run that boots once from an ISO has it in drive 0. */
 export const withBootIso = (spec: VmSpec, bootIso: VmIso | undefined): VmSpec => {
   if (bootIso === undefined) return spec;
@@ -46,7 +44,6 @@ export const withBootIso = (spec: VmSpec, bootIso: VmIso | undefined): VmSpec =>
 
 /** Sets the disk limits of a process that has just started. */
 export const applyInitialDiskLimits = async (qmp: Qmp, spec: VmSpec): Promise<void> => {
-  if (!canChangeLive(spec)) return;
   for (const { slot, limits } of getAttachedDisks(spec))
     if (limits !== undefined) await setDiskLimits(qmp, slot, limits);
 };
@@ -59,7 +56,7 @@ export const applyInitialDiskLimits = async (qmp: Qmp, spec: VmSpec): Promise<vo
  */
 export const applyStorage = async (vm: ManagedVm, signal: AbortSignal): Promise<void> => {
   const { activeRun, dir, context } = vm;
-  if (!activeRun?.qmp || vm.record.move !== null || !canChangeLive(activeRun.run.spec)) return;
+  if (!activeRun?.qmp || vm.record.move !== null) return;
   const target = { vm, activeRun, qmp: activeRun.qmp, dir, getPath: context.getPath, signal };
   try {
     await applyDisks(target);
@@ -84,7 +81,7 @@ export const watchStorage = (vm: ManagedVm, qmp: Qmp, { isReattached }: { readon
   qmp.listen((event, { device }) => {
     if (event === 'DEVICE_DELETED' && ALL_SLOTS.some((slot) => diskDeviceId(slot) === device)) apply();
   });
-  if (isReattached && canChangeLive(vm.record.spec)) apply();
+  if (isReattached) apply();
 };
 
 const updateRun = async ({ vm, activeRun }: Target, changes: Partial<ActiveRun['run']>): Promise<void> => {

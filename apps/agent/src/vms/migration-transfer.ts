@@ -139,22 +139,19 @@ const prepareTarget = async (
   input: z.output<typeof migrationCalls.prepare.input>,
   { vm, getMonitor, signal }: Step,
 ): Promise<void> => {
-  const { isRunning, isPaused, board, consoleLog } = input.luggage;
+  const { isRunning, isPaused, process, consoleLog } = input.luggage;
   const { move, spec } = vm.record;
-  const { memoryBytes = spec.memoryBytes } = input;
   await vm.save({ move: move && { ...move, isRunning, isPaused } });
   writeFileSync(join(vm.dir, FILES.consoleLog), Buffer.from(consoleLog, 'base64'), { mode: 0o600 });
-  if (board === null || vm.activeRun !== null) return;
-  if (move?.savedMemory !== undefined)
-    return loadSavedMemory(vm, { volume: move.savedMemory, board, memoryBytes }, signal);
+  if (process === null || vm.activeRun !== null) return;
+  if (move?.savedMemory !== undefined) return loadSavedMemory(vm, { volume: move.savedMemory, ...process }, signal);
   if (!input.isDirect) {
     mkdirSync(join(vm.dir, EXPORT_DIR), { recursive: true });
     chmodSync(join(vm.dir, EXPORT_DIR), 0o777);
   }
   await launch(vm, spec, {
     signal,
-    board,
-    memoryBytes,
+    ...process,
     isIncoming: true,
     defersIncoming: input.isDirect,
     onStarted: async () => prepareIncomingMigration(await getMonitor(), input),

@@ -10,7 +10,6 @@ import { rmSync } from 'node:fs';
 import { cpus } from 'node:os';
 import { join } from 'node:path';
 import {
-  MIGRATION_PROTOCOL,
   type MigrationMark,
   type MigrationVerdict,
   migrationCalls,
@@ -59,7 +58,6 @@ export const registerMigrationCalls = (
       accel,
       version,
       processor: cpus()[0]?.model ?? '',
-      protocol: MIGRATION_PROTOCOL,
       networkBackend: context.networks.backend,
       networkProblem: problem && { message: problem.message, hint: problem.hint },
       kvmProblem: (accel === 'kvm' ? await findKvmDeviceProblem() : null) ?? undefined,
@@ -91,11 +89,10 @@ export const registerMigrationCalls = (
 /** Marks the VM on the source node, and shuts the guest down unless its memory is migrated. */
 const prepareSource = async (
   vm: ManagedVm,
-  { mark, isLive, waitMs, ...input }: z.output<typeof migrationCalls.leave.input>,
+  { mark, isLive, waitMs }: z.output<typeof migrationCalls.leave.input>,
   signal: AbortSignal,
 ) => {
   const { state } = vm.status();
-  const { name } = vm.record.spec;
   const isRunning = vm.activeRun !== null;
   if (isRunning && state !== 'running' && state !== 'paused' && !(isLive && isPausedByDisk(state)))
     vm.throwInvalidState('only a running, paused or stopped VM can be migrated');
@@ -105,14 +102,6 @@ const prepareSource = async (
     isRunning && isLive
       ? { board: await queryMachineType(requireMigrationMonitor(vm)), memoryBytes: vm.processMemoryBytes() }
       : undefined;
-  // A 0.3.2 replica does not forward the size, so the target would reject the memory. The next attempt may run on
-  // another replica.
-  if (process !== undefined && process.memoryBytes !== (input.memoryBytes ?? vm.record.spec.memoryBytes))
-    throw new AppError('NODE_UNSCHEDULABLE', {
-      message: `the replica that runs this job must be upgraded to Quorate 0.4.0 to migrate ${name}`,
-      hint: 'Finish upgrading the replicas (see "quorate upgrade plan"), then retry.',
-      data: { isFinal: false },
-    });
   const isPaused = isLive && state === 'paused';
   await setMigrationMark(vm, { ...mark, isRunning, isPaused, savedProcess: mark.savedMemory && process }, {});
   // QEMU may need space to flush the disks.
@@ -132,7 +121,7 @@ const prepareSource = async (
     isRunning,
     isPaused,
     pausesGuest,
-    board: process?.board ?? null,
+    process: process ?? null,
     consoleLog: vm.serial.tail(CONSOLE_LOG_TRANSFER_BYTES).toString('base64'),
   };
 };

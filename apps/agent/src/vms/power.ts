@@ -50,7 +50,7 @@ export const requireQemu = ({ qemu }: VmContext): Qemu => {
 
 type LaunchOptions = {
   readonly signal: AbortSignal;
-  /** The exact QEMU machine type, such as "pc-i440fx-7.2", or null for the default. */
+  /** The exact QEMU machine type, such as "pc-q35-7.2", or null for the default. */
   readonly board?: string | null;
   /**
    * The exact size of the memory that the process will load from a migration or snapshot. Default: the size for a boot.

@@ -29,17 +29,17 @@ const RecordSchema = z.object({
   /**
    * The current run. It is written before a process starts, and cleared when the process is known to have exited.
    * `boot` is the host's boot ID at the start. `spec` describes the process. `bootIso` is in the first CD drive instead
-   * of the spec's image, and comes first in the boot order. The defaults describe a process that 0.3.2 started.
+   * of the spec's image, and comes first in the boot order.
    */
   run: z
     .object({
       name: z.string(),
       boot: z.string(),
       spec: VmSpecSchema,
-      accel: z.enum(['kvm', 'tcg']).optional(),
+      accel: z.enum(['kvm', 'tcg']),
       bootIso: VmIsoSchema.optional(),
-      networkBackend: NetworkBackendSchema.default('switch'),
-      networkAccess: z.enum(NETWORK_ACCESS_LEVELS).default('ip'),
+      networkBackend: NetworkBackendSchema,
+      networkAccess: z.enum(NETWORK_ACCESS_LEVELS),
       /** The pools that reject a fenced node's writes. An agent that starts during an outage cannot ask them. */
       fencingPools: z.array(z.string()).optional(),
       /** True while the agent has paused the guest to save its memory. The VM still counts as running. */

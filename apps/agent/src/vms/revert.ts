@@ -1,10 +1,9 @@
 /** Reverts a VM to a snapshot. A revert cannot be undone, so all checks precede the first change. See DESIGN.md. */
 import { isDeepStrictEqual } from 'node:util';
-import { possibleMemorySizes } from '@quorate/core/compute/guest-memory';
+import { possibleMemorySizes, withoutPadding } from '@quorate/core/compute/guest-memory';
 import { findBackendMismatch, hasOverlayNic } from '@quorate/core/compute/network-backend';
-import { getNicAddresses, type VmDisk, type VmSnapshot, type VmSpec } from '@quorate/core/compute/vm';
+import { getNicAddresses, type SnapshotMemory, type VmDisk, type VmSpec } from '@quorate/core/compute/vm';
 import { getAttachedDisks, getAttachedSlots, withSnapshotDisks } from '@quorate/core/compute/vm-disks';
-import { decodeHardware, describeHardware, getHardware, isSameHardware } from '@quorate/core/compute/vm-hardware';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { diskNode } from '@quorate/qemu/arguments';
@@ -25,7 +24,7 @@ import { loadSnapshotWithMemory } from './snapshot-memory';
 
 type RevertRequest = { readonly name: string; readonly hasMemory: boolean };
 /** The process that runs after a revert. `board` and `memoryBytes` are set if it loads the saved memory. */
-type NewProcess = { readonly spec: VmSpec; readonly board?: string | null; readonly memoryBytes?: number };
+type NewProcess = { readonly spec: VmSpec; readonly board?: string; readonly memoryBytes?: number };
 type RevertPlan = {
   readonly name: string;
   /** The VM's spec with the snapshot's disks attached. */
@@ -35,6 +34,8 @@ type RevertPlan = {
   /** Why the guest boots instead of continuing with the saved memory, or null. */
   readonly bootReason: string | null;
 };
+
+const MIB = 2 ** 20;
 
 /**
  * Reverts the VM to a snapshot. The caller must hold the VM's lock. The current process is always terminated, because
@@ -86,56 +87,54 @@ const prepareRevert = async (
   await context.firmware.requireReadable(toFirmwareVm(vm));
   if (!hasMemory) return { name, spec, process: null, bootReason: null };
 
-  // The memory needs the hardware version and the settings that it was saved with. The VM then shows a pending change.
-  const savedSpec = { ...spec, ...getVmSettings(saved?.settings ?? {}), startOrder: spec.startOrder };
-  const bootReason = await findBootReason(context, { spec: savedSpec, saved }, signal);
-  const process = bootReason === null ? planMemoryProcess(savedSpec, saved) : { spec };
+  const { process, bootReason } = await planProcess(context, { name, spec, memory: saved?.memory }, signal);
   await requireStartable(context, process.spec, signal);
   return { name, spec, process, bootReason };
+};
+
+/** Plans the process that continues with a snapshot's memory, or that boots if this node cannot load the memory. */
+const planProcess = async (
+  context: VmContext,
+  { name, spec, memory }: Pick<RevertPlan, 'name' | 'spec'> & { readonly memory: SnapshotMemory | undefined },
+  signal: AbortSignal,
+): Promise<{ readonly process: NewProcess; readonly bootReason: string | null }> => {
+  if (memory === undefined) return { process: { spec, memoryBytes: spec.memoryBytes }, bootReason: null };
+  // The memory needs the hardware version and the settings that it was saved with. The VM then shows a pending change.
+  const savedSpec = { ...spec, ...getVmSettings(memory.settings), startOrder: spec.startOrder };
+  const bootReason = await findBootReason(context, { spec: savedSpec, memory }, signal);
+  if (bootReason !== null) return { process: { spec }, bootReason };
+  requireSameSize(spec, name, memory);
+  return { process: { spec: savedSpec, board: memory.machineType, memoryBytes: memory.sizeBytes }, bootReason };
 };
 
 /** Returns why this node cannot load the saved memory, or null if no reason is known. */
 const findBootReason = async (
   context: VmContext,
-  { spec, saved }: { readonly spec: VmSpec; readonly saved: VmSnapshot | undefined },
+  { spec, memory }: { readonly spec: VmSpec; readonly memory: SnapshotMemory },
   signal: AbortSignal,
 ): Promise<string | null> => {
   // The guest in the memory is configured for the old network, and QEMU cannot load the state of a NIC into a NIC with
   // another backend.
-  const hasOtherNics = saved?.nics !== undefined && !isDeepStrictEqual(saved.nics, getNicAddresses(spec.nics));
-  if (hasOtherNics || findBackendMismatch(spec, saved?.networkBackend, context.networks.backend) !== null)
+  const hasOtherNics = !isDeepStrictEqual(memory.nics, getNicAddresses(spec.nics));
+  if (hasOtherNics || findBackendMismatch(spec, memory.networkBackend, context.networks.backend) !== null)
     return 'its network configuration has changed';
   const qemu = selectEmulator(requireQemu(context), spec);
-  if (saved?.accel === 'kvm' && qemu.accel === 'tcg') return 'the memory was saved with KVM and the VM is now emulated';
-  if (saved?.accel === 'tcg' && qemu.accel === 'kvm') return 'the memory was saved without KVM and the VM now uses KVM';
-  if (saved?.fits !== undefined && !(await supportsMachineType(qemu, saved.fits.board, signal)))
-    return `QEMU ${qemu.version} does not support the machine type ${saved.fits.board}`;
+  if (memory.accel === 'kvm' && qemu.accel === 'tcg') return 'the memory was saved with KVM and the VM is now emulated';
+  if (memory.accel === 'tcg' && qemu.accel === 'kvm') return 'the memory was saved without KVM and the VM now uses KVM';
+  if (!(await supportsMachineType(qemu, memory.machineType, signal)))
+    return `QEMU ${qemu.version} does not support the machine type ${memory.machineType}`;
   return null;
 };
 
-const planMemoryProcess = (spec: VmSpec, saved: VmSnapshot | undefined): NewProcess => {
-  if (saved?.fits === undefined) return { spec, board: null, memoryBytes: spec.memoryBytes };
-  const { board, hardware } = saved.fits;
-  return { spec, board, memoryBytes: snapshotMemoryBytes(spec, { name: saved.name, hardware }) };
-};
-
-/**
- * Returns the exact size of a snapshot's memory in bytes. Throws `VM_STATE` if the VM's hardware was edited since the
- * snapshot.
- */
-const snapshotMemoryBytes = (
-  spec: VmSpec,
-  { name, hardware }: { readonly name: string; readonly hardware: string },
-): number => {
-  const saved = decodeHardware(hardware);
-  const isLoadable =
-    saved !== null &&
-    isSameHardware(saved, getHardware(spec)) &&
-    possibleMemorySizes(spec.memoryBytes).includes(saved.memoryBytes);
-  if (isLoadable) return saved.memoryBytes;
-  const configuredHardware = saved === null ? hardware : describeHardware(saved, getHardware(spec));
+/** Throws `VM_STATE` if the VM's vCPU count or memory size was edited since the snapshot. */
+const requireSameSize = (spec: VmSpec, snapshot: string, { cpus, sizeBytes }: SnapshotMemory): void => {
+  const required: string[] = [];
+  if (cpus !== spec.cpus) required.push(`vCPUs: ${cpus}`);
+  if (!possibleMemorySizes(spec.memoryBytes).includes(sizeBytes))
+    required.push(`memory: ${withoutPadding(sizeBytes) / MIB} MiB`);
+  if (required.length === 0) return;
   throw new AppError('VM_STATE', {
-    message: `snapshot ${name} includes memory, so VM ${spec.name} must have the same hardware as when the snapshot was created (${configuredHardware})`,
+    message: `snapshot ${snapshot} includes memory, so VM ${spec.name} must have the same hardware as when the snapshot was created (${required.join(', ')})`,
     hint: 'Set these values with "quorate vm set", then retry.',
   });
 };

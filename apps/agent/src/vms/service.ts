@@ -13,7 +13,6 @@ import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { abandonDuringOutage } from '@quorate/kit/outage';
 import { processStartTime } from '@quorate/kit/process-info';
 import { FILES } from '@quorate/qemu/arguments';
-import { readGuestMemoryBytes } from '@quorate/qemu/process';
 import type { Qmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
 import type { AgentContext, CallContext } from '../context';
@@ -229,7 +228,6 @@ const registerReadCalls = ({ handle, serve }: ServiceContext, { get, list }: VmT
         spec: vm.record.spec,
         status: vm.status(),
         fence: vm.record.fence,
-        processMemoryBytes: vm.activeRun === null ? undefined : readGuestMemoryBytes(vm.activeRun.process),
       })),
   }));
   handle(vmCalls.samples, async ({ id }) => ({ samples: get(id).activeRun?.samples.last() ?? [] }));

@@ -10,7 +10,7 @@ import {
   NetworkTopologySchema,
   SetNetworkRulesInputSchema,
 } from '@quorate/core/api/networks';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { AppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
 import { formatSelected, getLabelLines, LABELS_COLUMN } from '../view/labels';
 import { type Column, formatKeyValues, formatTable } from '../view/table';
@@ -140,16 +140,9 @@ const showCommand: CommandFactory = (run) =>
       run(async (session, _options, [name = '']) => {
         validateInput(NamedNetworkSchema, { name }, 'network show');
         const client = await session.connect();
-        const { network, ...topology } = await client
-          .request(NetworkTopologySchema, (api, callOptions) => api.networks.topology.query({ name }, callOptions))
-          .catch(async (error: unknown) => {
-            // A 0.3.2 replica does not have the route.
-            if (!isAppError(error, 'NOT_FOUND')) throw error;
-            const found = await client.request(NetworkSchema, (api, callOptions) =>
-              api.networks.get.query({ name }, callOptions),
-            );
-            return { network: found, nodes: [], loadBalancers: [] };
-          });
+        const { network, ...topology } = await client.request(NetworkTopologySchema, (api, callOptions) =>
+          api.networks.topology.query({ name }, callOptions),
+        );
         printResult(session, { ...network, topology }, () => formatTopology({ network, ...topology }, session));
       }),
     );
@@ -205,8 +198,7 @@ const createCommand: CommandFactory = (run) =>
           };
           const input = validateInput(
             CreateNetworkInputSchema,
-            // A 0.3.2 replica accepts only the former name of the type `overlay`.
-            { ...request, type: bridge === undefined ? 'nat' : 'bridge' },
+            { ...request, type: bridge === undefined ? 'overlay' : 'bridge' },
             'network create',
           );
           const network = await (await session.connect()).request(NetworkSchema, (api, callOptions) =>

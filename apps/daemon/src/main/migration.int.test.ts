@@ -310,8 +310,8 @@ describe.skipIf(installedQemu === null)('the data of a live migration', { tags: 
     const pool = join(getDir(node), 'pools/local');
     return join(pool, readdirSync(pool).find((name) => /^web-.*qcow2$/.test(name)) ?? '');
   };
-  const bootWithData = async (spec: object = {}): Promise<void> => {
-    await recreate({ node: 'r0', diskBytes: DATA_BYTES + MIB, start: false, ...spec });
+  const bootWithData = async (): Promise<void> => {
+    await recreate({ node: 'r0', diskBytes: DATA_BYTES + MIB, start: false });
     execFileSync('qemu-io', ['-f', 'qcow2', '-c', `write -P 7 1M ${DATA_BYTES}`, getDisk('r0')]);
     await expectChangeApplied('vms.start', { name: 'web' });
     await waitForBoot(1);
@@ -324,8 +324,8 @@ describe.skipIf(installedQemu === null)('the data of a live migration', { tags: 
     return readBytes() - before;
   };
 
-  it.each([1, 2])('bypasses the replica and the agents with hardware version %d', async (hardwareVersion) => {
-    await bootWithData({ hardwareVersion });
+  it('bypasses the replica and the agents', async () => {
+    await bootWithData();
     expect(await migrateAndCountBytes()).toBeLessThan(DATA_BYTES / 10);
     execFileSync('qemu-io', ['-f', 'qcow2', '-Ur', '-c', `read -P 7 1M ${DATA_BYTES}`, getDisk('h1')]);
     expect(existsSync(join(getVmDir('h1'), 'migration-tls'))).toBe(false);
@@ -425,8 +425,7 @@ describe.skipIf(installedQemu === null)('a migrated VM', { tags: ['extended'], t
   });
   const isAffected = mustPauseToMigrate({ accel: 'tcg', version: installedQemu?.version ?? '' }, WRITER_BYTES);
   /**
-   * Makes h1 start QEMU with exactly the configured memory size, as 0.3.2 did, by faking a QEMU version that needs no
-   * padding.
+   * Makes h1 start QEMU with exactly the configured memory size, by faking a QEMU version that needs no padding.
    */
   const withoutPaddingOnH1 = async (boot: () => Promise<void>): Promise<void> => {
     const script = `#!/bin/sh\n[ "$1" = --version ] && exec echo version 9.0.0\nexec ${installedQemu?.system} "$@"\n`;
@@ -494,7 +493,7 @@ describe.skipIf(installedQemu === null)('a migrated VM', { tags: ['extended'], t
   });
 
   it.runIf(isAffected)(
-    'is paused during the memory copy if 0.3.2 started it, even after a revert to a snapshot from that time',
+    'is paused during the memory copy if its memory has no padding, even after a revert',
     async () => {
       await recreate({ node: 'h1' });
       await withoutPaddingOnH1(() => bootMemoryWriter('h1'));

@@ -30,8 +30,8 @@ describe('networks', () => {
     await Promise.all(['a', 'b', 'c'].map(remove));
   });
 
-  it('may overlap with another overlay network, and accept the former type name', async () => {
-    await create({ name: 'copy', type: 'nat', cidr: '10.92.0.0/16' });
+  it('may overlap with another overlay network', async () => {
+    await create({ name: 'copy', type: 'overlay', cidr: '10.92.0.0/16' });
     expect(await replica.call('query', 'networks.topology', { name: 'copy' })).toMatchObject({
       network: { type: 'overlay', mtu: 1_370, domain: 'copy.internal' },
       nodes: [],

@@ -1,4 +1,4 @@
-/** Gives two sample VMs of the fake replica the devices of hardware version 2. */
+/** Gives two sample VMs of the fake replica several disks and NICs. */
 import type { Vm } from '@quorate/core/api/vms';
 import type { FakeReplicaOptions } from '@quorate/daemon/fake-replica';
 

@@ -5,14 +5,13 @@ import { NetworkRulesSchema, NO_RULES } from '../compute/network-rules';
 import { ForwardSchema, FullNameSchema, MtuSchema, NetworkConfigSchema, VlanSchema } from '../compute/vm';
 import { LABEL_FIELDS } from '../resources/metadata';
 
-const TypeSchema = z.enum(['overlay', 'bridge']);
+const TypeSchema = NetworkConfigSchema.shape.type;
 const RangeSchema = z.strictObject({ first: z.ipv4(), last: z.ipv4() });
 
 export const NetworkSchema = z.object({
   name: z.string(),
   ...LABEL_FIELDS,
-  /** A 0.3.2 replica responds with `nat`. */
-  type: z.preprocess((type) => (type === 'nat' ? 'overlay' : type), TypeSchema),
+  type: TypeSchema,
   /** The name of the Linux bridge on each host, or null for an overlay network. */
   bridge: z.string().nullable(),
   /** The subnet, or null if an external DHCP server assigns the addresses. */
@@ -66,7 +65,7 @@ export const NetworkTopologySchema = z.object({
     z.object({
       name: z.string(),
       isAlive: z.boolean(),
-      /** Null in a bridge network, and for a node that has not reported or is older than 0.4.0. */
+      /** Null in a bridge network, and for a node that has not reported. */
       mode: NetworkModeSchema.nullable(),
       /** The node's WireGuard socket, as HOST:PORT. */
       endpoint: z.string().nullable(),
@@ -106,12 +105,9 @@ export const SetNetworkRulesInputSchema = NamedNetworkSchema.extend(NetworkRules
 export type SetNetworkRulesInput = z.output<typeof SetNetworkRulesInputSchema>;
 
 export const CreateNetworkInputSchema = NamedNetworkSchema.extend({
-  type: z
-    .enum([...TypeSchema.options, 'nat'])
-    .default('overlay')
-    .describe(
-      'Network type. An `overlay` network is private and spans all nodes (`nat` is its former name). With `bridge`, VMs are attached to an existing Linux bridge on the nodes.',
-    ),
+  type: TypeSchema.default('overlay').describe(
+    'Network type. An `overlay` network is private and spans all nodes. With `bridge`, VMs are attached to an existing Linux bridge on the nodes.',
+  ),
   bridge: z
     .string()
     .regex(/^[A-Za-z0-9][\w.-]{0,14}$/, 'must be an interface name of 1 to 15 letters, digits, "_", "." or "-"')

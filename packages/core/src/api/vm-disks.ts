@@ -20,7 +20,7 @@ export const VmDiskInfoSchema = z.object({
   sizeBytes: z.number().int(),
   image: z.string().nullable(),
   bus: DiskBusSchema,
-  /** The serial number that the guest sees. Disks of hardware version 1 have none. */
+  /** The serial number that the guest sees. */
   serial: z.string().optional(),
   limits: DiskLimitsSchema.optional(),
   /** True if the running guest does not have this attached disk yet, or has not released this unused disk yet. */

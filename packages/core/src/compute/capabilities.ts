@@ -2,24 +2,29 @@
  * The capabilities that nodes report and that VMs require. The scheduler places a VM only on a node that has all of
  * them, so a missing package is reported before anything is created.
  */
-import { type CpuLevel, type GuestArchitecture, getVmSettings, type SomeVmSettings } from './vm-settings';
+import {
+  type CpuLevel,
+  type GuestArchitecture,
+  getVmSettings,
+  type HardwareVersion,
+  type SomeVmSettings,
+} from './vm-settings';
 
 /**
- * `native-ARCH` means that the host has this architecture and its QEMU. `emulate-ARCH` means only that the QEMU for
- * the architecture is installed.
+ * `hardware-N` means that the node can run hardware version N. `native-ARCH` means that the host has this architecture
+ * and its QEMU. `emulate-ARCH` means only that the QEMU for the architecture is installed.
  */
 export type Capability =
-  | 'hardware-2'
+  | `hardware-${HardwareVersion}`
   | `${'native' | 'emulate' | 'uefi'}-${GuestArchitecture}`
   | CpuLevel
   | 'firewall'
   | 'overlay'
-  | 'projects'
   | 'restic'
   | 'secure-boot'
   | 'tpm';
 
-/** A node's reported capabilities. Nodes older than 0.4.0 report none. */
+/** A node's reported capabilities. A node has none until its first heartbeat. */
 export type CapableNode = { readonly capabilities?: readonly string[] | undefined };
 
 const describePackage = (what: string, packages: string): string =>
@@ -27,7 +32,7 @@ const describePackage = (what: string, packages: string): string =>
 
 /** The predicate of the sentence that says that a node lacks a capability. */
 const DESCRIPTIONS: Readonly<Record<Capability, string>> = {
-  'hardware-2': 'must be upgraded to Quorate 0.4.0 for hardware version 2',
+  'hardware-2': 'does not support hardware version 2',
   'native-x86_64': 'cannot run x86_64 guests natively (specify --emulate to emulate the CPU)',
   'native-aarch64': 'cannot run aarch64 guests natively (specify --emulate to emulate the CPU)',
   'emulate-x86_64': describePackage('QEMU for x86_64', 'qemu-system-x86'),
@@ -35,9 +40,8 @@ const DESCRIPTIONS: Readonly<Record<Capability, string>> = {
   'uefi-x86_64': describePackage('the UEFI firmware OVMF', 'ovmf'),
   'uefi-aarch64': describePackage('the UEFI firmware for aarch64', 'qemu-efi-aarch64'),
   firewall:
-    'cannot enforce security groups or anti-spoofing (this requires Quorate 0.4.0, its network service, and the kernel module nf_conntrack_bridge or br_netfilter)',
+    'cannot enforce security groups or anti-spoofing (this requires its network service, and the kernel module nf_conntrack_bridge or br_netfilter)',
   overlay: 'has no working network service (run "sudo quorated node enable" on it)',
-  projects: 'must be upgraded to Quorate 0.4.0 for resources in projects',
   restic: describePackage('the backup program restic', 'restic'),
   'secure-boot': describePackage('UEFI firmware with Secure Boot', 'ovmf'),
   tpm: describePackage('the TPM emulator swtpm', 'swtpm'),
@@ -51,11 +55,11 @@ const DESCRIPTIONS: Readonly<Record<Capability, string>> = {
 export const hasCapability = ({ capabilities }: CapableNode, capability: Capability): boolean =>
   capabilities?.includes(capability) ?? false;
 
-/** Returns the capabilities that a node needs to run a VM. Every node with QEMU can run hardware version 1. */
+/** Returns the capabilities that a node needs to run a VM. */
 export const getRequiredCapabilities = (vm: SomeVmSettings): readonly Capability[] => {
   const { hardwareVersion, arch, emulate, cpuModel, firmware, secureBoot, tpm } = getVmSettings(vm);
-  if (hardwareVersion < 2) return [];
-  const required: Capability[] = ['hardware-2', emulate ? `emulate-${arch}` : `native-${arch}`];
+  const hardware = `hardware-${hardwareVersion as HardwareVersion}` as const;
+  const required: Capability[] = [hardware, emulate ? `emulate-${arch}` : `native-${arch}`];
   if (!emulate && cpuModel !== 'host') required.push(cpuModel);
   if (firmware === 'uefi') required.push(`uefi-${arch}`);
   if (secureBoot) required.push('secure-boot');
@@ -70,7 +74,5 @@ export const findMissingCapabilities = (
 ): string | null => {
   const missing = required.filter((capability) => !hasCapability(node, capability));
   if (missing.length === 0) return null;
-  // An old node reports nothing, so it is unknown what else the node lacks.
-  const known = missing.includes('hardware-2') ? missing.slice(0, 1) : missing;
-  return `${node.name} ${known.map((capability) => DESCRIPTIONS[capability]).join(' and ')}`;
+  return `${node.name} ${missing.map((capability) => DESCRIPTIONS[capability]).join(' and ')}`;
 };

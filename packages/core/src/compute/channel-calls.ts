@@ -32,8 +32,6 @@ export const channelStreams = {
 
 /** The calls that create the direct connection. `listen` and `dial` can throw `NODE_PEER_UNREACHABLE`. */
 export const channelCalls = {
-  /** Does nothing. Nodes older than 0.4.0, which have no channels, reject this call. */
-  probe: nodeCall('channel.probe', z.object({}), z.object({})),
   listen: nodeCall('channel.listen', KeyedChannelSchema, TransferAddressSchema),
   dial: nodeCall('channel.dial', KeyedChannelSchema.extend({ address: TransferAddressSchema }), z.object({})),
 };

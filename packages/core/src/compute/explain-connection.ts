@@ -50,7 +50,7 @@ const UNKNOWN_ADDRESS = '0.0.0.0';
 
 /** A name starts with a letter and contains no colon. */
 const isAddress = (text: string): boolean => /^\d|:/.test(text);
-const getPrefix = (network: NetworkConfig) => (network.type === 'nat' ? getIpv6Cidr(network) : null);
+const getPrefix = (network: NetworkConfig) => (network.type === 'overlay' ? getIpv6Cidr(network) : null);
 const toStep = (stage: ExplainStep['stage'], isAllowed: boolean, message: string): ExplainStep => ({
   stage,
   isAllowed,
@@ -184,7 +184,7 @@ const explainFromVm = (query: Query, sources: readonly [Port, ...Port[]]): Expla
       message: `the address of VM ${to} is unknown, because Quorate does not assign it`,
       hint: 'Specify the IP address instead of the name.',
     });
-  const usesNat = source.nic.network.type === 'nat';
+  const usesNat = source.nic.network.type === 'overlay';
   query.warnings.add('The connection depends on routers outside Quorate.');
   if (usesNat)
     query.warnings.add(`${to} sees the address of a node as the source. Specify that address to check CIDR rules.`);

@@ -8,8 +8,8 @@ const x86 = (levels: number) => ({
   capabilities: ['hardware-2', 'native-x86_64', 'emulate-x86_64', ...CPU_LEVELS.slice(0, levels)],
 });
 const arm = { name: 'arm', capabilities: ['hardware-2', 'native-aarch64', 'emulate-aarch64', 'uefi-aarch64'] };
-const choose = (requested: SomeVmSettings, nodes = [x86(4)], image: SomeVmSettings = {}, supportsVersion2 = true) =>
-  chooseVmSettings({ requested, image, nodes, supportsVersion2 });
+const choose = (requested: SomeVmSettings, nodes = [x86(4)], image: SomeVmSettings = {}) =>
+  chooseVmSettings({ requested, image, nodes });
 
 describe('the settings of a new VM', () => {
   it.each([
@@ -32,16 +32,10 @@ describe('the settings of a new VM', () => {
     expect(choose({}, [arm])).toMatchObject(expected);
     expect(choose({}, [x86(3)], { arch: 'aarch64' })).toMatchObject(expected);
   });
-
-  it('have hardware version 1 during an upgrade, unless the VM needs version 2', () => {
-    expect(choose({}, undefined, { firmware: 'bios' }, false)).toMatchObject({ hardwareVersion: 1, cpuModel: 'host' });
-    expect(choose({ tpm: true }, undefined, {}, false).hardwareVersion).toBe(2);
-  });
 });
 
 describe('validating settings', () => {
   it.each<[SomeVmSettings, string]>([
-    [{ hardwareVersion: 1, tpm: true }, 'requires hardware version 2'],
     [{ secureBoot: true }, 'Secure Boot requires UEFI'],
     [{ bootOrder: ['disk', 'disk'] }, 'lists a device twice'],
     [{ emulate: true, cpuModel: 'x86-64-v4' }, 'cannot emulate'],
@@ -49,17 +43,13 @@ describe('validating settings', () => {
     [{ arch: 'aarch64', firmware: 'uefi', profile: 'windows' }, 'not available for aarch64'],
     [{ arch: 'aarch64', firmware: 'uefi', cpuModel: 'x86-64-v2' }, 'not available for aarch64'],
   ])('rejects %j', (settings, message) => {
-    expect(() => validateVmSettings({ name: 'web', hardwareVersion: 2, ...settings })).toThrow(message);
-  });
-
-  it('accepts a VM of version 0.3.2, which has no settings', () => {
-    expect(() => validateVmSettings({ name: 'old' })).not.toThrow();
+    expect(() => validateVmSettings(settings)).toThrow(message);
   });
 });
 
 describe('the capabilities that a VM requires', () => {
   const findMissing = (node: { name: string; capabilities?: string[] }, settings: SomeVmSettings) =>
-    findMissingCapabilities(node, getRequiredCapabilities({ hardwareVersion: 2, ...settings }));
+    findMissingCapabilities(node, getRequiredCapabilities(settings));
 
   it('name every missing package with its install command', () => {
     expect(findMissing(x86(3), { firmware: 'uefi', tpm: true })).toMatch(
@@ -75,10 +65,8 @@ describe('the capabilities that a VM requires', () => {
     expect(findMissing(x86(2), { emulate: true, cpuModel: 'x86-64-v3' })).toBeNull();
   });
 
-  it('let a 0.3.2 node run only hardware version 1', () => {
-    expect(findMissing({ name: 'old' }, { tpm: true })).toBe(
-      'old must be upgraded to Quorate 0.4.0 for hardware version 2',
-    );
-    expect(findMissing({ name: 'old' }, { hardwareVersion: 1 })).toBeNull();
+  it('include its hardware version', () => {
+    const node = { name: 'n1', capabilities: ['hardware-3', 'native-x86_64'] };
+    expect(findMissing(node, { hardwareVersion: 2 })).toBe('n1 does not support hardware version 2');
   });
 });

@@ -4,25 +4,13 @@ import { type CapableNode, hasCapability } from './capabilities';
 import {
   CPU_LEVELS,
   type CpuLevel,
-  formatVmSetting,
   getVmSettings,
+  HARDWARE_VERSION,
   pickVmSettings,
   type SomeVmSettings,
-  VM_SETTINGS,
   type VmSettings,
 } from './vm-settings';
 
-/** The settings that hardware version 1 cannot change. */
-const VERSION_2_SETTINGS = [
-  'profile',
-  'firmware',
-  'secureBoot',
-  'tpm',
-  'bootOrder',
-  'arch',
-  'emulate',
-  'cpuModel',
-] as const;
 /** RHEL 10 requires v3. Many current CPUs lack v4, so that default would exclude nodes that are added later. */
 const DEFAULT_CPU_LEVELS = ['x86-64-v3', 'x86-64-v2'] as const;
 
@@ -33,54 +21,29 @@ type NewVm = {
   readonly image: SomeVmSettings;
   /** The nodes of the cluster. */
   readonly nodes: readonly CapableNode[];
-  /** False during an upgrade, while the VM can only get hardware version 1. */
-  readonly supportsVersion2: boolean;
 };
 
 /** Returns all settings of a new VM. Requested settings override those of the image, which override the defaults. */
-export const chooseVmSettings = ({ requested, image, nodes, supportsVersion2 }: NewVm): VmSettings => {
+export const chooseVmSettings = ({ requested, image, nodes }: NewVm): VmSettings => {
   const needsUefi = requested.secureBoot === true || requested.arch === 'aarch64';
   const wanted = {
     ...pickVmSettings(image),
     ...(needsUefi && { firmware: 'uefi' as const }),
     ...pickVmSettings(requested),
   };
-  const hardwareVersion = wanted.hardwareVersion ?? (supportsVersion2 || findVersion2Setting(wanted) ? 2 : 1);
-  if (hardwareVersion === 1) return getVmSettings(wanted);
-
   const hasNative = (arch: VmSettings['arch']) => nodes.some((node) => hasCapability(node, `native-${arch}`));
   const arch = wanted.arch ?? (hasNative('aarch64') && !hasNative('x86_64') ? 'aarch64' : 'x86_64');
   const defaults =
     arch === 'aarch64'
       ? ({ firmware: 'uefi' } as const)
       : { cpuModel: wanted.emulate ? DEFAULT_CPU_LEVELS[0] : findCommonCpuLevel(nodes) };
-  return getVmSettings({ onPanic: 'restart', ...defaults, ...wanted, arch, hardwareVersion });
+  return getVmSettings({ onPanic: 'restart', hardwareVersion: HARDWARE_VERSION, ...defaults, ...wanted, arch });
 };
 
 /** Returns the highest default level that all x86-64 nodes support. Nodes that report no level are ignored. */
-export const findCommonCpuLevel = (nodes: readonly CapableNode[]): CpuLevel => {
+const findCommonCpuLevel = (nodes: readonly CapableNode[]): CpuLevel => {
   const x86Nodes = nodes.filter((node) => hasCapability(node, CPU_LEVELS[0]));
   return DEFAULT_CPU_LEVELS.find((level) => x86Nodes.every((node) => hasCapability(node, level))) ?? CPU_LEVELS[0];
-};
-
-const findVersion2Setting = (source: SomeVmSettings) => {
-  const settings = getVmSettings(source);
-  return VERSION_2_SETTINGS.find(
-    (name) => formatVmSetting(settings[name]) !== formatVmSetting(VM_SETTINGS[name].fallback),
-  );
-};
-
-/**
- * Checks that a VM has hardware version 2. `feature` starts the error message, for example "a second CD drive".
- *
- * @throws AppError `INVALID_INPUT`, with the command that upgrades the VM.
- */
-export const requireHardwareVersion2 = (vm: SomeVmSettings & { readonly name: string }, feature: string): void => {
-  if (getVmSettings(vm).hardwareVersion < 2)
-    throw new AppError('INVALID_INPUT', {
-      message: `${feature} requires hardware version 2, but VM ${vm.name} has version 1`,
-      hint: `To upgrade an existing VM, run "quorate vm set ${vm.name} --hardware-version 2", and then reboot the VM.`,
-    });
 };
 
 /**
@@ -88,13 +51,11 @@ export const requireHardwareVersion2 = (vm: SomeVmSettings & { readonly name: st
  *
  * @throws AppError `INVALID_INPUT`.
  */
-export const validateVmSettings = (vm: SomeVmSettings & { readonly name: string }): void => {
+export const validateVmSettings = (vm: SomeVmSettings): void => {
   const { arch, bootOrder, cpuModel, emulate, firmware, profile, secureBoot } = getVmSettings(vm);
   const reject = (message: string, hint: string): never => {
     throw new AppError('INVALID_INPUT', { message, hint });
   };
-  const changed = findVersion2Setting(vm);
-  if (changed !== undefined) requireHardwareVersion2(vm, `the setting "${VM_SETTINGS[changed].label}"`);
   if (secureBoot && firmware !== 'uefi')
     reject('Secure Boot requires UEFI firmware', 'Specify --firmware uefi, or --no-secure-boot.');
   if (new Set(bootOrder).size < bootOrder.length)

@@ -30,30 +30,24 @@ export const MigrationMarkSchema = z.object({
 });
 export type MigrationMark = z.infer<typeof MigrationMarkSchema>;
 
-/**
- * The VM state that the source hands over to the target, in the field `luggage`. `board` is the QEMU machine type of
- * the process whose memory is migrated, or null if there is no such process.
- */
+/** The VM state that the source hands over to the target, in the field `luggage`. */
 const HandoverSchema = z.object({
   isRunning: z.boolean(),
   isPaused: z.boolean(),
-  board: MachineTypeSchema.nullable(),
+  /**
+   * The QEMU machine type (`board`) and the actual memory size of the process whose memory is migrated, which the
+   * target's process must match. Null if no memory is migrated.
+   */
+  process: z.object({ board: MachineTypeSchema, memoryBytes: z.number().int().positive() }).nullable(),
   consoleLog: z.base64().max(65_536),
 });
-
-/**
- * The version of the migration protocol. Version 2 (Quorate 0.4.0) added `memoryBytes` and `savedMemory`, and a source
- * that pauses the guest when necessary.
- */
-export const MIGRATION_PROTOCOL = 2;
 
 const HostSchema = z.object({
   accel: z.enum(['kvm', 'tcg']),
   version: z.string(),
   processor: z.string(),
-  protocol: z.number().int().default(1),
-  /** The network backend of new processes. Absent on 0.3.2 nodes. */
-  networkBackend: NetworkBackendSchema.optional(),
+  /** The network backend of new processes. */
+  networkBackend: NetworkBackendSchema,
   /** Why the node cannot start a VM in an overlay network now. Absent if it can. */
   networkProblem: z.object({ message: z.string(), hint: z.string() }).optional(),
   /** Why the node cannot open the KVM device although its VMs use KVM. Absent if it can. */
@@ -61,12 +55,6 @@ const HostSchema = z.object({
 });
 /** The properties of a node that determine whether live migration is possible. */
 export type MigrationHost = z.infer<typeof HostSchema>;
-
-/**
- * The actual memory size of the source's process, which the target's process must match. If absent, the size in the
- * spec applies.
- */
-const MemoryBytesSchema = z.number().int().positive().optional();
 
 const EmptySchema = z.object({});
 const AttemptInputSchema = FencedSchema.extend({ attempt: AttemptSchema });
@@ -84,10 +72,10 @@ const AddressesSchema = z.object({ memory: TransferAddressSchema, disks: Transfe
 export type MigrationAddresses = z.infer<typeof AddressesSchema>;
 
 /** The age of an event in milliseconds, or null if it is unknown. An age needs no synchronized clocks. */
-const AgeSchema = z.number().min(0).nullable().default(null);
+const AgeSchema = z.number().min(0).nullable();
 
 /** The target's firewall needs the guest's open connections before the guest resumes. */
-const ConnectionsSchema = z.object({ connections: TrackedConnectionsSchema.default([]) });
+const ConnectionsSchema = z.object({ connections: TrackedConnectionsSchema });
 
 /** The calls of a migration, in the order in which the job makes them. */
 export const migrationCalls = {
@@ -103,11 +91,10 @@ export const migrationCalls = {
       mark: MigrationMarkSchema,
       isLive: z.boolean(),
       waitMs: z.number().int().positive(),
-      memoryBytes: MemoryBytesSchema,
     }),
     HandoverSchema.extend({
       /** The source will pause the guest while it sends the memory (see guest-memory.ts). */
-      pausesGuest: z.boolean().default(false),
+      pausesGuest: z.boolean(),
     }),
   ),
   /** Makes the source write the memory to the target's `savedMemory`, over a channel to the stream `in`. */
@@ -121,11 +108,7 @@ export const migrationCalls = {
     EmptySchema,
   ),
   /** Makes the target start the process that receives the memory, if memory is migrated. */
-  prepare: nodeCall(
-    'move.prepare',
-    TransferInputSchema.extend({ luggage: HandoverSchema, memoryBytes: MemoryBytesSchema }),
-    EmptySchema,
-  ),
+  prepare: nodeCall('move.prepare', TransferInputSchema.extend({ luggage: HandoverSchema }), EmptySchema),
   /** Makes the source mirror the disks. Returns when the copies are in sync, and keeps them in sync. */
   mirror: nodeCall('move.mirror', TransferInputSchema, EmptySchema),
   /** Makes the source send the memory. Returns when the guest is paused and all of its state is sent. */

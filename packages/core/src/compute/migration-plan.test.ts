@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { findLiveMigrationBlocker } from './migration-plan';
 import type { VmSpec } from './vm';
 
-const KVM = { accel: 'kvm', version: '9.2.1', processor: 'one' } as const;
+const KVM = { accel: 'kvm', version: '9.2.1', processor: 'one', networkBackend: 'overlay' } as const;
 const plan = {
-  spec: { snapshots: [], nics: [{ network: { type: 'nat' } }] } as unknown as VmSpec,
+  spec: { snapshots: [], nics: [{ network: { type: 'overlay' } }] } as unknown as VmSpec,
   copies: [],
   isSameNode: false,
   isRestartNeeded: false,
@@ -13,10 +13,8 @@ const plan = {
 describe('findLiveMigrationBlocker', () => {
   it.each([
     [undefined, 'overlay', true],
-    ['switch', undefined, true],
     ['overlay', 'overlay', true],
     ['overlay', 'user', false],
-    ['overlay', undefined, false],
     ['user', 'overlay', false],
   ] as const)('for the network backends %s and %s allows a live migration: %s', (from, to, isAllowed) => {
     const hosts = [KVM, { ...KVM, networkBackend: to }] as const;

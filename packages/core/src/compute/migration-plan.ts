@@ -63,12 +63,11 @@ export const planMigration = (
   return { spec: { ...spec, ...unused, ...firmware, disks, seed: spec.seed && planVolume(spec.seed, null) }, copies };
 };
 
-type Host = Omit<MigrationHost, 'protocol'>;
 type LiveMigrationInput = MigrationPlan & {
-  readonly hosts: readonly [Host, Host];
+  readonly hosts: readonly [MigrationHost, MigrationHost];
   readonly isSameNode: boolean;
   readonly isRestartNeeded: boolean;
-  /** The backend of the source's process. */
+  /** The backend of the source's process, if that process has a NIC in an overlay network. */
   readonly networkBackend?: NetworkBackend | undefined;
 };
 
@@ -90,7 +89,7 @@ export const findMemoryMigrationBlocker = ({
   if (isRestartNeeded) return 'the VM has configuration changes that require a restart';
   const { cpuModel, emulate } = getVmSettings(spec);
   const [from, to] = hosts;
-  const mismatch = findBackendMismatch(spec, networkBackend, to.networkBackend);
+  const mismatch = networkBackend === undefined ? null : findBackendMismatch(spec, networkBackend, to.networkBackend);
   if (mismatch !== null) return mismatch;
   const usesKvm = !emulate && from.accel === 'kvm';
   if (!emulate && from.accel !== to.accel) return 'only one of the two nodes has KVM';

@@ -4,9 +4,8 @@ import { z } from 'zod';
 /**
  * - `overlay`: TAP devices in the node's overlay networks.
  * - `user`: QEMU's restricted user networking, which provides only port forwards.
- * - `switch`: the virtual switch of Quorate 0.3.2. Only a process that 0.3.2 started has this backend.
  */
-export const NetworkBackendSchema = z.enum(['overlay', 'user', 'switch']);
+export const NetworkBackendSchema = z.enum(['overlay', 'user']);
 export type NetworkBackend = z.infer<typeof NetworkBackendSchema>;
 
 /** The connection tracking entries of each NIC of a migrating VM, in the format of the network service. */
@@ -18,22 +17,17 @@ type WithNics = { readonly nics: readonly { readonly network: { readonly type: s
 const DESCRIPTIONS = {
   overlay: 'overlay networking',
   user: 'restricted user networking',
-  switch: 'the NAT networking of Quorate 0.3',
 } as const satisfies Record<NetworkBackend, string>;
 
-/** Returns true if the VM has a NIC in an overlay network, whose stored type is `nat`. */
-export const hasOverlayNic = ({ nics }: WithNics): boolean => nics.some(({ network }) => network.type === 'nat');
+/** Returns true if the VM has a NIC in an overlay network. */
+export const hasOverlayNic = ({ nics }: WithNics): boolean => nics.some(({ network }) => network.type === 'overlay');
 
 /**
  * Returns why a process with the backend `to` cannot load the memory of a process with the backend `from`, or null if
- * it can. A guest on a TAP device has enabled offloads that the other backends lack, and user networking adds a section
- * to the memory. Undefined stands for 0.3.2, which does not report its backend.
+ * it can. A guest on a TAP device has enabled offloads that user networking lacks, and user networking adds a section to
+ * the memory.
  */
-export const findBackendMismatch = (
-  vm: WithNics,
-  from: NetworkBackend = 'switch',
-  to: NetworkBackend = 'switch',
-): string | null =>
-  from === to || from === 'switch' || !hasOverlayNic(vm)
+export const findBackendMismatch = (vm: WithNics, from: NetworkBackend, to: NetworkBackend): string | null =>
+  from === to || !hasOverlayNic(vm)
     ? null
     : `the VM uses ${DESCRIPTIONS[from]}, but the target node provides ${DESCRIPTIONS[to]}`;

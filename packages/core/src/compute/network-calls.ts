@@ -34,7 +34,7 @@ export const networkCalls = {
   ),
   /** Each replica calls this periodically and before a VM starts, so it must not wait for a VM or a probe. */
   report: nodeCall('network.report', z.object({}), NetworkReportSchema),
-  /** Returns the first of the TCP ports that the node can forward now. Nodes before 0.4.0 reject the call. */
+  /** Returns the first of the TCP ports that the node can forward now. */
   findFreePort: nodeCall(
     'network.find-free-port',
     z.object({ ports: z.array(ForwardSchema.shape.hostPort).max(64) }),
@@ -52,8 +52,7 @@ export const networkCalls = {
     z.object({}),
     z.object({
       bridges: z.array(z.string()),
-      /** Absent on 0.3.2 nodes. */
-      details: z.array(z.object({ name: z.string(), mtu: z.number(), isVlanAware: z.boolean() })).optional(),
+      details: z.array(z.object({ name: z.string(), mtu: z.number(), isVlanAware: z.boolean() })),
     }),
   ),
 };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { createAddressIndex, DEFAULT_NETWORK, type NetworkPlan, planNics } from './network';
-import { findBridgeProblem, validateNicOptions } from './nic-options';
+import { findBridgeProblem } from './nic-options';
 
 type Input = Parameters<typeof planNics>[0];
 type Overrides = Partial<Input> & { readonly others?: Input['neighbors'] };
@@ -117,9 +117,8 @@ describe('the slots and options of NICs', () => {
     expect(() => plan(requests, { others })).toThrow(message);
   });
 
-  it('keep a tagged NIC off hardware version 1 and off bridges that ignore VLANs', () => {
+  it('keep a tagged NIC off bridges that ignore VLANs', () => {
     const nics = plan([{ network: { ...LAN, vlan: 30, mtu: 9_000 } }]);
-    expect(() => validateNicOptions({ name: 'old', nics })).toThrow('a VLAN tag requires hardware version 2');
     const check = (mtu: number, isVlanAware: boolean) =>
       nics.map((nic) => findBridgeProblem(nic, { bridges: ['br0'], details: [{ name: 'br0', mtu, isVlanAware }] }))[0];
     expect(check(9_000, false)).toContain('is not VLAN-aware');

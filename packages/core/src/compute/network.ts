@@ -15,7 +15,7 @@ export type NetworkPlan = NetworkConfig & { readonly range: { readonly first: st
 /** The built-in overlay network, which has no record in etcd. Home routers and container engines do not use its subnet. */
 export const DEFAULT_NETWORK: NetworkPlan = {
   name: 'default',
-  type: 'nat',
+  type: 'overlay',
   bridge: null,
   cidr: '10.92.0.0/16',
   gateway: '10.92.0.1',
@@ -143,7 +143,7 @@ export const planNics = (input: PlanNicsInput): VmNic[] => {
   const slots = assignSlots(matched.map(({ slot }) => slot));
   return matched.map(({ network, address, forwards, mac, options }, index) => {
     const { range: _, ...config } = network;
-    if (forwards.length > 0 && network.type !== 'nat')
+    if (forwards.length > 0 && network.type !== 'overlay')
       throw new AppError('INVALID_INPUT', {
         message: `port forwarding requires an overlay network, but ${network.name} is a bridge network whose VMs are directly reachable`,
       });
@@ -229,7 +229,7 @@ export const findForwardConflict = (
 };
 
 const getReservedAddresses = ({ type, cidr, gateway, dns = [] }: NetworkPlan): readonly (string | null)[] =>
-  type === 'nat' && cidr !== null ? Object.values(getNatAddresses(cidr)) : [gateway, ...dns];
+  type === 'overlay' && cidr !== null ? Object.values(getNatAddresses(cidr)) : [gateway, ...dns];
 
 /** Throws `INVALID_INPUT` if the network cannot assign the address, or `IN_USE` if the address is taken. */
 export const requireAvailable = (network: NetworkPlan, address: string, findHolder: FindHolder): void => {

@@ -1,7 +1,6 @@
 /** The slot, model, VLAN tag, rate limit and filters of a NIC: how they are planned and validated. Pure. */
 import { AppError } from '../errors/app-error';
-import { requireHardwareVersion2 } from './hardware-rules';
-import { getSlot, MAX_NICS, type NetworkConfig, type VmNic, type VmSpec } from './vm';
+import { getSlot, MAX_NICS, type NetworkConfig, type VmNic } from './vm';
 import { getVmSettings, type SomeVmSettings } from './vm-settings';
 
 /** An option that is undefined keeps the NIC's current value, and null removes it. */
@@ -37,12 +36,12 @@ export const planNicOptions = (
     securityGroups = existing?.securityGroups,
     antiSpoofing = existing?.antiSpoofing,
   } = request;
-  if (network.type === 'nat' && (securityGroups === false || antiSpoofing === false))
+  if (network.type === 'overlay' && (securityGroups === false || antiSpoofing === false))
     throw new AppError('INVALID_INPUT', {
       message: `security groups and anti-spoofing cannot be turned off in the overlay network ${network.name}`,
       hint: 'Omit the option, or use a bridge network.',
     });
-  if (network.type === 'nat' && (vlan || rateLimitMbps))
+  if (network.type === 'overlay' && (vlan || rateLimitMbps))
     throw new AppError('INVALID_INPUT', {
       message: `${vlan ? 'a VLAN tag' : 'a rate limit'} requires a bridge network, but ${network.name} is an overlay network`,
       hint: 'Create a bridge network with "quorate network create NAME --bridge BRIDGE".',
@@ -63,7 +62,7 @@ export const planNicOptions = (
 
 /**
  * Returns the `slot` field for each NIC. A NIC with a slot keeps it, and the others get the lowest free slots. The field
- * is left out where it equals the index, so that the spec of a VM from 0.3.2 does not change.
+ * is left out where it equals the index (see `getSlot`).
  */
 export const assignSlots = (kept: readonly (number | undefined)[]): Pick<VmNic, 'slot'>[] => {
   const free = Array.from({ length: MAX_NICS }, (_, slot) => slot).filter((slot) => !kept.includes(slot));
@@ -85,25 +84,10 @@ export const toClonedNicRequest = (nic: VmNic, index: number) => {
   };
 };
 
-/**
- * Checks that a VM's hardware supports the options of its NICs. A VM with hardware version 1 can run on a 0.3.2 node,
- * which would ignore a VLAN tag and connect the NIC to the untagged network.
- *
- * @throws AppError `INVALID_INPUT`.
- */
-export const validateNicOptions = (vm: SomeVmSettings & Pick<VmSpec, 'name' | 'nics'>): void => {
-  for (const nic of vm.nics) {
-    if (getVlan(nic) !== undefined) requireHardwareVersion2(vm, 'a VLAN tag');
-    if (nic.rateLimitMbps !== undefined) requireHardwareVersion2(vm, 'a network rate limit');
-    if (nic.securityGroups || nic.antiSpoofing) requireHardwareVersion2(vm, 'filtering on a bridge');
-    if ((nic.model ?? 'virtio') !== 'virtio') requireHardwareVersion2(vm, `the NIC model ${nic.model}`);
-  }
-};
-
-/** What a node reports about its bridges. `details` is absent on 0.3.2 nodes. */
+/** What a node reports about its bridges. */
 export type NodeBridges = {
   readonly bridges: readonly string[];
-  readonly details?: readonly { readonly name: string; readonly mtu: number; readonly isVlanAware: boolean }[];
+  readonly details: readonly { readonly name: string; readonly mtu: number; readonly isVlanAware: boolean }[];
 };
 
 /** Returns why a node cannot attach a NIC, as a phrase that follows the node's name, or null if the node can. */
@@ -114,7 +98,7 @@ export const findBridgeProblem = (
   const { bridge, mtu, name } = nic.network;
   if (bridge === null) return null;
   if (!bridges.includes(bridge)) return `has no bridge named ${bridge}`;
-  const found = details?.find((entry) => entry.name === bridge);
+  const found = details.find((entry) => entry.name === bridge);
   if (getVlan(nic) !== undefined && !found?.isVlanAware)
     return `cannot use VLAN ${getVlan(nic)}, because its bridge ${bridge} is not VLAN-aware (vlan_filtering is off)`;
   if (mtu !== undefined && found !== undefined && found.mtu < mtu)

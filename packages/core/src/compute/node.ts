@@ -14,7 +14,10 @@ export const MAX_FORWARD_PORTS_LENGTH = 1_024;
 export const MAX_KVM_FAILURE_LENGTH = 300;
 export const MAX_WATCHDOG_FAILURE_LENGTH = 300;
 
-/** The static properties of a node's host. `qemuVersion` and `accel` are null if QEMU is not installed. */
+/**
+ * The static properties of a node's host. `qemuVersion` and `accel` are null if QEMU is not installed. A node joins before
+ * its services start, so the optional fields are absent until its first heartbeat.
+ */
 export const NodeFactsSchema = z.object({
   cpus: z.number().int().min(0),
   memoryBytes: z.number().min(0),
@@ -28,22 +31,19 @@ export const NodeFactsSchema = z.object({
   vmsAwaitingKvm: z.number().int().min(0).optional(),
   qemuVersion: ShortTextSchema.nullable(),
   quorateVersion: ShortTextSchema,
-  /** What the node can run; see `capabilities.ts`. Nodes older than 0.4.0 do not report this. */
+  /** What the node can run; see `capabilities.ts`. */
   capabilities: z.array(ShortTextSchema).max(64).optional(),
-  /** The host's IPv4 addresses, each with a prefix length. Nodes older than 0.4.0 do not report them. */
+  /** The host's IPv4 addresses, each with a prefix length. */
   addresses: z.array(ShortTextSchema).max(MAX_NODE_ADDRESSES).optional(),
-  /**
-   * True if VMs run as the daemon's user and `node.allow_shared_user` is not set. Nodes older than 0.4.0 do not report
-   * this.
-   */
+  /** True if VMs run as the daemon's user and `node.allow_shared_user` is not set. */
   hasUnexpectedSharedUser: z.boolean().optional(),
-  /** The address at which users reach forwarded ports. Nodes older than 0.4.0 do not report it. */
+  /** The address at which users reach forwarded ports. */
   forwardHost: z.ipv4().optional(),
-  /** The setting `node.forward_ports`. Nodes older than 0.4.0 do not report it. */
+  /** The setting `node.forward_ports`. */
   forwardPorts: z.string().max(MAX_FORWARD_PORTS_LENGTH).optional(),
-  /** The setting `node.transfer_ports`. Nodes older than 0.4.0 do not report it. */
+  /** The setting `node.transfer_ports`. */
   transferPorts: ShortTextSchema.optional(),
-  /** Why `node.watchdog_device` is not armed although HA VMs run, or null. Nodes older than 0.4.0 omit this. */
+  /** Why `node.watchdog_device` is not armed although HA VMs run, or null. */
   watchdogFailure: z.string().max(MAX_WATCHDOG_FAILURE_LENGTH).nullable().optional(),
   /** The names of the storage pools whose storage does not respond to this node. */
   lostPools: z.array(ShortTextSchema).max(MAX_LOST_POOLS).optional(),

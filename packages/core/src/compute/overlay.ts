@@ -1,6 +1,6 @@
 /**
  * The properties of an overlay network that follow from its configuration. They are not stored, so the default network
- * and the networks that 0.3.2 created have them too, and a restore does not change them.
+ * has them too, and a restore does not change them.
  */
 
 import { getLocalName } from '../resources/names';
@@ -22,7 +22,7 @@ export const getOverlayMtu = ({ mtu }: Pick<NetworkConfig, 'mtu'>): number => mt
  * a virtio NIC's hardware, so the result for an existing network must never change.
  */
 export const getGuestMtu = (network: Pick<NetworkConfig, 'mtu' | 'type'>): number | undefined =>
-  network.type === 'nat' ? getOverlayMtu(network) : network.mtu;
+  network.type === 'overlay' ? getOverlayMtu(network) : network.mtu;
 
 /**
  * Returns the network's unique local /64 (RFC 4193), as four groups followed by `::/64`. The global ID is the FNV-1a
@@ -41,7 +41,7 @@ export const getOverlayNames = (
   vm: string,
   { network, mac }: Pick<VmNic, 'network' | 'mac'>,
 ): { readonly ipv6Address?: string; readonly dnsName?: string } =>
-  network.type === 'nat'
+  network.type === 'overlay'
     ? {
         ipv6Address: getEui64Address(getIpv6Cidr(network), mac),
         dnsName: `${getLocalName(vm)}.${getNetworkDomain(network.name)}`,

@@ -52,12 +52,12 @@ describe('the scheduler', () => {
     expect(() => placeVm(vm, cluster, { node: 'n1' })).toThrow('is not responding on node n1');
   });
 
-  it('applies anti-affinity only within a project, and requires a node that supports projects', () => {
+  it('applies anti-affinity only within a project', () => {
     const buildDb = (name: string) =>
       buildVm(name, 1, { labels: { app: 'db' }, rules: { requiredAntiAffinity: ['app'] } });
-    const cluster = buildCluster([n1, buildNode('n2', { capabilities: ['projects'] })], { n2: [buildDb('a.shop')] });
+    const cluster = buildCluster([buildNode('n2')], { n2: [buildDb('a.shop')] });
     expect(placeVm(buildDb('b.blog'), cluster)).toBe('n2');
-    expect(() => placeVm(buildDb('b.shop'), cluster)).toThrow(/n1 must be upgraded.*n2 has VM a\.shop/);
+    expect(() => placeVm(buildDb('b.shop'), cluster)).toThrow(/n2 has VM a\.shop/);
   });
 
   it('prefers the node with the smallest share of allocated memory, then the node with the fewest VMs', () => {

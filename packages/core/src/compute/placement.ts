@@ -5,7 +5,7 @@
 import { compareNatural } from '../cluster/natural-order';
 import { AppError } from '../errors/app-error';
 import type { ErrorCode } from '../errors/codes';
-import { DEFAULT_PROJECT, type Labels } from '../resources/metadata';
+import type { Labels } from '../resources/metadata';
 import { getProjectOf, isSameProject } from '../resources/names';
 import { type CapableNode, findMissingCapabilities, hasCapability } from './capabilities';
 import type { ClusterLoad, NodeLoad, PlacementVm } from './cluster-load';
@@ -119,7 +119,6 @@ export const evaluateNode = (vm: PlacementVm, node: PlacementNode, cluster: Plac
   if (node.state === 'cordoned' && existing === undefined) reject(`${name} is cordoned`);
   if (node.qemuVersion === null) reject(`${name} does not have QEMU installed`, 'QEMU_MISSING');
   else reject(findMissingCapabilities(node, vm.capabilities ?? []));
-  if (getProjectOf(vm.name) !== DEFAULT_PROJECT) reject(findMissingCapabilities(node, ['projects']));
   // A stopped VM can stay on a node that cannot filter its traffic.
   if (vm.memoryBytes > 0 || existing === undefined) reject(findFirewallProblem(vm, node, cluster));
   rejections.push(...checkPools(vm, node, cluster));

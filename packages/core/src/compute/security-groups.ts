@@ -21,7 +21,7 @@ type GroupsInput = { readonly groups: readonly GroupDefinition[]; readonly vms: 
 
 /** Returns true if security groups apply to a NIC: always in an overlay network, and on request on a host bridge. */
 export const usesSecurityGroups = ({ network, securityGroups }: Pick<VmNic, 'network' | 'securityGroups'>): boolean =>
-  network.type === 'nat' || securityGroups === true;
+  network.type === 'overlay' || securityGroups === true;
 
 /** Returns the VMs of a project that match a selector. */
 export const selectVms = <Vm extends Omit<LabeledVm, 'nics'>>(

@@ -1,21 +1,16 @@
 /** The calls that write cloud-init seeds. A seed is a small volume from which cloud-init configures the guest. */
 import { z } from 'zod';
 import { nodeCall } from './link';
-import { ComputeNameSchema, VmNicSchema, VmSpecSchema, VmStatusSchema, VolumeSchema } from './vm';
+import { VmSpecSchema, VmStatusSchema } from './vm';
 import { FencedSchema } from './vm-calls';
 
 /** The virtual size of a seed volume: a 1.44 MB floppy disk. */
 export const SEED_BYTES = 1_474_560;
 
-/** The settings that 0.3.2 supports. `passwordHash` has the format of /etc/shadow. */
-export const SeedUserSchema = z.object({
-  user: z.string(),
-  passwordHash: z.string().nullable(),
-  sshKeys: z.array(z.string()),
-});
-export type SeedUser = z.infer<typeof SeedUserSchema>;
-
-/** What a user has chosen for a seed. A null `user` means the image's default user. */
+/**
+ * What a user has chosen for a seed. A null `user` means the image's default user. `passwordHash` has the format of
+ * /etc/shadow.
+ */
 export const SeedSettingsSchema = z.object({
   user: z.string().nullable().default(null),
   passwordHash: z.string().nullable().default(null),
@@ -39,24 +34,11 @@ export type SeedChange = z.infer<typeof SeedChangeSchema>;
 const SeedVmSchema = VmSpecSchema.pick({ id: true, name: true, seed: true, nics: true });
 export type SeedVm = z.infer<typeof SeedVmSchema>;
 
-/** A 0.3.2 node supports only `write`. It rejects the other calls, but would ignore additional fields of `write`. */
 export const seedCalls = {
   /**
    * Writes the seed as a raw volume, which the VM gets as a read-only disk. If the volume exists, the call succeeds
    * without overwriting it.
    */
-  write: nodeCall(
-    'seed.write',
-    z.object({
-      volume: VolumeSchema,
-      instanceId: z.string(),
-      hostname: ComputeNameSchema,
-      cloudInit: SeedUserSchema.nullable(),
-      nics: z.array(VmNicSchema),
-    }),
-    z.object({}),
-  ),
-  /** Like `write`, but supports all settings. */
   create: nodeCall('seed.create', z.object({ vm: SeedVmSchema, settings: SeedSettingsSchema }), z.object({})),
   /** Adapts a seed that was copied from another VM to this VM, and keeps its settings. */
   update: nodeCall('seed.update', SeedVmSchema, z.object({})),

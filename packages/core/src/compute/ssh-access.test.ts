@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { getSshAccess, listCandidatePorts } from './ssh-access';
 import type { Forward, VmNic } from './vm';
 
-const nic = (type: 'bridge' | 'nat', forwards: Forward[] = []): VmNic => ({
+const nic = (type: 'bridge' | 'overlay', forwards: Forward[] = []): VmNic => ({
   network: { name: 'lan', type, bridge: null, cidr: null, gateway: null },
   mac: '52:54:00:00:00:01',
   address: '10.0.0.7',
@@ -24,11 +24,11 @@ describe('listCandidatePorts', () => {
 describe('getSshAccess', () => {
   const toSsh = { protocol: 'tcp', hostPort: 22_001, guestPort: 22 } as const;
   it.each([
-    ['a forward to port 22', [nic('bridge'), nic('nat', [toSsh])], 'ada', 'ssh -p 22001 ada@192.0.2.5'],
-    ['a forward and an unknown user', [nic('nat', [toSsh])], null, 'ssh -p 22001 192.0.2.5'],
+    ['a forward to port 22', [nic('bridge'), nic('overlay', [toSsh])], 'ada', 'ssh -p 22001 ada@192.0.2.5'],
+    ['a forward and an unknown user', [nic('overlay', [toSsh])], null, 'ssh -p 22001 192.0.2.5'],
     ['an address on a bridge', [nic('bridge')], 'ada', 'ssh ada@10.0.0.7'],
-    ['a UDP forward', [nic('nat', [{ ...toSsh, protocol: 'udp' }])], 'ada', undefined],
-    ['a user name that a shell would interpret', [nic('nat', [toSsh])], '$(id)', 'ssh -p 22001 192.0.2.5'],
+    ['a UDP forward', [nic('overlay', [{ ...toSsh, protocol: 'udp' }])], 'ada', undefined],
+    ['a user name that a shell would interpret', [nic('overlay', [toSsh])], '$(id)', 'ssh -p 22001 192.0.2.5'],
   ])('describes a VM with %s', (_, nics, user, command) => {
     expect(getSshAccess({ nics, user }, '192.0.2.5')?.command).toBe(command);
   });

@@ -78,11 +78,6 @@ export const vmCalls = {
           spec: VmSpecSchema,
           status: VmStatusSchema,
           fence: FencedSchema.shape.fence,
-          /**
-           * The actual memory size of the VM's process (see guest-memory.ts). Absent without a process, and on 0.3.2
-           * nodes.
-           */
-          processMemoryBytes: z.number().int().positive().optional(),
         }),
       ),
     }),

@@ -48,19 +48,16 @@ export const withChangedDisk = (spec: VmSpec, slot: number, changes: Partial<Omi
   }),
 });
 
-/** Returns the slots of the disks that a snapshot contains. A snapshot without a list contains only the first disk. */
-export const getSnapshotSlots = ({ disks }: Pick<VmSnapshot, 'disks'>): number[] =>
-  disks?.map(({ slot }) => slot) ?? [FIRST_DISK_SLOT];
+/** Returns the slots of the disks that a snapshot contains. */
+export const getSnapshotSlots = ({ disks }: Pick<VmSnapshot, 'disks'>): number[] => disks.map(({ slot }) => slot);
 
 /**
  * Returns the spec after a revert: the snapshot's disks are attached to the buses that they had, and all other disks
  * are unused.
  */
 export const withSnapshotDisks = (spec: VmSpec, snapshot: Pick<VmSnapshot, 'disks'>): VmSpec => {
-  // Hardware version 1 has a fixed set of disks.
-  if (getVmSettings(spec).hardwareVersion === 1) return spec;
   const disks = getAllDisks(spec).map((disk) => {
-    const bus = snapshot.disks?.find(({ slot }) => slot === disk.slot)?.bus;
+    const bus = snapshot.disks.find(({ slot }) => slot === disk.slot)?.bus;
     return bus === undefined || bus === getDiskBus(spec, disk) ? disk : { ...disk, bus };
   });
   return withDisks(spec, disks, getSnapshotSlots(snapshot));
@@ -82,9 +79,9 @@ export const getInsertedIsos = ({ iso, secondIso }: Pick<VmSpec, 'iso' | 'second
 export const getDiskBus = (vm: SomeVmSettings, { bus }: Pick<VmDisk, 'bus'>): NonNullable<VmDisk['bus']> =>
   bus ?? (getVmSettings(vm).profile === 'linux' ? 'virtio' : 'sata');
 
-/** Returns the serial number that a guest with hardware version 2 sees. */
+/** Returns the serial number that the guest sees. */
 export const getDiskSerial = ({ serial, slot }: SlottedDisk): string => serial ?? `quorate-disk${slot}`;
 
 /** Returns the slot and the bus of each attached disk. A running guest and its saved memory depend on them. */
-export const getDiskLayout = (spec: VmSpec): NonNullable<VmSnapshot['disks']> =>
+export const getDiskLayout = (spec: VmSpec): VmSnapshot['disks'] =>
   getAttachedDisks(spec).map((disk) => ({ slot: disk.slot, bus: getDiskBus(spec, disk) }));

@@ -8,7 +8,7 @@ import { z } from 'zod';
 export type VmSetting<Schema extends z.ZodType = z.ZodType> = {
   /** An integer, boolean, enum, bounded string, or a list of enum values. */
   readonly schema: Schema;
-  /** The value of a VM whose spec does not have the setting, such as a VM that an earlier version created. */
+  /** The value of a VM whose spec does not have the setting. It must never change. */
   readonly fallback: z.output<Schema>;
   /** The name that users see. */
   readonly label: string;
@@ -28,6 +28,9 @@ export type GuestArchitecture = (typeof GUEST_ARCHITECTURES)[number];
 /** The microarchitecture levels of the x86-64 psABI, lowest first. */
 export const CPU_LEVELS = ['x86-64-v1', 'x86-64-v2', 'x86-64-v3', 'x86-64-v4'] as const;
 export type CpuLevel = (typeof CPU_LEVELS)[number];
+/** The only hardware version so far. The devices of each version are defined in `@quorate/qemu/hardware`. */
+export const HARDWARE_VERSION = 2;
+export type HardwareVersion = typeof HARDWARE_VERSION;
 
 /** The settings, by field name. The CLI option is the field name in kebab case. */
 export const VM_SETTINGS = {
@@ -110,12 +113,11 @@ export const VM_SETTINGS = {
     needsRestart: false,
   }),
   hardwareVersion: defineSetting({
-    schema: z.number().int().min(1).max(2),
-    fallback: 1,
+    schema: z.number().int().min(2).max(HARDWARE_VERSION),
+    fallback: 2,
     label: 'Hardware version',
-    description:
-      'Version 1 is the fixed PC of Quorate 0.3. Version 2 is required for hot-plug, UEFI, the guest agent and most other settings.',
-    defaultText: '2',
+    description: 'The version of the virtual hardware. A VM keeps its version when Quorate is upgraded.',
+    defaultText: String(HARDWARE_VERSION),
     needsRestart: true,
   }),
   startOrder: defineSetting({

@@ -113,7 +113,7 @@ export const SearchDomainSchema = z
  */
 export const NetworkConfigSchema = z.object({
   name: FullNameSchema,
-  type: z.enum(['nat', 'bridge']),
+  type: z.enum(['overlay', 'bridge']),
   bridge: z
     .string()
     .regex(/^[\w.-]{1,15}$/)
@@ -155,30 +155,31 @@ export type VmNic = z.infer<typeof VmNicSchema>;
 /** Returns the slot of a disk or NIC. A device without a stored slot uses its index in the spec. */
 export const getSlot = ({ slot }: { readonly slot?: number | undefined }, index: number): number => slot ?? index;
 
-/** A versioned QEMU machine type, such as "pc-i440fx-7.2". Stored fields call it `board`. */
+/** A versioned QEMU machine type, such as "pc-q35-7.2". Stored fields call it `board`. */
 export const MachineTypeSchema = z.string().regex(/^[\w.-]{1,64}$/);
+
+/** The QEMU process whose memory a snapshot contains. Only a process with the same properties can load that memory. */
+const SnapshotMemorySchema = z.object({
+  /** The exact size of the memory, which may include padding (see `guest-memory.ts`). */
+  sizeBytes: z.number().int().positive(),
+  cpus: z.number().int().positive(),
+  machineType: MachineTypeSchema,
+  settings: z.object(VM_SETTING_FIELDS),
+  accel: z.enum(['kvm', 'tcg']),
+  /** The NICs that the guest has configured. */
+  nics: z.array(VmNicSchema.pick({ mac: true, address: true, slot: true, model: true })).max(MAX_NICS),
+  networkBackend: NetworkBackendSchema,
+});
+export type SnapshotMemory = z.infer<typeof SnapshotMemorySchema>;
+
 export const VmSnapshotSchema = z.object({
   name: ComputeNameSchema,
   createdAt: BoundedTextSchema,
   hasMemory: z.boolean(),
-  /** The hardware that the saved memory requires. `hardware` is the result of `encodeHardware`. */
-  fits: z.object({ hardware: z.string().max(256), board: MachineTypeSchema }).optional(),
-  /** The settings of the process whose memory was saved. 0.3.2 did not record them. */
-  settings: z.object(VM_SETTING_FIELDS).optional(),
-  /** The accelerator of the process whose memory was saved. */
-  accel: z.enum(['kvm', 'tcg']).optional(),
-  /** The disks that contain the snapshot. Absent for hardware version 1. */
-  disks: z
-    .array(SlottedDiskSchema.pick({ slot: true }).extend({ bus: DiskBusSchema }))
-    .max(MAX_DISKS)
-    .optional(),
-  /** The NICs that the guest in the saved memory has configured. 0.3.2 did not record them. */
-  nics: z
-    .array(VmNicSchema.pick({ mac: true, address: true, slot: true, model: true }))
-    .max(8)
-    .optional(),
-  /** The network backend of the process whose memory was saved. 0.3.2 did not record it. */
-  networkBackend: NetworkBackendSchema.optional(),
+  /** Absent if the snapshot contains only disks. */
+  memory: SnapshotMemorySchema.optional(),
+  /** The disks that contain the snapshot. */
+  disks: z.array(SlottedDiskSchema.pick({ slot: true }).extend({ bus: DiskBusSchema })).max(MAX_DISKS),
 });
 export type VmSnapshot = z.infer<typeof VmSnapshotSchema>;
 
@@ -203,7 +204,7 @@ export const VmSpecSchema = z.object({
   /** The detached disks. They keep their data and their slots, and move with the VM. */
   unusedDisks: z.array(SlottedDiskSchema).max(MAX_DISKS).optional(),
   iso: VmIsoSchema.nullable(),
-  /** The image in the second CD drive, which hardware version 1 does not have. */
+  /** The image in the second CD drive. */
   secondIso: VmIsoSchema.optional(),
   /** The UEFI variable store. */
   firmwareVars: VolumeSchema.optional(),
@@ -219,11 +220,10 @@ export const VmSpecSchema = z.object({
    * High availability: the VM runs only while it holds an HA claim, and restarts on another node if its node is lost.
    */
   ha: z.boolean(),
-  // Read these with `getVmSettings`, because the specs of older VMs do not have all of them.
+  // Read these with `getVmSettings`, because a spec lacks the settings that were added after its VM was created.
   ...VM_SETTING_FIELDS,
-  /** Unlike the other settings, this one is required by 0.3.2. */
   startOrder: z.number().int(),
-  /** Absent if the VM has never had a rule. A 0.3.2 node drops this field from its copy. */
+  /** Absent if the VM has never had a rule. */
   placement: PlacementRulesSchema.optional(),
   /** The guest's user, for the SSH command that Quorate shows. Absent if it is not known. */
   loginUser: z
@@ -252,7 +252,7 @@ export const getOwnedVolumes = ({
 /**
  * Returns the addresses, the slot and the model of each NIC, which a running guest holds in its memory.
  */
-export const getNicAddresses = (nics: readonly VmNic[]): NonNullable<VmSnapshot['nics']> =>
+export const getNicAddresses = (nics: readonly VmNic[]): SnapshotMemory['nics'] =>
   nics.map(({ mac, address, slot, model }, index) => ({
     mac,
     address,
@@ -333,7 +333,7 @@ export const VmStatusSchema = z.object({
   pendingDiskSlots: z.array(z.number().int()).max(MAX_DISKS).optional(),
   /** The ISO image from which this process has booted once, while that image is still in the drive. */
   bootIso: BoundedTextSchema.optional(),
-  /** Absent if the VM has no process or no NIC in an overlay network, and on 0.3.2 nodes. */
+  /** Absent if the VM has no process or no NIC in an overlay network. */
   networkBackend: NetworkBackendSchema.optional(),
   /** Absent if the node has not tried to apply a change to this VM. */
   change: ChangeResultSchema.optional(),

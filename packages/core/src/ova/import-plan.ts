@@ -35,8 +35,6 @@ export const planImportedHardware = (exported: ExportedHardware, options: Import
       message: `the exported VM has an unsupported size: ${cpus} vCPUs and ${formatBytes(memoryBytes)} of memory`,
       hint: 'Specify another size with --cpus and --memory.',
     });
-  if (options.hardwareVersion === 1)
-    throw new AppError('INVALID_INPUT', { message: 'an imported VM requires hardware version 2' });
   const nics = planNics(exported, options);
   const { arch, firmware, tpm, isWindows } = exported;
   const isArm = (options.arch ?? arch) === 'aarch64';
@@ -52,6 +50,6 @@ export const planImportedHardware = (exported: ExportedHardware, options: Import
   ].filter((note) => note !== false);
   const secureBoot = exported.secureBoot && options.firmware !== 'bios';
   const profile = isArm ? 'linux' : emulatedProfile;
-  const settings = { hardwareVersion: 2, profile, arch, firmware: isArm ? 'uefi' : firmware, secureBoot, tpm } as const;
+  const settings = { profile, arch, firmware: isArm ? 'uefi' : firmware, secureBoot, tpm } as const;
   return { cpus, memoryBytes, nics, notes, settings };
 };

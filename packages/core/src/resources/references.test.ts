@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { resolveImageName, resolveNetworkName } from './references';
 
 describe('resolveNetworkName', () => {
-  const types: Record<string, string> = { lan: 'bridge', backend: 'nat', 'backend.blog': 'nat' };
+  const types: Record<string, string> = { lan: 'bridge', backend: 'overlay', 'backend.blog': 'overlay' };
   const resolve = (name: string) => resolveNetworkName(name, 'shop', (fullName) => types[fullName]);
 
   it.each([

@@ -18,7 +18,6 @@ import { z } from 'zod';
 import { withoutBackupPrefix } from '../arguments';
 import { allowGuestWrites, readMount } from '../disk-access';
 import type { DiskTool } from '../disk-tool';
-import { finishJob } from '../disks';
 import { withPassedFiles } from '../pass-file';
 import type { Qmp } from '../qmp';
 import { type BlockNode, CHANGED_BITMAP, queryBlockNodes, removeTemporaryBitmaps } from './bitmaps';
@@ -45,7 +44,6 @@ const MIB = 2 ** 20;
 const BlocksSchema = z.array(
   z.object({ qdev: z.string().optional(), inserted: z.object({ 'node-name': z.string() }).optional() }),
 );
-const StatusSchema = z.object({ status: z.string() });
 
 const nodeName = (role: Role, disk: string): string => `backup-${role}-${disk}`;
 
@@ -191,7 +189,6 @@ export const removePointInTime = async ({ qmp, dir }: Process): Promise<void> =>
     await remove('scratch');
   }
   await removeTemporaryBitmaps(qmp, nodes);
-  await removeFullCopyJobs(qmp, names);
   await rm(join(dir, SOCKET_DIR), { recursive: true, force: true });
 };
 
@@ -203,15 +200,4 @@ const retryWhileInUse = async (qmp: Qmp, step: () => Promise<void>): Promise<voi
       () => null,
     );
   await qmp.until(tryStep, { signal: withTimeout(undefined, RELEASE_TIMEOUT_MS), everyMs: 20 }).catch(step);
-};
-
-/** Removes the backup jobs of a 0.3.2 agent, and resumes a guest that their failure has paused. */
-const removeFullCopyJobs = async (qmp: Qmp, nodeNames: readonly string[]): Promise<void> => {
-  const ids = nodeNames.filter((name) => /^backup\d+$/.test(name));
-  if (ids.length === 0) return;
-  // QEMU rejects this command for a job that has finished or was never started.
-  for (const id of ids) await run(qmp, 'job-cancel', { id }).catch(() => undefined);
-  for (const id of ids) await finishJob(qmp, id);
-  for (const id of ids) await run(qmp, 'blockdev-del', { 'node-name': id });
-  if (StatusSchema.parse(await qmp.run('query-status')).status === 'io-error') await qmp.run('cont');
 };

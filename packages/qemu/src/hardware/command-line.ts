@@ -1,10 +1,9 @@
-/** Builds the QEMU command line of a VM. The devices depend on the VM's hardware version. */
+/** Builds the QEMU command line of a VM. The devices of each hardware version are in a separate file. */
 import type { VmNic } from '@quorate/core/compute/vm';
-import { getVmSettings, type SomeVmSettings } from '@quorate/core/compute/vm-settings';
+import type { SomeVmSettings } from '@quorate/core/compute/vm-settings';
 import { FILES } from '../arguments';
 import { buildNicDevice } from './devices';
 import { type HardwareInput, jsonOption } from './options';
-import { buildVersion1 } from './version-1';
 import { buildVersion2 } from './version-2';
 
 type QemuArgumentOptions = HardwareInput & {
@@ -21,25 +20,19 @@ type QemuArgumentOptions = HardwareInput & {
 };
 
 /**
- * The limit for the translated code of an emulated CPU, by hardware version. QEMU discards all translations when the
- * cache is full, which happens 18 times during a boot of Debian with 64 MiB. Only the used part takes memory.
+ * The limit for the translated code of an emulated CPU. QEMU discards all translations when the cache is full,
+ * which happens 18 times during a boot of Debian with 64 MiB. Only the used part takes memory.
  */
-const TRANSLATION_CACHE_MIB = { 1: 64, 2: 256 };
+const TRANSLATION_CACHE_MIB = 256;
 
 /**
  * Returns the QEMU arguments for a VM. QEMU opens the disks and, unless `startsImmediately` is set, waits for `cont`.
  */
 export const buildQemuArguments = (options: QemuArgumentOptions): string[] => {
   const { spec, accel, network, firmware = [], isIncoming, startsImmediately } = options;
-  const isVersion1 = getVmSettings(spec).hardwareVersion === 1;
   return [
     ...['-name', spec.name, '-uuid', spec.id, ...(startsImmediately ? [] : ['-S']), '-nodefaults', '-no-user-config'],
-    ...[
-      '-m',
-      `${spec.memoryBytes}B`,
-      '-accel',
-      accel === 'kvm' ? 'kvm' : `tcg,tb-size=${TRANSLATION_CACHE_MIB[isVersion1 ? 1 : 2]}`,
-    ],
+    ...['-m', `${spec.memoryBytes}B`, '-accel', accel === 'kvm' ? 'kvm' : `tcg,tb-size=${TRANSLATION_CACHE_MIB}`],
     // QEMU's exit status does not distinguish a shutdown from a panic, so QEMU pauses until the agent has queried it.
     ...['-action', 'shutdown=pause,panic=pause'],
     ...[FILES.monitor, FILES.spareMonitor].flatMap((file) => ['-qmp', `unix:${file},server=on,wait=off`]),
@@ -48,7 +41,7 @@ export const buildQemuArguments = (options: QemuArgumentOptions): string[] => {
       `socket,id=serial,path=${FILES.serial},server=on,wait=off,logfile=${FILES.consoleLog},logappend=on`,
     ],
     ...['-serial', 'chardev:serial', '-display', 'none', '-vnc', `unix:${FILES.vnc},share=force-shared`],
-    ...(isVersion1 ? buildVersion1(options) : buildVersion2(options)),
+    ...buildVersion2(options),
     ...firmware,
     ...(isIncoming ? ['-incoming', options.defersIncoming ? 'defer' : `unix:${FILES.incoming}`] : []),
     ...network,
@@ -57,6 +50,4 @@ export const buildQemuArguments = (options: QemuArgumentOptions): string[] => {
 
 /** Returns the `-device` option of a NIC whose network backend is `net<slot>`. */
 export const nicDeviceOption = (vm: SomeVmSettings, nic: VmNic, slot: number): string[] =>
-  getVmSettings(vm).hardwareVersion === 1
-    ? ['-device', `virtio-net-pci,netdev=net${slot},mac=${nic.mac},romfile=`]
-    : jsonOption('-device', buildNicDevice(vm, nic, slot));
+  jsonOption('-device', buildNicDevice(vm, nic, slot));

@@ -36,7 +36,7 @@ const HYPER_V_SPINLOCKS = 'hv-spinlocks=0x1fff';
 const listFeatures = (level: CpuLevel): string[] =>
   CPU_LEVELS.slice(0, CPU_LEVELS.indexOf(level) + 1).flatMap((entry) => LEVEL_FEATURES[entry]);
 
-/** Returns the value of `-cpu` for hardware version 2. QEMU omits features that the host lacks. */
+/** Returns the value of `-cpu`. QEMU omits features that the host lacks. */
 export const buildCpuOption = (vm: SomeVmSettings, accel: 'kvm' | 'tcg'): string => {
   const { arch, cpuModel, profile } = getVmSettings(vm);
   // The default CPU of the `virt` board has 32 bits.

@@ -4,7 +4,7 @@ import { NetworkReportSchema } from '@quorate/core/compute/network-report';
 import { NO_RULES } from '@quorate/core/compute/network-rules';
 import { getOverlayNames } from '@quorate/core/compute/overlay';
 import { AppError } from '@quorate/core/errors/app-error';
-import { getTypeFields } from '../../modules/compute/networks/describe';
+import { getOverlayFields } from '../../modules/compute/networks/describe';
 import { planNetwork } from '../../modules/compute/networks/plan-network';
 import { describeTopology, type ReportingNode } from '../../modules/compute/networks/topology';
 import type { ApiServices } from '../../platform/rpc/services';
@@ -24,10 +24,10 @@ const buildNode = (name: string, position: number): ReportingNode => {
 
 const buildNetwork = (plan: NetworkPlan, vms: Network['vms'] = []): Network => ({
   ...plan,
-  ...getTypeFields(plan),
+  ...getOverlayFields(plan),
   labels: {},
   description: '',
-  dns: plan.type === 'nat' ? [getNatAddresses(plan.cidr ?? '').dns] : (plan.dns ?? []),
+  dns: plan.type === 'overlay' ? [getNatAddresses(plan.cidr ?? '').dns] : (plan.dns ?? []),
   nodes: plan.bridge === null ? null : [0, 1, 2].map((index) => ({ node: `quorate-${index}`, hasBridge: index < 2 })),
   vms: vms.map((vm) => ({ ...vm, ...getOverlayNames(vm.name, { network: plan, mac: vm.mac }) })),
   rules: NO_RULES,

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import type { Network } from '@quorate/core/api/networks';
 import type { EditVmInput, Vm } from '@quorate/core/api/vms';
-import { createAddressIndex, type NetworkPlan, planNics } from '@quorate/core/compute/network';
+import { createAddressIndex, planNics } from '@quorate/core/compute/network';
 import { mergePlacementRules } from '@quorate/core/compute/placement-rules';
 import { getSlot } from '@quorate/core/compute/vm';
 import { pickVmSettings } from '@quorate/core/compute/vm-settings';
@@ -32,11 +32,9 @@ export const editVm = async (vm: Vm, input: EditVmInput, getNetwork: GetNetwork)
   };
 };
 
-const toPlan = (network: Network): NetworkPlan => ({ ...network, type: network.type === 'overlay' ? 'nat' : 'bridge' });
-
 const editNics = async ({ name, node, nics }: Vm, input: EditVmInput, getNetwork: GetNetwork): Promise<Vm['nics']> => {
   const resolveNetworks = <Nic extends { readonly network: string }>(all: readonly Nic[]) =>
-    Promise.all(all.map(async ({ network, ...nic }) => ({ ...nic, network: toPlan(await getNetwork(network)) })));
+    Promise.all(all.map(async ({ network, ...nic }) => ({ ...nic, network: await getNetwork(network) })));
   const currentNics = (await resolveNetworks(nics)).map((nic) => ({
     ...nic,
     securityGroups: nic.securityGroups || undefined,

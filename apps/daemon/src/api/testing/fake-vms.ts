@@ -71,7 +71,14 @@ const sampleVms = (): readonly Vm[] => [
     cpus: 4,
     memoryBytes: 8_192 * MIB,
     ha: true,
-    snapshots: [{ name: 'before-upgrade', createdAt: new Date().toISOString(), hasMemory: true }],
+    snapshots: [
+      {
+        name: 'before-upgrade',
+        createdAt: new Date().toISOString(),
+        hasMemory: true,
+        disks: [{ slot: 0, bus: 'virtio' }],
+      },
+    ],
   }),
   buildVm('logs', 1, { state: 'out-of-space', detail: 'storage pool local is full' }),
   buildVm('old', 2, {
@@ -219,7 +226,10 @@ export const fakeVms = (hasSampleData = false, networks = fakeNetworks(hasSample
     resize: change(({ disks }, { sizeBytes }) => ({ disks: disks.map((disk) => ({ ...disk, sizeBytes })) })),
     ...fakeDiskOperations(change),
     snapshot: change((vm, { snapshot }) => ({
-      snapshots: [...vm.snapshots, { name: snapshot, createdAt: new Date().toISOString(), hasMemory: vm.pid !== null }],
+      snapshots: [
+        ...vm.snapshots,
+        { name: snapshot, createdAt: new Date().toISOString(), hasMemory: vm.pid !== null, disks: [] },
+      ],
     })),
     revert: change(() => running),
     deleteSnapshot: change(({ snapshots }, { snapshot }) => ({

@@ -10,7 +10,6 @@ import {
   ResizeVmInputSchema,
 } from '@quorate/core/api/vms';
 import { ComputeNameSchema } from '@quorate/core/compute/vm';
-import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { getLocalName, getProjectOf, toFullName } from '@quorate/core/resources/names';
 import { listVmDisks } from '@quorate/core/text/vm-disks';
 import { ArrowRightLeft, Camera, Copy, HardDrive, Save, Trash2 } from 'lucide-react';
@@ -92,11 +91,7 @@ export const EditDialog = ({ vm, onClose }: Props) => {
     <FormDialog
       form={form}
       title={`Edit ${vm.name}`}
-      description={
-        getVmSettings(vm).hardwareVersion === 1
-          ? 'If the VM is running, most changes take effect at the next reboot.'
-          : 'If the VM is running, most changes to NICs and the CD take effect immediately, and most other changes at the next reboot.'
-      }
+      description="If the VM is running, most changes to NICs and the CD take effect immediately, and most other changes at the next reboot."
       verb="Save"
       icon={Save}
       incompleteReason={Object.keys(changes).length === 0 ? 'There are no changes to save.' : submitBlockedReason}

@@ -4,7 +4,6 @@
 
 import { AddVmDiskInputSchema, EditVmDiskInputSchema } from '@quorate/core/api/vm-disks';
 import { EditVmInputSchema, StartVmInputSchema, type Vm } from '@quorate/core/api/vms';
-import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import type { ListedDisk } from '@quorate/core/text/vm-disks';
 import { Disc3, Play, Plus, Save, Trash2, Unplug } from 'lucide-react';
 import type { z } from 'zod';
@@ -194,7 +193,7 @@ export const ChangeCdDialog = ({ vm, drive, onClose }: Props & { readonly drive:
     <FormDialog
       form={form}
       title={`Change the CD in drive ${drive === 'iso' ? 1 : 2} of ${vm.name}`}
-      description={`The change applies ${getVmSettings(vm).hardwareVersion === 1 ? 'at the next start' : 'immediately'}.`}
+      description="The change applies immediately."
       verb="Save"
       icon={Disc3}
       mutation={edit}

@@ -3,7 +3,6 @@
 /** The panels for disks and CD drives on the Hardware tab of a VM. */
 import type { Vm } from '@quorate/core/api/vms';
 import { FIRST_DISK_SLOT } from '@quorate/core/compute/vm-disks';
-import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { describeDiskLimits, describeDiskState, type ListedDisk, listVmDisks } from '@quorate/core/text/vm-disks';
 import { Disc3, Plus } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
@@ -33,15 +32,10 @@ const CD_DRIVES = ['iso', 'secondIso'] as const;
 const useBlockedReason = (vm: Vm, operation: VmOperation): string | null =>
   usePageContext().disabledReasonFor('developer') ?? getBlockedReason(vm, operation);
 
-const getVersionReason = (vm: Vm): string | null =>
-  getVmSettings(vm).hardwareVersion < 2
-    ? 'This requires hardware version 2. Upgrade it under Edit, Advanced options.'
-    : null;
-
 /** Lists the attached and the unused disks. */
 export const DisksPanel = ({ vm }: Props) => {
   const jobReason = useBlockedReason(vm, 'resize');
-  const editReason = useBlockedReason(vm, 'edit') ?? getVersionReason(vm);
+  const editReason = useBlockedReason(vm, 'edit');
   const [dialog, setDialog] = useState<ReactNode>(null);
   const props = { vm, onClose: () => setDialog(null) };
   const listActions = (disk: ListedDisk) => [
@@ -71,12 +65,7 @@ export const DisksPanel = ({ vm }: Props) => {
     },
   ];
   const addButton = (
-    <Button
-      size="small"
-      icon={Plus}
-      disabledReason={jobReason ?? getVersionReason(vm)}
-      onClick={() => setDialog(<AddDiskDialog {...props} />)}
-    >
+    <Button size="small" icon={Plus} disabledReason={jobReason} onClick={() => setDialog(<AddDiskDialog {...props} />)}>
       Add disk
     </Button>
   );
@@ -114,11 +103,10 @@ export const DisksPanel = ({ vm }: Props) => {
   );
 };
 
-/** Lists the CD drives. Hardware version 1 has only the first drive. */
+/** Lists the CD drives. */
 export const CdDrivesPanel = ({ vm }: Props) => {
-  const versionReason = getVersionReason(vm);
   const editReason = useBlockedReason(vm, 'edit');
-  const startReason = useBlockedReason(vm, 'start') ?? versionReason;
+  const startReason = useBlockedReason(vm, 'start');
   const [dialog, setDialog] = useState<ReactNode>(null);
   const props = { vm, onClose: () => setDialog(null) };
   const bootButton = (
@@ -135,7 +123,7 @@ export const CdDrivesPanel = ({ vm }: Props) => {
   return (
     <Panel title="CD drives" note={note} actions={bootButton} flush>
       <Table label="CD drives" head={<ColumnHeads names={['Drive', 'ISO image']} actions />}>
-        {CD_DRIVES.slice(0, versionReason === null ? 2 : 1).map((drive, index) => (
+        {CD_DRIVES.map((drive, index) => (
           <tr key={drive}>
             <RowHead>Drive {index + 1}</RowHead>
             <Cell>{vm[drive] ?? <span className="text-faint">empty</span>}</Cell>

@@ -164,7 +164,7 @@ export const toNicDrafts = ({ nics }: Pick<Vm, 'nics'>): NicDraft[] =>
   nics.map(({ network, forwards, mac, model, vlan, rateLimitMbps, securityGroups = false, antiSpoofing = false }) => ({
     network,
     forwards: forwards.map(formatForward).join(', '),
-    model: model ?? '',
+    model,
     vlan: String(vlan ?? ''),
     rateLimitMbps: String(rateLimitMbps ?? ''),
     securityGroups,

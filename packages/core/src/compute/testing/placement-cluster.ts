@@ -4,6 +4,15 @@ import type { PlacementCluster, PlacementNode } from '../placement';
 import { compileRules, NO_PLACEMENT_RULES, type PlacementRules } from '../placement-rules';
 
 export const GIB = 2 ** 30;
+/** The capabilities of a node that can run a VM with the default settings. */
+export const X86_CAPABILITIES = [
+  'hardware-2',
+  'native-x86_64',
+  'emulate-x86_64',
+  'x86-64-v1',
+  'x86-64-v2',
+  'x86-64-v3',
+];
 
 /** Builds a ready node with 8 GiB of memory and 4 CPUs. */
 export const buildNode = (name: string, overrides: Partial<PlacementNode> = {}): PlacementNode => ({
@@ -12,6 +21,7 @@ export const buildNode = (name: string, overrides: Partial<PlacementNode> = {}):
   memoryBytes: 8 * GIB,
   cpus: 4,
   qemuVersion: '7.2.0',
+  capabilities: X86_CAPABILITIES,
   labels: {},
   ...overrides,
 });

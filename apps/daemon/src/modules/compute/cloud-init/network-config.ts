@@ -35,9 +35,9 @@ export const checkNetworkConfig = (
     );
   const usesDhcp = /dhcp/.test(text);
   for (const { address, network, mac } of nics) {
-    if (address === null || text.includes(address) || (network.type === 'nat' && usesDhcp)) continue;
+    if (address === null || text.includes(address) || (network.type === 'overlay' && usesDhcp)) continue;
     const advice =
-      network.type === 'nat' ? 'Use DHCP on an overlay network.' : 'Give the NIC the address that you configure.';
+      network.type === 'overlay' ? 'Use DHCP on an overlay network.' : 'Give the NIC the address that you configure.';
     problems.push(warn(`The network configuration does not use ${address}, the address of NIC ${mac}. ${advice}`));
   }
   return problems;

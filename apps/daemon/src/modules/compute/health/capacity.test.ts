@@ -1,4 +1,5 @@
 import type { NodeInfo, NodeState } from '@quorate/core/compute/node';
+import { X86_CAPABILITIES } from '@quorate/core/compute/testing/placement-cluster';
 import { expect, it } from 'vitest';
 import type { VmResource } from '../vms/store';
 import { findCapacityProblems } from './capacity';
@@ -13,6 +14,7 @@ const node = (name: string, state: NodeState = 'ready') =>
     cpus: 8,
     memoryBytes: 4 * GIB,
     qemuVersion: '9.0',
+    capabilities: X86_CAPABILITIES,
     labels: {},
   }) as NodeInfo;
 const vm = (name: string, nodeName: string, { ha = false, wanted = 'running' } = {}) => {

@@ -9,7 +9,6 @@ import type { ComputeFacts } from '@quorate/core/health/compute-messages';
 import { getLabelFields } from '@quorate/core/resources/metadata';
 import { getProjectOf } from '@quorate/core/resources/names';
 import { resolveNetworkName } from '@quorate/core/resources/references';
-import { requireFeature } from '@quorate/core/versions/features';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
@@ -96,13 +95,12 @@ const toDemand = ({ published }: CreateLoadBalancerInput['spec']) => ({
 });
 
 /** Returns the function that validates and writes a spec. That function retries after a concurrent change. */
-const createSave = ({ clock, config, etcd, observer, resources }: Context, deps: Deps) => {
+const createSave = ({ clock, config, etcd, resources }: Context, deps: Deps) => {
   const store = createLoadBalancersStore(resources);
   const vms = createVmsStore(resources);
   return async (input: CreateLoadBalancerInput, { audit, signal }: AuditedMutationContext, prepare: Prepare) => {
     const { name } = input;
     audit.change({ target: name });
-    requireFeature('load-balancers', observer.feed.get().members);
     let checkedPort: number | undefined;
     for (;;) {
       const { allocationGuard, vms: records } = await vms.inventory(signal);

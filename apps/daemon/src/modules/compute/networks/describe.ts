@@ -14,16 +14,11 @@ export const toNetworkPlan = (network: NetworkPlan): NetworkPlan => ({
   range: network.range,
 });
 
-/** Returns the API's type for a network, with the fields that only an overlay network has. */
-export const getTypeFields = (network: NetworkPlan): Pick<Network, 'type' | 'ipv6Cidr' | 'domain' | 'mtu'> =>
-  network.type === 'bridge'
-    ? { type: 'bridge' }
-    : {
-        type: 'overlay',
-        ipv6Cidr: getIpv6Cidr(network),
-        domain: getNetworkDomain(network.name),
-        mtu: getOverlayMtu(network),
-      };
+/** Returns the API fields that only an overlay network has. */
+export const getOverlayFields = (network: NetworkPlan): Pick<Network, 'ipv6Cidr' | 'domain' | 'mtu'> =>
+  network.type === 'overlay'
+    ? { ipv6Cidr: getIpv6Cidr(network), domain: getNetworkDomain(network.name), mtu: getOverlayMtu(network) }
+    : {};
 
 /** Lists the NICs in a network. */
 export const listAttachedVms = (name: string, { vms }: VmInventory): Network['vms'] =>
@@ -54,9 +49,9 @@ export const toApiNetwork = (
   const { type, bridge, cidr, dns = [] } = network;
   return {
     ...toNetworkPlan(network),
-    ...getTypeFields(network),
+    ...getOverlayFields(network),
     ...getLabelFields('id' in network ? network.metadata : undefined),
-    dns: type === 'nat' && cidr !== null && dns.length === 0 ? [getNatAddresses(cidr).dns] : dns,
+    dns: type === 'overlay' && cidr !== null && dns.length === 0 ? [getNatAddresses(cidr).dns] : dns,
     rules,
     isBuiltIn: !('id' in network),
     nodes:

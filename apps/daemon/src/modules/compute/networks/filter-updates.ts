@@ -7,7 +7,6 @@ import type { NodeLinks } from '@quorate/agent/client/links';
 import { type FilterUpdate, networkCalls } from '@quorate/core/compute/network-calls';
 import { compileFilter, type Endpoints } from '@quorate/core/compute/network-rules';
 import type { NodeInfo } from '@quorate/core/compute/node';
-import { isAppError } from '@quorate/core/errors/app-error';
 import { createAddressHistory, isHostName } from '@quorate/host/address-history';
 import { localIpv4Networks } from '@quorate/host/local-addresses';
 import { withTimeout } from '@quorate/kit/abort';
@@ -113,8 +112,7 @@ export const startFilterUpdates = (
     try {
       await links.call({ node, call: networkCalls.filter }, update, { signal: withTimeout(signal, SEND_TIMEOUT_MS) });
     } catch (err) {
-      // A node older than 0.4.0 does not know the call. It links again after its upgrade.
-      if (isAppError(err, 'NODE_UNSCHEDULABLE') || signal.aborted) return;
+      if (signal.aborted) return;
       logger.debug({ node, err }, 'failed to apply the network filter on a node');
       sent.delete(node);
       await clock.sleep(CHECK_EVERY_MS, signal).catch(() => undefined);

@@ -44,7 +44,7 @@ export const findNetworkProblems = (
       mode === 'kernel' || isFallbackAllowed ? [] : [{ node, mode, missing }],
     ),
     NETWORK_RANGE_CONFLICT: networks.flatMap(({ name, type, cidr }) => {
-      if (type !== 'nat' || cidr === null) return [];
+      if (type !== 'overlay' || cidr === null) return [];
       const hidden = findHiddenRoute(cidr, routes);
       return hidden === undefined ? [] : [{ network: name, cidr, ...hidden }];
     }),

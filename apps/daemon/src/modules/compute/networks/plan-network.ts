@@ -69,7 +69,7 @@ export const planNetwork = (
     throw invalidInput(
       `the first address of the range (${range.first}) is higher than the last address (${range.last})`,
     );
-  const hidden = plan.type === 'nat' ? findHiddenRoute(cidr, routes) : undefined;
+  const hidden = plan.type === 'overlay' ? findHiddenRoute(cidr, routes) : undefined;
   if (hidden)
     throw new AppError('IN_USE', {
       message: `${cidr} would hide the route to ${hidden.route} of node ${hidden.node} from the guests`,
@@ -127,7 +127,7 @@ const planOverlay = (
     throw invalidInput(`${cidr} is a public or reserved address range; use a subnet of ${PRIVATE_BLOCKS.join(', ')}`);
   return {
     name,
-    type: 'nat',
+    type: 'overlay',
     bridge: null,
     cidr,
     gateway: getNatAddresses(cidr).gateway,

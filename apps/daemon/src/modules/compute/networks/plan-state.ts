@@ -92,7 +92,7 @@ const listOverlayNetworks = ({ networks, vms }: StateInput): Map<string, Overlay
   const byName = new Map<string, OverlayNetwork>();
   const add = (config: NetworkConfig): OverlayNetwork | undefined => {
     const { name, type, cidr } = config;
-    if (type !== 'nat' || cidr === null) return undefined;
+    if (type !== 'overlay' || cidr === null) return undefined;
     if (!byName.has(name)) byName.set(name, { config: { ...config, cidr }, vms: [] });
     return byName.get(name);
   };

@@ -26,8 +26,8 @@ type ProtectionInput = {
  * Lists the management ports on all addresses of replicas and nodes, every URL that a member advertises, and the object
  * store.
  *
- * The URLs cover members that cannot report for themselves because they are down, joining or older than 0.4.0. They
- * also cover load balancers. IPv6 addresses are left out, because IPv6 traffic does not leave an overlay network.
+ * The URLs cover members that cannot report for themselves because they are down or joining. They also cover load
+ * balancers. IPv6 addresses are left out, because IPv6 traffic does not leave an overlay network.
  */
 export const planProtection = ({
   config,

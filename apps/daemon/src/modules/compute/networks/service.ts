@@ -16,11 +16,9 @@ import { DEFAULT_NETWORK, getDefaultNetwork, type NetworkPlan, planNics } from '
 import { networkCalls } from '@quorate/core/compute/network-calls';
 import { NO_RULES } from '@quorate/core/compute/network-rules';
 import type { NodeBridges } from '@quorate/core/compute/nic-options';
-import type { NodeInfo } from '@quorate/core/compute/node';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getLocalName, getProjectOf, isSameProject, toFullName } from '@quorate/core/resources/names';
 import { resolveNetworkName } from '@quorate/core/resources/references';
-import { findMembersWithoutFeature, requireFeature } from '@quorate/core/versions/features';
 import type { Op } from '@quorate/etcd/api';
 import { withTimeout } from '@quorate/kit/abort';
 import type { ServiceContext } from '../../../platform/context';
@@ -86,7 +84,7 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
       getTopology(await get(name, signal), signal),
     ...nodeQueries,
     readFilter,
-    ...createNetworkMutations(context, { sources, store, rulesStore, vms, describeAll, updateFilters, listNodes }),
+    ...createNetworkMutations(context, { store, rulesStore, vms, describeAll, updateFilters, listNodes }),
 
     /**
      * Returns a function that lists a node's networks. A bridge network counts only if the node has recently reported the
@@ -125,7 +123,6 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
 export type NetworksService = ReturnType<typeof startNetworksService>;
 
 type MutationDeps = {
-  readonly sources: FilterSources;
   readonly store: ReturnType<typeof createNetworksStore>;
   readonly rulesStore: ReturnType<typeof createNetworkRulesStore>;
   readonly vms: ReturnType<typeof createVmsStore>;
@@ -146,8 +143,8 @@ const commitGuarded = async (
 
 /** Creates the API operations that change networks. Each one retries after a concurrent change. */
 const createNetworkMutations = (context: NetworksContext, deps: MutationDeps) => {
-  const { clock, events, observer } = context;
-  const { sources, store, rulesStore, vms, describeAll, updateFilters } = deps;
+  const { clock, events } = context;
+  const { store, rulesStore, vms, describeAll, updateFilters } = deps;
   const write = (inventory: VmInventory, ops: readonly Op[], signal: AbortSignal) =>
     commitGuarded(context, { inventory, ops }, signal);
   return {
@@ -175,7 +172,6 @@ const createNetworkMutations = (context: NetworksContext, deps: MutationDeps) =>
           signal,
         );
         const plan = planNetwork(input, networks, listHostRoutes(deps.listNodes()));
-        if (hasNewOptions(plan)) requireFeature('network-options', observer.feed.get().members);
         audit.change({ after: plan });
         const record: NetworkRecord = {
           ...plan,
@@ -195,20 +191,15 @@ const createNetworkMutations = (context: NetworksContext, deps: MutationDeps) =>
         return (await describeAll([record], signal))[0] as Network;
       }
     },
-    /**
-     * Replaces the rules of an overlay network. Throws `NOT_FOUND`, `INVALID_INPUT` for a bridge network, or `CONFLICT`
-     * during an upgrade.
-     */
+    /** Replaces the rules of an overlay network. Throws `NOT_FOUND`, or `INVALID_INPUT` for a bridge network. */
     setRules: async (
       { name, ...rules }: SetNetworkRulesInput,
       { actor, audit, signal }: AuditedMutationContext,
     ): Promise<Network> => {
       audit.change({ target: name });
-      requireFeature('network-rules', observer.feed.get().members);
-      requireFilteringNodes(await sources.nodes(signal));
       for (;;) {
         const inventory = await vms.inventory(signal);
-        const network = requireNat(requireNetwork(name, (await store.all(signal)).networks));
+        const network = requireOverlay(requireNetwork(name, (await store.all(signal)).networks));
         audit.change({ before: (await rulesStore.all({ signal })).byNetwork.get(name) ?? NO_RULES, after: rules });
         const event = await events.toPut(
           { type: 'network.rules-changed', subject: name, detail: `Changed by ${actor.name}` },
@@ -264,7 +255,7 @@ const copyDenyRules = async (
 ): Promise<Op[]> => {
   const { byNetwork } = await rulesStore.all({ signal });
   const { deny } = byNetwork.get(toFullName(DEFAULT_NETWORK.name, getProjectOf(name))) ?? NO_RULES;
-  return type === 'nat' && deny.length > 0 ? [rulesStore.put(name, { allow: [], deny })] : [];
+  return type === 'overlay' && deny.length > 0 ? [rulesStore.put(name, { allow: [], deny })] : [];
 };
 
 const createBridgeQueries = ({ clock, signal: serviceSignal }: NetworksContext, { links }: FilterSources) => {
@@ -297,29 +288,12 @@ const createBridgeQueries = ({ clock, signal: serviceSignal }: NetworksContext, 
   return { getBridges, fetchAllBridges };
 };
 
-/** Returns true if the network has an option that 0.3.2 does not know. */
-const hasNewOptions = ({ type, dns, mtu, searchDomains, vlan }: NetworkPlan): boolean =>
-  [mtu, searchDomains, vlan, type === 'nat' ? dns : undefined].some((option) => option !== undefined);
-
-const requireNat = (network: NetworkPlan): NetworkPlan => {
-  if (network.type === 'nat') return network;
+const requireOverlay = (network: NetworkPlan): NetworkPlan => {
+  if (network.type === 'overlay') return network;
   throw new AppError('INVALID_INPUT', {
     message: `${network.name} is a bridge network, and outbound rules apply only to overlay networks`,
     hint: 'Enable security groups on the NICs, or use a firewall in the physical network.',
   });
-};
-
-/** Rejects rule changes while an older node is alive, because that node would silently ignore the rules. */
-const requireFilteringNodes = (nodes: readonly NodeInfo[]): void => {
-  const alive = nodes
-    .filter(({ isAlive }) => isAlive)
-    .map(({ name, quorateVersion }) => ({ name, version: quorateVersion }));
-  const old = findMembersWithoutFeature('network-rules', alive).map(({ name, version }) => `${name} runs ${version}`);
-  if (old.length > 0)
-    throw new AppError('CONFLICT', {
-      message: `these nodes cannot enforce network rules: ${old.join(', ')}`,
-      hint: 'Upgrade Quorate on these nodes before you set network rules.',
-    });
 };
 
 /** Generates a locally administered MAC address that starts with 52:54, like QEMU's default addresses. */

@@ -42,7 +42,7 @@ export const getNetworkSpec = ({
   searchDomains,
   vlan,
 }: NetworkPlan) => ({
-  type: type === 'nat' ? 'overlay' : type,
+  type,
   bridge,
   cidr,
   gateway,

@@ -15,7 +15,6 @@ import { nodeCalls } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EventType } from '@quorate/core/events/event';
 import { pluralize } from '@quorate/core/text/format';
-import { requireFeature } from '@quorate/core/versions/features';
 import type { ServiceContext } from '../../../platform/context';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
 import { buildRevokeOps } from '../../cluster/certificates/revocations-store';
@@ -33,7 +32,7 @@ type OtherServices = Pick<VmsService, 'drain'> &
   Pick<PoolsService, 'getPoolsByNode' | 'imagesOnlyOn'> &
   Pick<NetworksService, 'getNetworksByNode' | 'describeNodeNetwork'> &
   Pick<VmBackupsService, 'backupsOn'>;
-type Deps = Pick<ServiceContext, 'clock' | 'etcd' | 'resources' | 'events' | 'observer' | 'signal'> &
+type Deps = Pick<ServiceContext, 'clock' | 'etcd' | 'resources' | 'events' | 'signal'> &
   OtherServices & { readonly store: NodesStore; readonly links: NodeLinks };
 /** With `isRetry`, a node that no longer exists counts as deleted. */
 type RemovalContext = Omit<AuditedMutationContext, 'idempotency'> & {
@@ -117,7 +116,6 @@ export const createNodesApi = (deps: Deps) => {
      * cordoning.
      */
     cordon: async (name: string, mutation: AuditedMutationContext): Promise<Node> => {
-      requireFeature('node-cordon', deps.observer.feed.get().members);
       return describeOne(await setScheduling(name, markCordoned, mutation), mutation.signal);
     },
     /** Makes a cordoned or drained node schedulable again. */

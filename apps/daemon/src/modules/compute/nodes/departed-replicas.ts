@@ -61,7 +61,7 @@ export const watchDepartures = (context: DeparturesContext, deps: DeparturesDeps
 
 /**
  * Returns true if the node's record may be removed with the member. For a learner, that applies only to a node that its
- * join created, because version 0.3.2 creates the node before the learner is promoted. A drained node stays, because it
+ * join created, because a failed join must not remove an earlier node of that name. A drained node stays, because it
  * must still be drained if the replica comes back.
  */
 const isNodeOfDeparted = (

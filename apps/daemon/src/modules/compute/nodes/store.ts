@@ -34,7 +34,7 @@ const NodeRecordSchema = z.object({
   isAlive: z.boolean(),
   sinceMs: z.number().int(),
   isDrained: z.boolean(),
-  /** No new VMs are placed on the node. Absent in records of 0.3.2. */
+  /** No new VMs are placed on the node. */
   isCordoned: z.boolean().optional(),
   joinedAtMs: z.number().int(),
   /** The node's index and WireGuard identity, and the cluster generation in which the node last reported them. */

@@ -6,8 +6,7 @@
 import { once } from 'node:events';
 import type { Duplex } from 'node:stream';
 import type { NodeLinks } from '@quorate/agent/client/links';
-import { findChannelBlocker, withNodeChannel } from '@quorate/agent/client/node-channel';
-import { describeRelay } from '@quorate/core/compute/migration-report';
+import { withNodeChannel } from '@quorate/agent/client/node-channel';
 import { volumeCalls, volumeStreams, WriteResultSchema } from '@quorate/core/compute/pool-calls';
 import type { Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -144,7 +143,7 @@ type VolumeCopy = {
   readonly as?: 'disk' | 'image';
   /** The expected checksum. Default: the checksum that the sending node reports. */
   readonly sha256?: string | undefined;
-  /** The bandwidth limit, which requires Quorate 0.4.0 on both nodes. Default: no limit. */
+  /** The bandwidth limit. Default: no limit. */
   readonly bytesPerSecond?: number;
 };
 
@@ -160,14 +159,7 @@ export const transferVolume = async (
   run: Run,
 ): Promise<string | null> => {
   const { signal } = run;
-  const bytes = await readVolume(links, from, signal);
-  const versionProblem = await findChannelBlocker(links, [from.node, to.node], signal);
-  if (versionProblem !== null) {
-    run.log?.(describeRelay(versionProblem), 'note');
-    await writeVolume(links, { ...to, ...bytes, as, sha256: () => sha256 ?? bytes.sha256() }, run);
-    return versionProblem;
-  }
-  const { sizeBytes } = bytes;
+  const { sizeBytes } = await readVolume(links, from, signal);
   const grant = {
     client: to.node,
     server: from.node,

@@ -166,7 +166,7 @@ const createNetworkApi = ({ etcd, resources }: RegistryContext) => {
     toView: ({ value, metadata }, status) => ({
       spec: getNetworkSpec(value),
       status:
-        value.type === 'nat'
+        value.type === 'overlay'
           ? deriveStatus(metadata.generation, null, { ...BUILT_IN, reason: 'OverlayNetwork', since: value.createdAt })
           : status,
     }),

@@ -13,7 +13,6 @@ import { selectVms, usesSecurityGroups } from '@quorate/core/compute/security-gr
 import { AppError } from '@quorate/core/errors/app-error';
 import { getLabelFields } from '@quorate/core/resources/metadata';
 import { getProjectOf } from '@quorate/core/resources/names';
-import { requireFeature } from '@quorate/core/versions/features';
 import type { ServiceContext } from '../../../platform/context';
 import type { Resource } from '../../../platform/resources/resource-store';
 import { ALL_PROJECTS } from '../../../platform/rpc/project-scope';
@@ -24,7 +23,7 @@ import { createVmsStore } from '../vms/store';
 import { listEnforcement, type VmEnforcement } from './enforcement';
 import { createSecurityGroupsStore, type GroupRecord } from './store';
 
-type GroupsContext = Pick<ServiceContext, 'clock' | 'etcd' | 'observer' | 'resources'>;
+type GroupsContext = Pick<ServiceContext, 'clock' | 'etcd' | 'resources'>;
 type GroupsDeps = {
   readonly nodes: (signal: AbortSignal) => Promise<readonly NodeInfo[]>;
   readonly readFilter: (signal: AbortSignal) => Promise<GuestFilter>;
@@ -141,7 +140,6 @@ const saveGroup = async (
   const { name, spec, resourceVersion, isNew } = input;
   const store = createSecurityGroupsStore(context.resources);
   audit.change({ target: name, after: spec });
-  requireFeature('security-groups', context.observer.feed.get().members);
   const requestId = idempotency.seed('save security group').toString('hex', 0, 8);
   for (;;) {
     const found = await store.get(name, signal);

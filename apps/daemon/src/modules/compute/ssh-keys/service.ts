@@ -4,7 +4,6 @@ import { roleAllows } from '@quorate/core/access/role-allows';
 import type { CreateSshKeyInput, SshKey } from '@quorate/core/api/cloud-init';
 import { parseAuthorizedKey, splitKeyLines } from '@quorate/core/compute/authorized-keys';
 import { AppError } from '@quorate/core/errors/app-error';
-import { requireFeature } from '@quorate/core/versions/features';
 import type { ServiceContext } from '../../../platform/context';
 import type { Actor } from '../../../platform/rpc/actor';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
@@ -21,11 +20,7 @@ type Caller = Pick<Actor, 'name'> & Partial<Pick<Actor, 'id' | 'kind' | 'manifes
 type MutationContext = AuditedMutationContext<Caller>;
 
 /** Creates the service. An API token uses the keys of the user who owns the token. */
-export const createSshKeysService = ({
-  etcd,
-  clock,
-  observer,
-}: Pick<ServiceContext, 'etcd' | 'clock' | 'observer'>) => {
+export const createSshKeysService = ({ etcd, clock }: Pick<ServiceContext, 'etcd' | 'clock'>) => {
   const store = createSshKeysStore(etcd);
   const users = createUsersStore(etcd);
   const tokens = createApiTokensStore(etcd);
@@ -72,7 +67,6 @@ export const createSshKeysService = ({
      */
     create: async (input: CreateSshKeyInput, context: MutationContext): Promise<SshKey> => {
       context.audit.change({ target: input.name });
-      requireFeature('cloud-init', observer.feed.get().members);
       const key = toSshKey(input, new Date(clock.now()));
       await update(context, (keys) => withKey(keys, { ...key, createdBySet: context.actor.manifestSet }));
       context.audit.change({ after: { name: key.name, fingerprint: key.fingerprint } });

@@ -4,19 +4,10 @@ import type { CloudInit, SetCloudInitInput } from '@quorate/core/api/cloud-init'
 import { TINY_IMAGE } from '@quorate/core/api/images';
 import type { VmTask } from '@quorate/core/api/vms';
 import type { Warning } from '@quorate/core/api/warnings';
-import {
-  SeedChangeSchema,
-  type SeedSettings,
-  SeedSettingsSchema,
-  type SeedUser,
-  SeedUserSchema,
-  seedCalls,
-} from '@quorate/core/compute/seed-calls';
+import { SeedChangeSchema, type SeedSettings, seedCalls } from '@quorate/core/compute/seed-calls';
 import type { VmNic, VmSpec } from '@quorate/core/compute/vm';
 import { FALLBACK_USER } from '@quorate/core/compute/vm-defaults';
 import { AppError } from '@quorate/core/errors/app-error';
-import { getLocalName } from '@quorate/core/resources/names';
-import { findMembersWithoutFeature, requireFeature } from '@quorate/core/versions/features';
 import { digestSecrets, SeedDigestsSchema } from '../cloud-init/digests';
 import { checkSeedSettings, toSeedSettings } from '../cloud-init/settings';
 import type { VmsDeps } from './deps';
@@ -27,10 +18,6 @@ import { defineTaskHandler, type RequestContext, type TaskContext, type TaskHand
 
 /** This test image reads the user, the password, the SSH keys and a shell script from its seed, but has no cloud-init. */
 const TINY_LINUX_IMAGE = 'tiny-linux';
-
-/** The fields of a `vm.create` payload that describe the seed. A 0.3.2 replica knows only `user`. */
-export const SEED_PAYLOAD_SHAPE = { user: SeedUserSchema.nullable(), seedSettings: SeedSettingsSchema.optional() };
-type SeedPayload = { readonly user: SeedUser | null; readonly seedSettings?: SeedSettings | undefined };
 
 type NewSeedRequest = {
   readonly name: string;
@@ -44,9 +31,9 @@ type NewSeedRequest = {
  * Plans the seed of a new VM. Every cloud image gets a seed, because it would otherwise configure no network and would
  * not grow its partition.
  *
- * @returns `summary` is for the VM's spec, and is undefined if the VM needs no seed. `payload` is for `writeNewSeed`,
- *   and all its fields are secret.
- * @throws AppError `INVALID_INPUT`, or `CONFLICT` if a setting requires an upgrade of the cluster.
+ * @returns `summary` is for the VM's spec, and is undefined if the VM needs no seed. `payload` is for the job, and
+ *   all its fields are secret.
+ * @throws AppError `INVALID_INPUT`.
  */
 export const planNewSeed = async (deps: VmsDeps, request: NewSeedRequest, context: RequestContext) => {
   const { name, cloudInit, image, nics } = request;
@@ -71,7 +58,7 @@ export const planNewSeed = async (deps: VmsDeps, request: NewSeedRequest, contex
     summary: isCloudImage || isRequested ? summary : undefined,
     user: settings.user ?? undefined,
     hasKeys: settings.sshKeys.length > 0,
-    payload: toPayload(deps, settings),
+    payload: { seedSettings: settings },
     digests: cloudInit && digestSecrets({ userData: null, networkConfig: null, ...cloudInit }, name, deps.clusterKey()),
     warnings,
   };
@@ -96,30 +83,12 @@ export const requireSupportedByImage = (image: string | null | undefined, settin
   });
 };
 
-/** Uses the format of 0.3.2 if it can express the settings, so that such VMs can be created during an upgrade. */
-const toPayload = ({ observer }: VmsDeps, settings: SeedSettings): Record<string, SeedUser | SeedSettings | null> => {
-  const { user, passwordHash, sshKeys, userDataBase64, networkConfig } = settings;
-  if ((userDataBase64 ?? networkConfig) === null)
-    return { user: user === null ? null : { user, passwordHash, sshKeys } };
-  requireFeature('cloud-init', observer.feed.get().members);
-  return { user: null, seedSettings: settings };
-};
-
-/** Writes the seed of a new VM, if it has one. `instanceId` defaults to the VM's ID. */
+/** Writes the seed of a new VM, if it has one. */
 export const writeNewSeed = async (
   { record: { spec }, call }: TaskContext,
-  { user, seedSettings, instanceId = spec.id }: SeedPayload & { readonly instanceId?: string },
+  settings: Partial<SeedSettings> = {},
 ): Promise<void> => {
-  if (spec.seed === null) return;
-  if (seedSettings !== undefined) await call(seedCalls.create, { vm: spec, settings: seedSettings });
-  else
-    await call(seedCalls.write, {
-      volume: spec.seed,
-      instanceId,
-      hostname: getLocalName(spec.name),
-      cloudInit: user,
-      nics: spec.nics,
-    });
+  if (spec.seed !== null) await call(seedCalls.create, { vm: spec, settings });
 };
 
 /** Returns a warning if a VM whose NICs are new or have changed has a network configuration from its user. */
@@ -130,7 +99,7 @@ export const getCustomNetworkWarnings = ({ name, cloudInit }: VmSpec): Warning[]
 
 /**
  * Creates the API method that changes a VM's cloud-init settings. A VM without a seed gets one. The method throws
- * `NOT_FOUND`, `VM_BUSY`, `INVALID_INPUT`, or `CONFLICT` if a replica or the VM's node runs 0.3.2.
+ * `NOT_FOUND`, `VM_BUSY` or `INVALID_INPUT`.
  */
 export const createCloudInitOperation =
   (deps: VmsDeps) =>
@@ -145,14 +114,7 @@ const planChange = async (
   { record, input }: { readonly record: VmRecord; readonly input: SetCloudInitInput },
   { actor, signal }: RequestContext,
 ): Promise<Plan> => {
-  const { spec, node } = record;
-  requireFeature('cloud-init', deps.observer.feed.get().members);
-  const version = (await deps.nodes(signal)).find(({ name }) => name === node)?.quorateVersion ?? null;
-  if (findMembersWithoutFeature('cloud-init', [{ version }]).length > 0)
-    throw new AppError('CONFLICT', {
-      message: `node ${node} runs a version of Quorate that cannot change cloud-init settings`,
-      hint: 'Upgrade the node first.',
-    });
+  const { spec } = record;
   const savedKeys = input.useSavedKeys ? await deps.sshKeys.getKeyLines(actor, signal) : [];
   if (input.useSavedKeys && savedKeys.length === 0)
     throw new AppError('INVALID_INPUT', {
@@ -194,7 +156,7 @@ const planChange = async (
 /** Returns the image's user for a VM that was created without a user. Null keeps the user that the seed has. */
 const findFirstUser = async ({ pools }: VmsDeps, spec: VmSpec, signal: AbortSignal): Promise<string | null> => {
   const image = spec.disks[0]?.image;
-  // A VM of 0.3.2 may have a user that its record does not name. Such a VM has no summary until its first change.
+  // A restored VM may have a user that its record does not name. Such a VM has no summary until its first change.
   const isUserKnown = spec.cloudInit !== undefined && spec.cloudInit.changeId === undefined;
   if (!isUserKnown || spec.loginUser !== undefined || !image) return null;
   return (await pools.image(image, signal)).defaults.user ?? null;

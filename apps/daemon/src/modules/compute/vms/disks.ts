@@ -4,7 +4,6 @@
  */
 import type { AddVmDiskInput, DeleteVmDiskInput, EditVmDiskInput, VmDiskInput } from '@quorate/core/api/vm-disks';
 import { requireUnprotected } from '@quorate/core/compute/deletion-protection';
-import { requireHardwareVersion2 } from '@quorate/core/compute/hardware-rules';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { includesVolume, MAX_DISKS, SlottedDiskSchema, type VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
@@ -81,7 +80,7 @@ export const createDiskOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
       const current = requireDisk(record.spec, input.disk);
       const { bus = current.bus, bytesPerSecond = current.limits?.bytesPerSecond, iops = current.limits?.iops } = input;
       const limits = normalizeLimits({ bytesPerSecond: bytesPerSecond ?? undefined, iops: iops ?? undefined });
-      validateDisks(record.spec, [{ bus, limits }]);
+      validateDisks(record.spec, [{ bus }]);
       return toChange(record, withChangedDisk(record.spec, input.disk, { bus, limits }));
     }),
     /** Also throws `CONFIRMATION_REQUIRED`, or `IN_USE` if the disk is attached or is part of a snapshot. */
@@ -94,7 +93,6 @@ const planAdd = async (
   { record: { spec, node }, input }: { readonly record: VmRecord; readonly input: AddVmDiskInput },
   signal: AbortSignal,
 ): Promise<Plan> => {
-  requireHardwareVersion2(spec, 'a second disk');
   if (input.slot !== undefined && findDisk(spec, input.slot) !== undefined)
     throw new AppError('IN_USE', {
       message: `VM ${spec.name} already has a disk in slot ${input.slot}`,

@@ -2,7 +2,6 @@
 import type { EditVmInput, NicRequest } from '@quorate/core/api/vms';
 import { findBridgeProblem, getVlan } from '@quorate/core/compute/nic-options';
 import { getSlot, MAX_NICS, type VmNic, type VmSpec } from '@quorate/core/compute/vm';
-import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { VmsDeps } from './deps';
 import type { PlacementState } from './placement-state';
@@ -37,8 +36,7 @@ export const planEditedNics = async (
       message: `cannot change the NICs of VM ${spec.name}, because node ${node} ${problem}`,
       hint: 'Configure the bridge on that node, or migrate the VM to another node first.',
     });
-  // Hardware version 1 has no slots: the position of a NIC determines its address in the guest.
-  return getVmSettings(spec).hardwareVersion === 1 ? nics.map(({ slot: _, ...nic }) => nic) : nics;
+  return nics;
 };
 
 /** Returns the complete list of NICs that an edit requests, or null if the edit does not concern the NICs. */

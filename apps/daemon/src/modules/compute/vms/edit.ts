@@ -2,11 +2,8 @@
 
 import type { EditVmInput, ResizeVmInput } from '@quorate/core/api/vms';
 import { listMissingFirmwareKinds } from '@quorate/core/compute/firmware';
-import { validateNicOptions } from '@quorate/core/compute/nic-options';
-import { getNicAddresses } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { getAllDisks, withChangedDisk } from '@quorate/core/compute/vm-disks';
-import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { z } from 'zod';
@@ -63,25 +60,19 @@ const planEdit = async (
       hint: `Migrate the VM to a shared pool first: "quorate vm migrate ${current.name} --pool POOL".`,
     });
   const nics = await planEditedNics(deps, { record, input, planNics }, signal);
-  // Memory snapshots of 0.3.2 do not record their NICs. A revert must know whether this edit changed them.
-  const snapshots = current.snapshots.map((entry) =>
-    entry.hasMemory ? { ...entry, nics: entry.nics ?? getNicAddresses(current.nics) } : entry,
-  );
   const spec = {
     ...current,
     cpus,
     memoryBytes,
     ha,
-    ...planEditedSettings(deps, { record, input, nodes }),
+    ...planEditedSettings(record, input, nodes),
     placement: planPlacementRules(current.placement, input),
     nics,
-    snapshots,
     iso: input.iso === null ? null : current.iso,
     secondIso: input.secondIso === null ? undefined : current.secondIso,
   };
   validateDisks(spec, getAllDisks(spec));
   const isos = await resolveIsos(deps, { vm: spec, iso: input.iso, secondIso: input.secondIso }, signal);
-  validateNicOptions(spec);
   // Only capacity is checked. New rules may exclude the current node, because they apply to the VM's next placement.
   const isGrowing =
     memoryBytes > current.memoryBytes || (cpus > current.cpus && deps.config.vms.cpu_overcommit_ratio > 0);
@@ -105,7 +96,6 @@ export const createEditHandlers = (deps: VmsDeps): readonly TaskHandler[] => [
     shape: { iso: z.string().nullable(), secondIso: z.string().optional() },
     work: async (images, task) => {
       const spec = await provideFirmwareForEdit(task, await withInsertedIsos(deps, task, images));
-      if (getVmSettings(spec).hardwareVersion === 1) return defineOnNode(task, spec);
       // The image is recorded before the guest gets it, so that it cannot be deleted while it is in the drive.
       await updateTaskRecord(deps, { name: spec.name, run: task.run }, (record) => ({ ...record, spec }));
       return void (await task.call(vmCalls.apply, { ...task.fenced, spec }));

@@ -120,7 +120,7 @@ it('waits for a manual start if the failed node had reported an unsafe mount', a
 describe('a snapshot revert without a result', () => {
   /** Cancels a revert, and lets the node fail that many milliseconds later. */
   const failAfterRevert = async (delayMs: number) => {
-    const spec = await recordVm({}, { snapshots: [{ name: 'before', createdAt: '', hasMemory: false }] });
+    const spec = await recordVm({}, { snapshots: [{ name: 'before', createdAt: '', hasMemory: false, disks: [] }] });
     const replica = startReplica(server.client, { nodes });
     await replica.hold('n1', firstRun(spec));
     await expect.poll(() => replica.vms.get(spec.name, signal), POLL_OPTIONS).toMatchObject({ state: 'running' });
@@ -144,7 +144,7 @@ describe('a snapshot revert without a result', () => {
   });
 
   it('shows the VM as stopped while the revert waits for the lost node', async () => {
-    const spec = await recordVm({}, { snapshots: [{ name: 'before', createdAt: '', hasMemory: false }] });
+    const spec = await recordVm({}, { snapshots: [{ name: 'before', createdAt: '', hasMemory: false, disks: [] }] });
     const replica = startReplica(server.client, { nodes });
     await replica.hold('n1', firstRun(spec));
     await expect.poll(() => replica.vms.get(spec.name, signal), POLL_OPTIONS).toMatchObject({ state: 'running' });

@@ -112,7 +112,7 @@ const planVm = async (
   const imported = planImportedHardware(hardware, options);
   const { cpus, memoryBytes } = imported;
   const cluster = await readPlacementState(deps, context.signal);
-  const settings = planNewSettings(deps, { input: options, image: imported.settings, nodes: cluster.nodes });
+  const settings = planNewSettings({ input: options, image: imported.settings, nodes: cluster.nodes });
   const requests = imported.nics.map(({ network, mac }) => ({ network, mac: mac ?? undefined, forwards: [] }));
   const nics = await cluster.planNics({ name, requests });
   if (!start) cluster.requireSizeFits({ name, cpus, memoryBytes });

@@ -1,7 +1,5 @@
 /** Validates the ISO images for a VM's CD drives, and copies them into the pool of the VM's first disk. */
-import { requireHardwareVersion2 } from '@quorate/core/compute/hardware-rules';
 import type { VmIso, VmSpec } from '@quorate/core/compute/vm';
-import type { SomeVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { JobRun } from '../../jobs/job-kind';
 import type { VmsDeps } from './deps';
@@ -14,14 +12,13 @@ type Destination = { readonly record: { readonly spec: VmSpec; readonly node: st
 /**
  * Checks that the images can be inserted into a VM's drives, and returns their full names for a job's payload.
  *
- * @throws The errors of `requireImage`, and AppError `INVALID_INPUT` if the VM has no second drive.
+ * @throws The errors of `requireImage`.
  */
 export const resolveIsos = async (
   deps: VmsDeps,
-  { vm, iso, secondIso }: IsoNames & { readonly vm: SomeVmSettings & { readonly name: string } },
+  { vm, iso, secondIso }: IsoNames & { readonly vm: { readonly name: string } },
   signal: AbortSignal,
 ) => {
-  if (secondIso) requireHardwareVersion2(vm, 'a second CD drive');
   const resolve = async (name: string) => (await requireImage(deps, { name, kind: 'iso', vm: vm.name }, signal)).name;
   return { iso: iso ? await resolve(iso) : null, ...(secondIso && { secondIso: await resolve(secondIso) }) };
 };

@@ -1,9 +1,9 @@
 /**
  * Transfers the memory and the disks of a running VM. The data goes from QEMU to QEMU, and this replica relays it only
- * if the nodes cannot connect or one of them is older than 0.4.0.
+ * if the nodes cannot connect.
  */
 import type { Duplex } from 'node:stream';
-import { findChannelBlocker, tryDirectConnection, withNodeChannel } from '@quorate/agent/client/node-channel';
+import { tryDirectConnection, withNodeChannel } from '@quorate/agent/client/node-channel';
 import { migrationCalls, migrationStreams } from '@quorate/core/compute/migration-calls';
 import { describeRelay } from '@quorate/core/compute/migration-report';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
@@ -20,7 +20,7 @@ type LiveTransfer = {
   readonly from: string;
   readonly to: string;
   readonly step: z.input<typeof migrationCalls.send.input>;
-  readonly handover: Pick<z.input<typeof migrationCalls.prepare.input>, 'luggage' | 'memoryBytes'>;
+  readonly handover: Pick<z.input<typeof migrationCalls.prepare.input>, 'luggage'>;
   readonly run: JobRun;
 };
 /** `pausedAtMs` is when the guest was paused, on this replica's monotonic clock, or null if that is unknown. */
@@ -61,8 +61,6 @@ const connectAndTransfer = async (deps: Deps, transfer: LiveTransfer): Promise<T
   const { links } = deps;
   const { from, to, step, run } = transfer;
   const { signal } = run;
-  const versionProblem = await findChannelBlocker(links, [from, to], signal);
-  if (versionProblem !== null) return transferThroughReplica(deps, transfer, versionProblem);
   const grant = { client: from, server: to, stream: migrationStreams.peer, input: step, signal };
   return withNodeChannel(links, grant, async (channel) => {
     const connect = async (key: string): Promise<void> => {

@@ -12,7 +12,6 @@ import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { getProjectOf } from '@quorate/core/resources/names';
 import { formatElapsed } from '@quorate/core/text/format';
-import { requireFeature } from '@quorate/core/versions/features';
 import { withTimeout } from '@quorate/kit/abort';
 import { randomHex } from '@quorate/kit/ids';
 import { abandonDuringOutage } from '@quorate/kit/outage';
@@ -22,7 +21,7 @@ import { requireAllowedPool } from '../projects/admission';
 import { requireHaSupport } from './admission';
 import type { VmsDeps } from './deps';
 import { withMigrationSlots } from './migration-slots';
-import { type MigrationAttempt, resumeIfPausedByJob, type TransferResult, transferVm } from './migration-transfer';
+import { type MigrationAttempt, type TransferResult, transferVm } from './migration-transfer';
 import { abandonMigration } from './migration-verdict';
 import { getRequirements, readPlacementState } from './placement-state';
 import { getVmState } from './queries';
@@ -65,8 +64,6 @@ const planTask = async (
   { node, pool: name, liveOnly, bytesPerSecond, signal }: Omit<MigrateVmInput, 'name'> & Pick<RequestContext, 'signal'>,
 ) => {
   const { spec, node: from, wanted } = record;
-  if (liveOnly) requireFeature('live-only-migration', deps.observer.feed.get().members);
-  if (bytesPerSecond) requireFeature('migration-bandwidth', deps.observer.feed.get().members);
   const { inventory, place, pool } = await readPlacementState(deps, signal);
   const isNewPool = name !== undefined && getAllDisks(spec).some(({ volume }) => volume.pool.name !== name);
   if (isNewPool) await requireAllowedPool(deps.resources, { project: getProjectOf(spec.name), pool: name }, signal);
@@ -196,7 +193,6 @@ export const createMigrationHandler = (deps: VmsDeps) =>
           const signal = withTimeout(deps.signal, ROLLBACK_TIMEOUT_MS);
           await abandonMigration(deps, { id, attempt }, signal).catch(() => undefined);
           await Promise.allSettled([settle(route.to, signal), settle(route.from, signal)]);
-          await resumeIfPausedByJob(deps, task, signal).catch(() => undefined);
           throw error;
         }
       }
@@ -282,7 +278,6 @@ const commitMigration = async (
         node: to,
         spec,
         move: undefined,
-        pausedByJobId: undefined,
         movedBy: { jobId: run.id, attempt },
         lastMigration: { jobId: run.id, from, to, finishedAt, durationMs, pauseMs: null, relayReason },
       }),

@@ -1,7 +1,6 @@
 /** Makes a migration wait until both of its nodes are below their limit `node.max_migrations`. */
 import { setTimeout } from 'node:timers/promises';
 import type { NodeLinks } from '@quorate/agent/client/links';
-import { supportsChannels } from '@quorate/agent/client/node-channel';
 import { migrationCalls, migrationStreams } from '@quorate/core/compute/migration-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { JobRun } from '../../jobs/job-kind';
@@ -19,7 +18,7 @@ type SlotRequest = {
 const CHECK_INTERVAL_MS = 1_000;
 
 /**
- * Runs `use` while this replica holds a migration slot on both nodes. Nodes older than 0.4.0 have no limits.
+ * Runs `use` while this replica holds a migration slot on both nodes.
  *
  * @param use - Receives the lowest bandwidth limit of the request and the nodes in bytes per second, or 0 for none.
  * @throws AppError `NODE_UNREACHABLE`.
@@ -35,7 +34,6 @@ export const withMigrationSlots = async <T>(
   try {
     // All jobs acquire slots in the order of the node names, so no two jobs can wait for each other.
     for (const node of [...new Set([from, to])].sort()) {
-      if (!(await supportsChannels(links, node, signal))) continue;
       const { isFull, bytesPerSecond } = await links.call({ node, call: migrationCalls.limits }, {}, { signal });
       if (bytesPerSecond > 0) rates.push(bytesPerSecond);
       if (isFull) run.progress({ percent: null, words: `waiting for other migrations on node ${node}` });

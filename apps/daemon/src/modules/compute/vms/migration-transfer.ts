@@ -6,9 +6,7 @@
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { withNodeChannel } from '@quorate/agent/client/node-channel';
 import { FIRMWARE_VARS_SLOT } from '@quorate/core/compute/firmware';
-import { mustPauseToMigrate } from '@quorate/core/compute/guest-memory';
 import {
-  MIGRATION_PROTOCOL,
   type MigrationHost,
   type MigrationMark,
   migrationCalls,
@@ -39,7 +37,7 @@ import { provideIso, withInsertedIsos } from './isos';
 import { type TransferMeasurements, transferLive } from './live-transfer';
 import { planConversions, requireSameBases } from './migration-bases';
 import { readPlacementState } from './placement-state';
-import { type TaskContext, updateTaskRecord } from './tasks';
+import type { TaskContext } from './tasks';
 
 /**
  * One attempt to migrate a VM. `from` and `to` are node names. `pool` is the target pool, or null if the disks stay in
@@ -61,17 +59,13 @@ export type MigrationAttempt = {
  */
 export type TransferResult = TransferMeasurements & { readonly spec: VmSpec; readonly eventSuffix: string };
 
-/**
- * The VM's process on the source node. `memoryBytes` is its actual memory size. `hosts` are the source and the target.
- */
+/** The VM's process on the source node. `hosts` are the source and the target. */
 type SourceProcess = {
   readonly status: VmStatus;
-  readonly memoryBytes: number;
   readonly hosts: readonly [MigrationHost, MigrationHost];
 };
-/** `recordPause` stores in the VM's record that this job pauses the VM. `provideBootIso` copies an image to the target. */
+/** `provideBootIso` copies an image to the target. */
 type MarkingDeps = Pick<VmsDeps, 'generation' | 'links'> & {
-  readonly recordPause: () => Promise<void>;
   readonly provideBootIso?: (image: string) => Promise<VmIso>;
 };
 
@@ -106,27 +100,24 @@ export const transferVm = async (
   const { spec, bases } = await provideImages(deps, { spec: plan.spec, node: to }, run);
   await requireSameBases(source, { spec: record.spec, copies: plan.copies, bases });
   const provideBootIso = (image: string) => provideIso(deps, { record: { spec, node: to }, run }, image);
-  const recordPause = () =>
-    updateTaskRecord(deps, { name: spec.name, run }, (current) => ({ ...current, pausedByJobId: run.id }));
   const {
     luggage: handover,
-    memoryBytes,
     savedMemory,
     eventSuffix,
   } = await markNodes(
-    { links, generation: deps.generation, recordPause, provideBootIso },
+    { links, generation: deps.generation, provideBootIso },
     { ...migration, plan: { ...plan, spec } },
     task,
   );
   deps.failpoint('move.marked');
 
-  const isLive = handover.board !== null && savedMemory === undefined;
+  const isLive = handover.process !== null && savedMemory === undefined;
   const disks = isLive ? plan.copies.flatMap(({ disk }) => disk ?? []) : [];
   const step = { ...fenced, attempt, disks, bytesPerSecond };
   let relayReason: string | null = null;
   // QEMU flushes and unlocks the disks when it has sent the memory, so they can then be copied like those of a stopped
   // VM.
-  if (handover.board !== null && savedMemory !== undefined) {
+  if (handover.process !== null && savedMemory !== undefined) {
     const grant = {
       client: from,
       server: to,
@@ -157,7 +148,7 @@ export const transferVm = async (
         base: bases.get(disk) ?? null,
       });
   }
-  const targetInput = { luggage: handover, memoryBytes };
+  const targetInput = { luggage: handover };
   if (isLive) {
     const live = await transferLive(deps, { from, to, step, handover: targetInput, run });
     return { spec, eventSuffix, pausedAtMs: live.pausedAtMs, relayReason: live.relayReason ?? relayReason };
@@ -200,26 +191,21 @@ export const markNodes = async (
       data: { isFinal: true },
     });
   const live = blocker === null ? process : null;
-  const memoryBytes = live?.memoryBytes;
 
   const oldVolumes = copies.map((copy) => copy.from);
   const newVolumes = [...copies.map((copy) => copy.to), ...(savedMemory === undefined ? [] : [savedMemory])];
   const bootIso = live?.status.bootIso && (await deps.provideBootIso?.(live.status.bootIso));
   const mark = { attempt, generation: deps.generation, ...(bootIso && { bootIso }) };
-  // A 0.3.2 target starts its process with the memory size in the spec that it is given here.
-  const targetSpec =
-    live !== null && live.hosts[1].protocol < MIGRATION_PROTOCOL ? { ...spec, memoryBytes: live.memoryBytes } : spec;
   if (!isSameNode)
     await target(migrationCalls.expect, {
       ...fenced,
-      spec: targetSpec,
+      spec,
       mark: { ...mark, role: 'target', peer: from, volumes: newVolumes, savedMemory },
     });
   if (blocker !== null) {
     run.log(`VM ${spec.name} will be shut down and restarted after the migration: ${blocker}`, 'note');
     run.progress({ percent: null, words: `shutting down the VM because ${blocker}` });
   }
-  const isPausedByJob = live !== null && (await pauseOnOldNode(deps, live, task));
   const sourceMark: MigrationMark = isSameNode
     ? { ...mark, role: 'both', peer: to, volumes: [...oldVolumes, ...newVolumes], savedMemory }
     : { ...mark, role: 'source', peer: to, volumes: oldVolumes };
@@ -228,22 +214,17 @@ export const markNodes = async (
     mark: sourceMark,
     isLive: live !== null,
     waitMs: SHUTDOWN_TIMEOUT_MS,
-    memoryBytes,
   });
 
-  const marked = {
-    luggage: { ...sourceState, isPaused: sourceState.isPaused && !isPausedByJob },
-    memoryBytes,
-    savedMemory,
-  };
+  const marked = { luggage: sourceState, savedMemory };
   if (!sourceState.isRunning) return { ...marked, eventSuffix: '' };
-  if (sourceState.board === null)
+  if (sourceState.process === null)
     return {
       ...marked,
       eventSuffix: ` (offline migration with a restart: ${blocker ?? 'the VM had only just started'})`,
     };
   if (savedMemory !== undefined) return { ...marked, eventSuffix: ' (including its memory and pending disk writes)' };
-  if (!isPausedByJob && !sourceState.pausesGuest) return { ...marked, eventSuffix: ' (live migration)' };
+  if (!sourceState.pausesGuest) return { ...marked, eventSuffix: ' (live migration)' };
   run.log(`VM ${spec.name} is paused while its memory is copied: ${PAUSE_REASON}`, 'note');
   run.progress({ percent: null, words: `pausing the VM while its memory is copied: ${PAUSE_REASON}` });
   return { ...marked, eventSuffix: ` (paused while its memory was copied: ${PAUSE_REASON})` };
@@ -271,9 +252,7 @@ const observeProcess = async (
       message: `the target node cannot run VM ${found.spec.name}, because KVM is not available: ${kvmProblem}`,
       hint: 'Repair KVM on the node, or migrate the VM to another node.',
     });
-  // On a 0.3.2 node the process has the size in that node's spec, unless `isRestartNeeded` rules out a live migration
-  // anyway.
-  return { status: found.status, memoryBytes: found.processMemoryBytes ?? found.spec.memoryBytes, hosts };
+  return { status: found.status, hosts };
 };
 
 /**
@@ -297,46 +276,12 @@ const planSavedMemory = (
   const pool = copies.find(({ disk }) => disk !== null)?.to.pool;
   if (pool === undefined)
     return reject('its disks would stay in the same shared pool', `Choose another pool with --pool, or ${resume}.`);
-  if (hosts.some(({ protocol }) => protocol < MIGRATION_PROTOCOL))
-    return reject('both nodes must run Quorate 0.4.0 or later', `Upgrade the nodes, or ${resume}.`);
   const blocker = findMemoryMigrationBlocker({ ...status, spec, hosts });
   const remedy = status.isRestartNeeded
     ? 'Revert the pending changes with "quorate vm set"'
     : "Specify the VM's current node with --node and another pool with --pool";
   if (blocker !== null) return reject(blocker, `${remedy}, or ${resume}.`);
   return { pool, name: `${spec.name}-${spec.id.slice(0, 8)}-memory-${attempt}.raw`, format: 'raw' };
-};
-
-/**
- * Pauses the guest if a live migration could lose memory writes and the source runs 0.3.2, which does not pause by
- * itself. Returns true if this job has paused the guest, in this attempt or an earlier one.
- */
-const pauseOnOldNode = async (
-  deps: MarkingDeps,
-  { status, memoryBytes, hosts: [host] }: SourceProcess,
-  { record, run, fenced, call }: TaskContext,
-): Promise<boolean> => {
-  if (status.state !== 'running') return record.pausedByJobId === run.id;
-  if (host.protocol >= MIGRATION_PROTOCOL || !mustPauseToMigrate(host, memoryBytes)) return false;
-  await deps.recordPause();
-  await call(vmCalls.pause, fenced);
-  return true;
-};
-
-/** After a failed attempt, resumes a guest that this job paused on its 0.3.2 source node. */
-export const resumeIfPausedByJob = async (
-  deps: VmsDeps,
-  { record, run, fenced }: TaskContext,
-  signal: AbortSignal,
-): Promise<void> => {
-  const { name } = record.spec;
-  const current = (await deps.store.get(name, signal))?.value;
-  if (current?.pausedByJobId !== run.id) return;
-  await deps.links.call({ node: current.node, call: vmCalls.resume }, fenced, { signal });
-  await updateTaskRecord(deps, { name, run: { ...run, signal } }, (latest) => ({
-    ...latest,
-    pausedByJobId: undefined,
-  }));
 };
 
 /** Copies the disks' base images and the ISO images to the target. `bases` has the base of each disk, by slot. */

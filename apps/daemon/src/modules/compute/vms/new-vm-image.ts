@@ -121,7 +121,7 @@ const findDiskImage = async (deps: VmsDeps, { request, nodes }: NewVm, signal: A
       throw new AppError('NOT_FOUND', { message: error.message, hint: hint.trim(), data: error.data });
     });
   const entry = await deps.catalogs.find(name, signal);
-  const { arch } = planNewSettings(deps, { input: request, image: entry.defaults, nodes });
+  const { arch } = planNewSettings({ input: request, image: entry.defaults, nodes });
   const build = findBuild(entry, arch);
   const pending: NewVmImage = { name, kind: 'disk', sizeBytes: null, virtualBytes: null, defaults: {} };
   const image = build === null ? pending : await requireImage(deps, { name: build, kind: 'disk', vm }, signal);

@@ -3,7 +3,6 @@
 import { ALLOW_ALL, type ProjectSpec } from '@quorate/core/api/projects';
 import type { DiskRequest } from '@quorate/core/api/vm-disks';
 import type { CreateVmInput } from '@quorate/core/api/vms';
-import { requireHardwareVersion2 } from '@quorate/core/compute/hardware-rules';
 import type { DiskLimits, PoolLocation, VmDisk, VmSpec } from '@quorate/core/compute/vm';
 import { getVmSettings, type SomeVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -16,7 +15,6 @@ const EMPTY_DISK_BYTES = 2 ** 30;
 
 /** A validated disk that has no volume yet. */
 export type PlannedDisk = Omit<VmDisk, 'volume'> & { readonly pool: PoolLocation };
-type NamedSettings = SomeVmSettings & { readonly name: string };
 
 /** Returns the limits, or undefined if none is set. */
 export const normalizeLimits = (limits: DiskLimits | undefined): DiskLimits | undefined =>
@@ -27,11 +25,8 @@ export const normalizeLimits = (limits: DiskLimits | undefined): DiskLimits | un
  *
  * @throws AppError `INVALID_INPUT`.
  */
-export const validateDisks = (vm: NamedSettings, disks: readonly Pick<VmDisk, 'bus' | 'limits'>[]): void => {
+export const validateDisks = (vm: SomeVmSettings, disks: readonly Pick<VmDisk, 'bus'>[]): void => {
   const hasSata = disks.some(({ bus }) => bus === 'sata');
-  if (disks.length > 1) requireHardwareVersion2(vm, 'a second disk');
-  if (hasSata) requireHardwareVersion2(vm, 'a SATA disk');
-  if (disks.some(({ limits }) => limits !== undefined)) requireHardwareVersion2(vm, 'a disk limit');
   if (hasSata && getVmSettings(vm).arch !== 'x86_64')
     throw new AppError('INVALID_INPUT', {
       message: 'SATA disks are available only for x86_64 VMs',
@@ -115,7 +110,7 @@ export const planNewVmDisks = async (
   const disks: PlannedDisk[] = [{ ...first, bus: requests[0]?.bus, limits: normalizeLimits(requests[0]?.limits) }];
   for (const request of requests.slice(1))
     disks.push(await planDisk(deps, { request, cluster, defaultPool: first.pool, vm: { name, ha } }, signal));
-  validateDisks({ ...settings, name }, disks);
+  validateDisks(settings, disks);
   return disks;
 };
 

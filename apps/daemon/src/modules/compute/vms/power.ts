@@ -3,7 +3,6 @@
  * serve failover, drains and starts from an ISO image. The job handler for reboots is in `reboot.ts`.
  */
 import type { RebootVmInput, StartVmInput, StopVmInput } from '@quorate/core/api/vms';
-import { requireHardwareVersion2 } from '@quorate/core/compute/hardware-rules';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -39,7 +38,6 @@ const planBootFromIso = async (
   { record, bootIso }: { readonly record: VmRecord; readonly bootIso: string },
   signal: AbortSignal,
 ) => {
-  requireHardwareVersion2(record.spec, 'booting once from an ISO image');
   const { iso } = await resolveIsos(deps, { vm: record.spec, iso: bootIso }, signal);
   await requireStopped(deps, { record, to: 'start it from an ISO image' }, signal);
   return { payload: { bootIso: iso }, needsJob: true };

@@ -8,9 +8,9 @@ import type { RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
 import type { CloneVmInput, CreateVmInput, VmTask } from '@quorate/core/api/vms';
 import { getRequiredCapabilities } from '@quorate/core/compute/capabilities';
 import { listFirmwareKinds, nameFirmwareVolumes } from '@quorate/core/compute/firmware';
-import { toClonedNicRequest, validateNicOptions } from '@quorate/core/compute/nic-options';
+import { toClonedNicRequest } from '@quorate/core/compute/nic-options';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
-import { seedCalls } from '@quorate/core/compute/seed-calls';
+import { SeedSettingsSchema, seedCalls } from '@quorate/core/compute/seed-calls';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import {
   FullNameSchema,
@@ -26,12 +26,12 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { getDiskOptions } from '../backups/devices';
 import { readProjectLimits } from './admission';
-import { getCustomNetworkWarnings, planNewSeed, SEED_PAYLOAD_SHAPE, writeNewSeed } from './cloud-init';
+import { getCustomNetworkWarnings, planNewSeed, writeNewSeed } from './cloud-init';
 import { confirmRecord, isConfirmed } from './confirm-restored-records';
 import { createOrRollBack } from './delete';
 import type { VmsDeps } from './deps';
 import { cloneFirmware, provideFirmwareForNewVm } from './firmware';
-import { planNewSettings, requireVersion2Replicas } from './hardware';
+import { planNewSettings } from './hardware';
 import { resolveIsos, withInsertedIsos } from './isos';
 import { applyImageDefaults, withDownloadedImage } from './new-vm-image';
 import { getRequirements, planPlacementRules, readPlacementState } from './placement-state';
@@ -120,9 +120,8 @@ const planCreate = async (deps: VmsDeps, request: CreateVmInput, context: Reques
   const nics = await cluster.planNics({ name, requests });
   const seedPlan = await planNewSeed(deps, { name, cloudInit, image, nics }, context);
   if (!start) cluster.requireSizeFits(input);
-  const settings = planNewSettings(deps, { input, image: (image ?? iso)?.defaults, nodes: cluster.nodes });
+  const settings = planNewSettings({ input, image: (image ?? iso)?.defaults, nodes: cluster.nodes });
   const isos = await resolveIsos(deps, { vm: { ...settings, name }, secondIso: input.secondIso }, signal);
-  validateNicOptions({ ...settings, name, nics });
   const pool = await choosePool(input, cluster, limits);
   const first = { pool, sizeBytes: input.diskBytes, image: image?.name ?? null };
   const plannedDisks = await planNewVmDisks(deps, { input, settings, cluster, first }, signal);
@@ -237,8 +236,6 @@ const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, context: 
   // The rules must not prevent a restore, for example in a rebuilt cluster whose nodes have no labels yet.
   const requirements = { name, cpus, pools, nics, placement, labels, node: input.node, ignoresRules: !start };
   const settings = getVmSettings(template.settings);
-  if (settings.hardwareVersion > 1) requireVersion2Replicas(deps, cluster.nodes);
-  validateNicOptions({ ...settings, name, nics });
   const capabilities = getRequiredCapabilities(settings);
   const node = await cluster.place({ ...requirements, capabilities, memoryBytes: start ? memoryBytes : 0 });
   const { fields, volume } = newVmIdentity(deps, name, context);
@@ -335,10 +332,10 @@ export const createProvisioningHandlers = (deps: VmsDeps, watch: (task: VmTask) 
     shape: {
       iso: z.string().nullable(),
       secondIso: z.string().optional(),
-      ...SEED_PAYLOAD_SHAPE,
+      seedSettings: SeedSettingsSchema,
       hasDefaultSize: z.boolean().optional(),
     },
-    work: async ({ iso, secondIso, hasDefaultSize = false, ...seed }, planned) => {
+    work: async ({ iso, secondIso, hasDefaultSize = false, seedSettings }, planned) => {
       // The replica that accepted the request may have died, so this replica also watches for a failure of the job.
       watch({ name: planned.record.spec.name, node: planned.record.node, jobId: planned.run.id });
       const task = await withDownloadedImage(deps, planned, hasDefaultSize);
@@ -351,7 +348,7 @@ export const createProvisioningHandlers = (deps: VmsDeps, watch: (task: VmTask) 
       }
       const spec = await withInsertedIsos(deps, task, { iso, secondIso });
       if (iso || secondIso) await updateTaskRecord(deps, { name: spec.name, run }, (current) => ({ ...current, spec }));
-      await writeNewSeed(task, seed);
+      await writeNewSeed(task, seedSettings);
       await defineAndStart(deps, task, spec);
     },
   }),

@@ -211,7 +211,7 @@ const provideVolumes = async (deps: VmsDeps, task: TaskContext, source: z.infer<
   const { record, run, call } = task;
   const { node, spec } = record;
   if (source !== null) {
-    if (!source.includesSeed) await writeNewSeed(task, { user: null });
+    if (!source.includesSeed) await writeNewSeed(task);
     await deps.backups.restoreDisks({ id: source.backup, node, volumes: source.volumes }, run);
     if (spec.seed !== null) await call(seedCalls.update, spec);
   }

@@ -200,8 +200,7 @@ const restoreAndSwitch = async (
   await withReservedDiskSpace(deps, { ...task, plannedSpec: spec }, () =>
     deps.backups.restoreDisks({ id: payload.backup, node, volumes }, run),
   );
-  if (seed !== null && !template.includesSeed)
-    await writeNewSeed({ ...task, record: { ...record, spec } }, { user: null });
+  if (seed !== null && !template.includesSeed) await writeNewSeed({ ...task, record: { ...record, spec } });
   deps.failpoint('restore-in-place.written');
   await requireNotRunningElsewhere(deps, record, run.signal);
   // The fencing token of this call makes the node reject a delayed start.

@@ -12,8 +12,6 @@ import type { VmRecord } from './store';
 
 const MAX_CANDIDATES = 16;
 const CHECK_TIMEOUT_MS = 1_500;
-/** A 0.3.2 node does not report `node.forward_ports`. The default of that setting includes these ports. */
-const ASSUMED_PORTS = '22000-32767';
 
 /**
  * Adds a forward to port 22 to the first NIC on an overlay network. The port is unique in the cluster, so that it never
@@ -27,10 +25,11 @@ export const withSshForward = async (
   { node, nics, limits }: { readonly node: string; readonly nics: VmNic[]; readonly limits: ProjectSpec },
   signal: AbortSignal,
 ): Promise<VmNic[]> => {
-  const target = nics.find(({ network }) => network.type === 'nat');
+  const target = nics.find(({ network }) => network.type === 'overlay');
   if (target === undefined || limits.publishedPorts === '' || nics.some(({ forwards }) => forwards.length > 0))
     return nics;
-  const allowedPorts = (await nodeRecords.read(signal)).get(node)?.value.facts.forwardPorts ?? ASSUMED_PORTS;
+  const allowedPorts = (await nodeRecords.read(signal)).get(node)?.value.facts.forwardPorts;
+  if (allowedPorts === undefined) return nics;
   const balancers = await createLoadBalancersStore(resources).read(signal);
   const isFree = (port: string) => store.cache.find('port', port).length + balancers.find('port', port).length === 0;
   const ports: number[] = [];
@@ -46,7 +45,7 @@ export const withSshForward = async (
   return nics.map((nic) => (nic === target ? { ...nic, forwards: [forward] } : nic));
 };
 
-/** Returns how to log in to a VM, or null. The name of a 0.3.2 node stands in for its address. */
+/** Returns how to log in to a VM, or null. The node's name is used until the node has reported its address. */
 export const describeSshAccess = ({ nodeRecords }: VmsDeps, { spec, node }: VmRecord): SshAccess | null =>
   getSshAccess(
     { nics: spec.nics, user: spec.loginUser ?? null },

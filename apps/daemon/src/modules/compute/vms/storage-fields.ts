@@ -2,7 +2,6 @@
 import type { VmDiskInfo } from '@quorate/core/api/vm-disks';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { getAttachedDisks, getDiskBus, getDiskSerial, type SlottedDisk } from '@quorate/core/compute/vm-disks';
-import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import type { VmReport } from './store';
 
 /** Returns the API fields about a VM's disks and CD drives. `report` is the last report of the VM's node. */
@@ -14,7 +13,7 @@ export const toStorageFields = (spec: VmSpec, report: VmReport | null) => {
     sizeBytes: disk.sizeBytes,
     image: disk.image,
     bus: getDiskBus(spec, disk),
-    serial: getVmSettings(spec).hardwareVersion === 1 ? undefined : getDiskSerial(disk),
+    serial: getDiskSerial(disk),
     limits: disk.limits,
     isPending: report?.pendingDiskSlots?.includes(disk.slot) ?? false,
   });

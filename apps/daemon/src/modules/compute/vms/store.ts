@@ -95,10 +95,6 @@ const VmRecordSchema = z.object({
    * The migration in progress. The VM's memory is also allocated on node `to`. Only `attempt` may commit the migration.
    */
   move: z.object({ to: z.string(), attempt: z.string().nullable() }).optional(),
-  /**
-   * The migration job that paused the VM on a 0.3.2 node. The VM resumes when that job ends, whichever attempt ends it.
-   */
-  pausedByJobId: z.string().optional(),
   /** The last reboot job that shut down the guest. Later attempts of that job only start the VM. */
   shutDownByJobId: z.string().optional(),
   /** Absent for a clone and a restored copy, until its cloud-init settings change. */

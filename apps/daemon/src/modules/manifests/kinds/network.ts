@@ -15,10 +15,10 @@ import { atField } from './references';
 const omitEmpty = (rules: NetworkRules | undefined) => (rules?.allow.length || rules?.deny.length ? rules : undefined);
 
 const toSpec = (network: NetworkPlan, rules?: NetworkRules): ManifestSpec<'Network'> => ({
-  type: network.type === 'nat' ? 'overlay' : 'bridge',
+  type: network.type,
   bridge: network.bridge ?? undefined,
   cidr: network.cidr ?? undefined,
-  gateway: network.type === 'nat' ? undefined : (network.gateway ?? undefined),
+  gateway: network.type === 'overlay' ? undefined : (network.gateway ?? undefined),
   dns: network.dns ?? [],
   searchDomains: network.searchDomains,
   mtu: network.mtu,

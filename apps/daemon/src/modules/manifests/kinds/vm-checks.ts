@@ -57,7 +57,7 @@ export const validateVm = async (target: Target<'VM'>, context: PlanContext): Pr
   const { name, spec } = target;
   const { disks = [] } = spec;
   const image = findImage(disks[0]?.image ?? spec.iso, context)?.defaults ?? {};
-  const settings = { name, ...chooseVmSettings({ requested: spec, image, nodes: [], supportsVersion2: true }) };
+  const settings = chooseVmSettings({ requested: spec, image, nodes: [] });
   const diskRequests = disks.map((disk) => toDiskRequest(disk, name, context));
   atField(['spec'], () => validateVmSettings(settings));
   atField(['spec', 'disks'], () => validateDisks(settings, diskRequests));

@@ -31,7 +31,7 @@ const findNetwork = (name: string, context: PlanContext) => {
   const spec = context.existing('Network').get(name)?.spec ?? findSpec(context, 'Network', name);
   if (spec === undefined) return undefined;
   const { bridge = null, cidr = null, gateway = null, dns, vlan } = spec;
-  return { name, type: bridge === null ? 'nat' : 'bridge', bridge, cidr, gateway, dns, vlan, range: null } as const;
+  return { name, type: bridge === null ? 'overlay' : 'bridge', bridge, cidr, gateway, dns, vlan, range: null } as const;
 };
 
 /** Throws `INVALID_INPUT` if a requested address does not suit its network. `path` leads to the object. */

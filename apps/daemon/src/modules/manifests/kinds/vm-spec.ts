@@ -25,8 +25,6 @@ const RESTART_FIELDS = [
   'cloudInit',
   ...VM_SETTING_ENTRIES.filter(([, { needsRestart }]) => needsRestart).map(([name]) => name),
 ];
-/** Hardware version 1 has no hot-plug. */
-const VERSION_1_RESTART_FIELDS = [...RESTART_FIELDS, 'nics', 'iso'];
 
 const omitEmptyLists = (placement: Spec['placement'] = {}): Spec['placement'] => {
   const lists = Object.entries(placement).filter(([, list]) => list?.length);
@@ -118,12 +116,11 @@ export const listLostSecrets = async ({ name, spec }: Described<'VM'>, context: 
 /** Lists the differences between a VM and its resolved document. */
 export const compareVms = (current: Spec, spec: Spec): FieldChange[] => {
   const keepsRunning = current.powerState === 'running' && spec.powerState === 'running';
-  const restartFields = current.hardwareVersion === 1 ? VERSION_1_RESTART_FIELDS : RESTART_FIELDS;
   const changes = (Object.keys({ ...spec, ...current }) as (keyof Spec)[])
     .filter((field) => spec[field] !== current[field] && !NOT_COMPARED.has(field))
     .flatMap((field) => compareValues(current[field], spec[field], ['spec', field]))
     .filter(({ path }) => path[2] !== 'allowInvalid')
-    .map((change) => ({ ...change, needsRestart: restartFields.includes(String(change.path[1])) }));
+    .map((change) => ({ ...change, needsRestart: RESTART_FIELDS.includes(String(change.path[1])) }));
   return [...changes, ...compareDisks(current, spec)].map((change) => ({
     ...change,
     needsRestart: (keepsRunning && change.needsRestart) || undefined,

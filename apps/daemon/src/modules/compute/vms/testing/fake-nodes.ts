@@ -10,6 +10,7 @@ import { createStatusReporter } from '@quorate/agent/vms/status-reporter';
 import { toChangeError } from '@quorate/core/compute/change-result';
 import { claimRequests, type ProcessRef } from '@quorate/core/compute/claims';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
+import { X86_CAPABILITIES } from '@quorate/core/compute/testing/placement-cluster';
 import type { ChangeResult, ProcessState, VmSpec } from '@quorate/core/compute/vm';
 import { type DesiredVm, vmCalls, vmRequests } from '@quorate/core/compute/vm-calls';
 import { ConfigSchema } from '@quorate/core/config/schema';
@@ -188,7 +189,7 @@ const createFakeServices = (nodes: readonly FakeNode[]) => ({
       memoryBytes,
       state: isAlive ? 'ready' : 'not-ready',
       qemuVersion: '7.2.0',
-      capabilities: ['projects'],
+      capabilities: X86_CAPABILITIES,
     })),
   pools: {
     known: async () => [
@@ -208,7 +209,7 @@ const createFakeServices = (nodes: readonly FakeNode[]) => ({
   networks: {
     planNics: async () => [],
     findServiceError: async () => null,
-    getBridges: async () => ({ bridges: [] }),
+    getBridges: async () => ({ bridges: [], details: [] }),
     getNetworksByNode: async () => () => [],
     places: async () => [],
   },
@@ -248,11 +249,12 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
     node.onRemoveVolume?.(volume.name);
     return {};
   });
-  handle(vmCalls.define, async ({ id, spec, fence }) => {
-    const vm: FakeVm = { spec, fence, state: node.vms.get(id)?.state ?? 'stopped' };
-    node.vms.set(id, vm);
-    return toStatus(vm);
-  });
+  for (const call of [vmCalls.define, vmCalls.apply])
+    handle(call, async ({ id, spec, fence }) => {
+      const vm: FakeVm = { spec, fence, state: node.vms.get(id)?.state ?? 'stopped' };
+      node.vms.set(id, vm);
+      return toStatus(vm);
+    });
   handle(vmCalls.resizeDisk, async ({ id, fence }) => {
     await node.beforeResize?.(fence);
     return toStatus(node.vms.get(id) as FakeVm);
