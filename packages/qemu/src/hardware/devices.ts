@@ -13,6 +13,11 @@ import { PAUSE_ON_DISK_ERROR, type Properties } from './options';
 /** The PCI device number of the first root port. Each device number holds eight ports as its functions. */
 const FIRST_PORT_ADDRESS = 0x10;
 const PORTS_PER_ADDRESS = 8;
+/**
+ * Empty ports for future kinds of devices, which then need no new hardware version. They fill the last device number
+ * that the other ports use.
+ */
+const SPARE_PORTS = 7;
 /** q35's own SATA controller has six ports. The first four are for disks, and the others are for the CD drives. */
 const BUILT_IN_SATA_DISKS = 4;
 const SATA_PORTS = 6;
@@ -35,7 +40,13 @@ export const cdNode = (drive: number): string => `iso${drive}`;
  */
 export const buildRootPorts = (): Properties[] => {
   const listPorts = (prefix: string, length: number) => Array.from({ length }, (_, slot) => `${prefix}-port${slot}`);
-  return [...listPorts('disk', MAX_DISKS), ...listPorts('nic', MAX_NICS), 'seed-port'].map((id, index) => ({
+  const ids = [
+    ...listPorts('disk', MAX_DISKS),
+    ...listPorts('nic', MAX_NICS),
+    'seed-port',
+    ...listPorts('spare', SPARE_PORTS),
+  ];
+  return ids.map((id, index) => ({
     driver: 'pcie-root-port',
     id,
     bus: 'pcie.0',
