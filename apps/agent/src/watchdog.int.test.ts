@@ -58,7 +58,7 @@ describe.runIf(process.platform === 'linux')('self-fencing watchdog', { timeout:
     expect([signal, atMs >= deadlineMs, readLog()]).toEqual([
       'SIGKILL',
       true,
-      expect.stringContaining('its guard has ended it'),
+      expect.stringContaining('quorate-watchdog-kill'),
     ]);
   });
 

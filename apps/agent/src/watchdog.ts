@@ -8,7 +8,7 @@
 import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { processStartTime } from '@quorate/kit/process-info';
-import { WATCHDOG_KILL_MESSAGE } from '@quorate/qemu/exit-report';
+import { WATCHDOG_KILL_MARKER } from '@quorate/qemu/exit-report';
 import type { Launcher } from '@quorate/qemu/launcher';
 import type { QemuProcess } from '@quorate/qemu/process';
 
@@ -18,7 +18,7 @@ import type { QemuProcess } from '@quorate/qemu/process';
  */
 const SCRIPT = `pid=$1 began=$2 file=$3 due=0
 runs() { read -r stat < "/proc/$pid/stat" && set -- \${stat##*) } && [ "\${20}" = "$began" ] && [ "$1" != Z ]; } 2> /dev/null
-trap 'runs && kill -KILL "$pid" && echo "${WATCHDOG_KILL_MESSAGE}"' EXIT
+trap 'runs && kill -KILL "$pid" && echo "${WATCHDOG_KILL_MARKER}"' EXIT
 trap exit HUP INT TERM
 while runs; do
   while read -r first _ < "$file" && read -r again _ < "$file"; do [ "$first" != "$again" ] || { due=$first; break; }; done 2> /dev/null

@@ -11,10 +11,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { FILES } from './arguments';
 
-/**
- * The line that the HA watchdog writes to the log after it has killed QEMU. It must match the text that 0.3.2 writes.
- */
-export const WATCHDOG_KILL_MESSAGE = 'its claim was not renewed in time, so its guard has ended it';
+/** The line that the HA watchdog writes to the log after it has killed QEMU. */
+export const WATCHDOG_KILL_MARKER = 'quorate-watchdog-kill';
 
 const RECORD_PREFIX = 'quorate-exit';
 const TAIL_BYTES = 4_096;
@@ -68,7 +66,7 @@ export const describeExit = async (
 ): Promise<string> => {
   const exit = await waitForExit(dir, run);
   const tail = await readLines(dir, 0);
-  if (tail.includes(WATCHDOG_KILL_MESSAGE))
+  if (tail.includes(WATCHDOG_KILL_MARKER))
     return 'QEMU was killed because the HA lease of the VM was not renewed in time.';
   if (exit?.result === 'oom-kill') return "QEMU was killed by the kernel's out-of-memory killer.";
   // SIGKILL gives QEMU no chance to write anything.
