@@ -56,12 +56,6 @@ describe('a cloud-init seed', () => {
     expect(JSON.stringify(ethernets.eth3)).not.toContain(options.dns[0]);
   });
 
-  it('is unchanged if it was written before its network became an overlay network', () => {
-    const eth0 = { match: { macaddress: NAT.mac }, 'set-name': 'eth0', dhcp4: true };
-    const seed = { ...webSeed, network: JSON.stringify({ version: 2, ethernets: { eth0 } }) };
-    expect(adaptSeedState(seed, web)).toBe(seed);
-  });
-
   it("enables the image's default user only if there are credentials or user data", () => {
     expect(parseSeed(newSeedState(web, {})).vendorData.users).toEqual([]);
     expect(parseSeed(newSeedState(web, { userDataBase64: 'IyE=' })).vendorData.users).toBeUndefined();

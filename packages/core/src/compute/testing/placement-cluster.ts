@@ -21,7 +21,6 @@ export const buildNode = (name: string, overrides: Partial<PlacementNode> = {}):
   memoryBytes: 8 * GIB,
   cpus: 4,
   qemuVersion: '7.2.0',
-  capabilities: X86_CAPABILITIES,
   labels: {},
   ...overrides,
 });
