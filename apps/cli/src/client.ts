@@ -11,7 +11,6 @@ import { type ListAuditOutput, ListAuditOutputSchema } from '@quorate/core/api/a
 import { type ClusterStatus, ClusterStatusSchema, type MemberList, MemberListSchema } from '@quorate/core/api/cluster';
 import type { VmConsole } from '@quorate/core/api/vm-console';
 import { AppError } from '@quorate/core/errors/app-error';
-import { withCurrentResponseNames } from '@quorate/core/versions/legacy-names';
 import type { AppRouter } from '@quorate/daemon/router';
 import { toOutcomeUnknown } from '@quorate/kit/terminal/unknown-outcome';
 import type { z } from 'zod';
@@ -155,8 +154,6 @@ const endpointPath = (endpoint: string): string => endpoint.slice(endpoint.index
 const parseResponse = <S extends z.ZodType>(schema: S, response: unknown): z.output<S> => {
   const parsed = schema.safeParse(response);
   if (parsed.success) return parsed.data;
-  const translated = schema.safeParse(withCurrentResponseNames(response));
-  if (translated.success) return translated.data;
   throw new AppError('RECORD_UNREADABLE', {
     message: "this version of the CLI cannot parse the replica's response",
     cause: parsed.error,

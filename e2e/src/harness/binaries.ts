@@ -3,14 +3,11 @@
  * its setup script chose.
  */
 import path from 'node:path';
-import { withCurrentResponseNames } from '@quorate/core/versions/legacy-names';
 import { childEnv, executable, repoRoot } from './paths';
 
 export type Binaries = {
   readonly executable: typeof executable;
   readonly childEnv: typeof childEnv;
-  /** Converts the result of an API call to the current field names. Set it if the daemon can be an earlier release. */
-  readonly translateResponse?: (response: unknown) => unknown;
 };
 
 /** The binaries of this checkout. */
@@ -25,7 +22,6 @@ export const binariesFromCheckout = (root: string): Binaries => {
   return {
     executable: (name) => executable(name, root),
     childEnv: (extra = {}) => childEnv({ PATH, ...extra }),
-    translateResponse: withCurrentResponseNames,
   };
 };
 

@@ -15,7 +15,6 @@ import {
   ListJoinTokensOutputSchema,
 } from '@quorate/core/api/join-tokens';
 import type { QuorateEvent } from '@quorate/core/events/event';
-import { withCurrentResponseNames } from '@quorate/core/versions/legacy-names';
 import { readApiToken } from './administrator';
 import { type HttpResponse, parseJsonBody } from './http';
 import type { Replica, RunOptions } from './replica';
@@ -86,7 +85,7 @@ export const createOperator = (firstReplica: Replica): Operator => {
   const get = async (via: Replica, urlPath: string) =>
     expectStatus(`GET ${urlPath} on ${via.name}`, await via.call({ path: urlPath, token: adminToken() }), 200);
   const members = async (via: Replica) =>
-    MemberListSchema.parse(withCurrentResponseNames(await get(via, '/v1/cluster/members')));
+    MemberListSchema.parse(await get(via, '/v1/cluster/members'));
   const waitVoters: Operator['waitVoters'] = (via, names, timeoutMs = 20_000) =>
     waitFor(async () => assertVoters(await members(via), names), {
       timeoutMs,
@@ -134,7 +133,7 @@ export const createOperator = (firstReplica: Replica): Operator => {
     join,
     addReplica: (joiner, options) => addReplicas([joiner], options),
     addReplicas,
-    status: async (via) => ClusterStatusSchema.parse(withCurrentResponseNames(await get(via, '/v1/cluster'))),
+    status: async (via) => ClusterStatusSchema.parse(await get(via, '/v1/cluster')),
     members,
     tokens: async (via) => {
       const all: JoinToken[] = [];

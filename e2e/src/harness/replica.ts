@@ -87,7 +87,7 @@ export type Replica = ReplicaProcess & {
 /** Creates the handle for a replica without writing its files or starting it. */
 export const createReplica = (group: ProcessGroup, spec: ReplicaSpec): Replica => {
   const { address, dir } = spec;
-  const { executable, childEnv, translateResponse = (response: unknown) => response } = spec.binaries ?? LOCAL_BINARIES;
+  const { executable, childEnv } = spec.binaries ?? LOCAL_BINARIES;
   const dataDir = path.join(dir, 'data');
   const configFile = path.join(dir, 'quorate.yaml');
   const logFile = path.join(dir, 'quorated.log');
@@ -114,7 +114,7 @@ export const createReplica = (group: ProcessGroup, spec: ReplicaSpec): Replica =
       throw new Error(
         `${call.path} on ${spec.name} returned status ${response.status}: ${response.text.slice(0, 500)}`,
       );
-    return translateResponse((parseJsonBody(response) as { result: { data: unknown } }).result.data);
+    return (parseJsonBody(response) as { result: { data: unknown } }).result.data;
   };
   return {
     ...daemon,

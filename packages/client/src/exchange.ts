@@ -8,7 +8,6 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import type { Problem } from '@quorate/core/errors/problem';
 import { tryParseJson } from '@quorate/core/text/json';
-import { currentErrorCode } from '@quorate/core/versions/legacy-names';
 import { createParser } from 'eventsource-parser';
 import { classifyFetchError, describeReason } from './failure-reason';
 import { readErrorBody, readErrorShape, readResult } from './parse-response';
@@ -223,9 +222,8 @@ const problemToError = (problem: Problem, response: Response | null): AppError =
 };
 
 /** Converts an error that a replica sent, for a request or for one item of a batch, to an `AppError`. */
-export const toReplicaError = ({ code: sentCode, message, hint, data }: ItemError): AppError => {
-  const code = currentErrorCode(sentCode);
+export const toReplicaError = ({ code, message, hint, data }: ItemError): AppError => {
   // A newer daemon may use codes that this client does not know. Its code and message are passed on as text.
-  if (!isErrorCode(code)) return new AppError('INTERNAL', { message: `${sentCode}: ${message}`, hint, data });
+  if (!isErrorCode(code)) return new AppError('INTERNAL', { message: `${code}: ${message}`, hint, data });
   return new AppError(code, { message, hint, data });
 };

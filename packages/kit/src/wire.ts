@@ -11,7 +11,6 @@ import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { formatBytes } from '@quorate/core/text/format';
 import { describeIssue } from '@quorate/core/text/validation';
-import { currentErrorCode, legacyErrorCode } from '@quorate/core/versions/legacy-names';
 import { z } from 'zod';
 import { exchangeFrames, FRAME_MAX_BYTES, type Frame, type SendFrame } from './wire-frames';
 import { createWireStream, joinStreams } from './wire-stream';
@@ -29,7 +28,7 @@ const ProgressSchema = z.object({
 });
 const ResponseSchema = z.object({ output: z.unknown().optional(), isStream: z.boolean().optional() });
 const FailureSchema = z.object({
-  code: z.string().overwrite(currentErrorCode),
+  code: z.string(),
   message: z.string(),
   hint: z.string(),
   data: z.record(z.string(), z.unknown()),
@@ -243,7 +242,7 @@ const encodeFailure = (thrown: unknown): Buffer => {
   const error = toAppError(thrown);
   return Buffer.from(
     JSON.stringify({
-      code: legacyErrorCode(error.code),
+      code: error.code,
       message: errorChain(error).join(': ').slice(0, MAX_ERROR_TEXT_CHARS),
       hint: error.hint,
       data: error.data,

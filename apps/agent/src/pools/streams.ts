@@ -11,7 +11,6 @@ import { toTransferProgress } from '@quorate/core/compute/transfer-progress';
 import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
-import { legacyErrorCode } from '@quorate/core/versions/legacy-names';
 import { chmod, type FileHandle, open } from '@quorate/kit/isolated-fs';
 import { findStandaloneQcow2Problem, validateDiskHeader } from '@quorate/qemu/disk-header';
 import type { DiskTool } from '@quorate/qemu/disk-tool';
@@ -99,7 +98,7 @@ export const registerVolumeStreams = (
       input.resume();
       if (!output.destroyed)
         output.end(
-          `${JSON.stringify({ error: error && { code: legacyErrorCode(error.code), message: error.message } })}\n`,
+          `${JSON.stringify({ error: error && { code: error.code, message: error.message } })}\n`,
         );
     };
     writeVolume(deps, { ...request, content: input.iterator({ destroyOnReturn: false }) }, signal).then(

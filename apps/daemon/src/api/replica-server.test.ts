@@ -338,8 +338,6 @@ describe('replica listener', () => {
       call({ port: listener.port, method, path, body, as: removed });
     for (const [method, path, body] of PEER_ROUTES.slice(1))
       expect([path, ...statusAndCode(await send(method, path, body))]).toEqual([path, 403, 'CERTIFICATE_REVOKED']);
-    // On the wire, the error has the code that 0.3.2 understands.
-    expect((await send('GET', '/v1/replica/status')).json).toMatchObject({ code: 'CERTIFICATE_ENDED' });
     expect((await send('GET', '/v1/replica/status')).json).toMatchObject({
       detail: expect.stringContaining('2026-11-21'),
       data: { memberName: 'n9' },

@@ -50,7 +50,6 @@ import {
   UndoRequestSchema,
   UndoResponseSchema,
 } from '@quorate/core/join/wire';
-import { withLegacyErrorCodes } from '@quorate/core/versions/legacy-names';
 import type { Logger } from '@quorate/kit/logger';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -112,7 +111,6 @@ export const createReplicaServer = async (serverDeps: ReplicaServerDeps): Promis
     stopping: deps.stopping,
   });
   const routes = collectRoutes(app.fastify);
-  sendLegacyErrorCodes(app.fastify);
   enforceAccessRules(app.fastify, deps);
   closeWhenRevoked(app.fastify, deps);
   const failures = await registerRateLimits(app.fastify, { ...DEFAULT_LIMITS, ...deps.limits }, () => false);
@@ -150,18 +148,6 @@ export const createReplicaServer = async (serverDeps: ReplicaServerDeps): Promis
     },
   });
   return createTcpServer(app, { isTls: true, routes });
-};
-
-/**
- * Rewrites error codes in JSON responses to their legacy names, because replicas, joining hosts and nodes that run
- * 0.3.2 act on the codes in errors and join checks.
- */
-const sendLegacyErrorCodes = (fastify: FastifyInstance): void => {
-  fastify.addHook('onSend', async (_request, reply, payload) => {
-    if (!String(reply.getHeader('content-type')).includes('json')) return payload;
-    if (Buffer.isBuffer(payload)) return Buffer.from(withLegacyErrorCodes(payload.toString()));
-    return typeof payload === 'string' ? withLegacyErrorCodes(payload) : payload;
-  });
 };
 
 /** Returns the TLS settings. Session tickets are disabled, so every connection must present its certificate. */

@@ -194,7 +194,6 @@ const checkConfig = async (options: ConfigOptions & { json?: boolean }): Promise
   let file: string | null = null;
   try {
     const loaded = await loadConfigFromOptions(options);
-    for (const warning of loaded.warnings) process.stderr.write(`warning: ${warning}\n`);
     await checkConfiguredPaths(loaded);
     file = loaded.file;
   } catch (error) {

@@ -45,7 +45,6 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
     const paths = resolvePaths(config);
     const logger = createLogger({ level: config.log.level, forJournal, tail: logTail });
     logger.info({ file, config: redactConfig(config) }, 'starting');
-    for (const warning of loaded.warnings) logger.warn({ warning }, 'the configuration uses a deprecated key');
     logProxySettings(logger, processOptions.proxySettings);
     const onJoinFailed = async (error: AppError): Promise<void> => {
       logger.error(

@@ -1,7 +1,6 @@
 /** Generates docs/reference/config.md from the configuration schema. `reference.test.ts` keeps the file up to date. */
 import { type ConfigKey, listConfigKeys, toEnvVariable } from './config-keys';
 import { COMMAND_VARIABLES } from './overlay';
-import { RENAMED_KEYS } from './renamed-keys';
 
 /** One row of the reference table. */
 export type ConfigRow = {
@@ -61,13 +60,7 @@ unit, for example \`500ms\`, \`30s\`, \`15m\`, \`6h\` or \`7d\`.
 
 The daemon does not start if the configuration contains unknown keys, values of the wrong type or conflicting settings. It reports all
 problems together, each with its file, line and key. Run \`quorated config check\` to validate the configuration, and
-\`quorated config show\` to print the effective configuration without secrets.
-
-These keys were renamed in 0.4.0. The old names still work, but cause a warning.
-
-| Old key | New key |
-|---|---|
-${RENAMED_KEYS.map(([oldKey, newKey]) => `| \`${oldKey}\` | \`${newKey}\` |`).join('\n')}`;
+\`quorated config show\` to print the effective configuration without secrets.`;
 
 const renderTable = (rows: readonly ConfigRow[]): string => {
   const lines = rows.map(

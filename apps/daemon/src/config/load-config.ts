@@ -15,7 +15,6 @@ import { type ConfigGroup, type ConfigKey, listConfigKeys } from './config-keys'
 import { type ConfigOrigin, type ConfigProblem, configInvalidError, describeProblem } from './config-problem';
 import { type Override, overlayEnvironment, overlayFlags } from './overlay';
 import { checkPaths } from './paths';
-import { applyRenamedKeys } from './renamed-keys';
 import { toSchemaProblems } from './schema-problems';
 import { getAt, isTree, listKeys, type Tree, without, withValue } from './tree';
 import { readYaml, type YamlSource } from './yaml-source';
@@ -38,8 +37,6 @@ export type LoadedConfig = {
   readonly sources: Readonly<Record<string, ConfigOrigin>>;
   /** The file that was read, or null if there is none. */
   readonly file: string | null;
-  /** One message for each deprecated key that is in use. */
-  readonly warnings: readonly string[];
 };
 
 /** Returns the path of the configuration file from the flag, `QUORATE_CONFIG` or the default, in that order. */
@@ -60,15 +57,11 @@ export const chooseConfigPath = (
 export const loadConfig = async (options: LoadConfigOptions): Promise<LoadedConfig> => {
   const text = await readConfigFile(options);
   const file = text === null ? null : options.path;
-  const source: YamlSource =
+  const yaml: YamlSource =
     text === null ? { values: {}, lines: new Map(), problems: [] } : readYaml(text, options.path);
-  const { yaml, warnings, ...renamed } = applyRenamedKeys(
-    { yaml: source, env: options.env, flags: options.flags },
-    options.path,
-  );
   const catalog = listConfigKeys();
-  const environment = overlayEnvironment(renamed.env, catalog.keys);
-  const flags = overlayFlags(renamed.flags, catalog.keys);
+  const environment = overlayEnvironment(options.env, catalog.keys);
+  const flags = overlayFlags(options.flags, catalog.keys);
   const overrides = [...environment.overrides, ...flags.overrides];
   const input: Input = {
     values: applyOverrides(withoutNulls(yaml.values, catalog), overrides),
@@ -85,7 +78,6 @@ export const loadConfig = async (options: LoadConfigOptions): Promise<LoadedConf
     config: deepFreeze(validated.config),
     sources: Object.freeze(collectOrigins(input, catalog.keys)),
     file,
-    warnings,
   });
 };
 

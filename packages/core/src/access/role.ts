@@ -4,7 +4,6 @@
  */
 
 import { z } from 'zod';
-import { currentScope } from '../versions/legacy-names';
 
 /**
  * All cluster roles, from lowest to highest. A member has only project roles. A viewer reads everything except secrets,
@@ -47,8 +46,7 @@ export const SCOPES = [
   'files',
   'vms',
 ] as const;
-/** Parses a scope. Also accepts the legacy scope names, which stored tokens and existing scripts use. */
-export const ScopeSchema = /*#__PURE__*/ z.preprocess(currentScope, /*#__PURE__*/ z.enum(SCOPES));
+export const ScopeSchema = /*#__PURE__*/ z.enum(SCOPES);
 export type Scope = z.infer<typeof ScopeSchema>;
 
 /**

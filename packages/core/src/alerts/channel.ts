@@ -5,7 +5,6 @@
 import { z } from 'zod';
 import { SeveritySchema } from '../health/health-check';
 import { TimeZoneSchema } from '../schedules/time-zone';
-import { currentHealthCode } from '../versions/legacy-names';
 import { type AlertState, type Incident, isSeverityAtLeast } from './incident';
 
 export const CHANNEL_KINDS = ['webhook', 'slack', 'ntfy', 'mail'] as const;
@@ -61,7 +60,7 @@ export type ChannelTarget = z.infer<typeof ChannelTargetSchema>;
 /** The stored record of a mute, which suppresses alerts for a health check. A null `subject` matches all subjects. */
 export const MuteRecordSchema = z.object({
   v: z.literal(1),
-  code: z.string().overwrite(currentHealthCode),
+  code: z.string(),
   subject: z.string().nullable(),
   untilMs: z.number().int(),
   reason: z.string(),

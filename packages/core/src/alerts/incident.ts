@@ -12,7 +12,6 @@ import { isUp, type Member } from '../cluster/member';
 import { findRestartingOperations } from '../cluster/safety';
 import type { EventType } from '../events/event';
 import { type HealthCheck, HealthCheckSchema, type Severity } from '../health/health-check';
-import { currentHealthCode, legacyHealthCode } from '../versions/legacy-names';
 
 export const AlertStateSchema = z.enum(['raised', 'resolved']);
 export type AlertState = z.infer<typeof AlertStateSchema>;
@@ -21,7 +20,7 @@ export type AlertState = z.infer<typeof AlertStateSchema>;
 export const IncidentSchema = HealthCheckSchema.extend({
   v: z.literal(1),
   /** Any string is accepted, because newer versions have additional codes. */
-  code: z.string().overwrite(currentHealthCode),
+  code: z.string(),
   /**
    * Counts how often the check has started failing. The alert ID is derived from the cluster, code, subject and
    * episode, so that partitioned replicas compute the same ID.
@@ -38,12 +37,9 @@ export const IncidentSchema = HealthCheckSchema.extend({
 export type Incident = z.infer<typeof IncidentSchema>;
 
 type AlertIdentity = { readonly code: string; readonly subject: string | null };
-/**
- * Returns the key that identifies an alert in etcd and in alert IDs. It uses the legacy code, so that all versions
- * compute the same key.
- */
+/** Returns the key that identifies an alert in etcd and in alert IDs. */
 export const toAlertKey = ({ code, subject }: AlertIdentity): string =>
-  `${legacyHealthCode(code)}${subject === null ? '' : `/${encodeURIComponent(subject)}`}`;
+  `${code}${subject === null ? '' : `/${encodeURIComponent(subject)}`}`;
 
 export type StepEvent = {
   readonly type: EventType;

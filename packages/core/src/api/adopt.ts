@@ -9,7 +9,6 @@
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { JoinCheckSchema, JoinProgressSchema } from '../join/saga';
-import { currentErrorCode } from '../versions/legacy-names';
 
 const UrlInput = z
   .string()
@@ -20,7 +19,7 @@ const FingerprintInput = z.string().max(160);
 
 /** An error, with the same fields as an API problem document. */
 export const FailureSchema = z.object({
-  code: z.string().max(64).overwrite(currentErrorCode),
+  code: z.string().max(64),
   message: z.string().max(2_000),
   hint: z.string().max(2_000),
 });

@@ -9,7 +9,6 @@ import { SnapshotEncodingSchema } from '../backup/encoding';
 import { SnapshotOriginSchema } from '../backup/manifest';
 import { parseSnapshotTime } from '../backup/snapshot-name';
 import { VerificationCheckSchema } from '../backup/verification';
-import { currentErrorCode } from '../versions/legacy-names';
 import { JobIdSchema } from './jobs';
 import { SearchSchema, TotalSchema } from './search';
 
@@ -99,7 +98,7 @@ export const SnapshotOutputSchema = z.object({ snapshot: SnapshotSchema });
 
 const FailureSchema = z.object({
   at: z.string(),
-  code: z.string().overwrite(currentErrorCode),
+  code: z.string(),
   message: z.string(),
   hint: z.string().optional().describe('How to fix the failure.'),
 });

@@ -2,7 +2,6 @@
 
 import { z } from 'zod';
 import { MemberIdSchema } from '../cluster/member';
-import { currentErrorCode } from '../versions/legacy-names';
 
 /** The usage of a group of records that share a key prefix. */
 export const KeyFamilySchema = z.object({
@@ -70,7 +69,7 @@ export const PeerDefragmentStateSchema = z.object({
   endedAt: z.string().nullable(),
   steps: z.array(PeerDefragmentStepSchema).max(64),
   /** The error if the defragmentation failed, otherwise null. */
-  error: z.object({ code: z.string().overwrite(currentErrorCode), message: z.string(), hint: z.string() }).nullable(),
+  error: z.object({ code: z.string(), message: z.string(), hint: z.string() }).nullable(),
 });
 export type PeerDefragmentState = z.infer<typeof PeerDefragmentStateSchema>;
 

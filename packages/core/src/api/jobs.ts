@@ -5,7 +5,6 @@ import { MemberNameSchema } from '../cluster/member';
 import { DurationSchema } from '../config/duration';
 import { JobPhaseSchema } from '../jobs/phase';
 import { RetryPolicySchema } from '../jobs/retry';
-import { currentErrorCode, withCurrentProgressNames } from '../versions/legacy-names';
 import { ConsistencySchema, MaxAgeSchema } from './consistency';
 import { JsonSchema } from './json';
 import { SearchSchema } from './search';
@@ -83,9 +82,9 @@ export const EnqueueJobSchema = z.object({
 export type EnqueueJob = z.output<typeof EnqueueJobSchema>;
 export const EnqueueJobsInputSchema = z.object({ jobs: z.array(EnqueueJobSchema).min(1).max(JOB_BULK_MAX) });
 
-/** Why an attempt failed. `hint` is absent if the worker gave none, or if a version before 0.4.0 recorded the error. */
+/** Why an attempt failed. `hint` is absent if the worker gave none. */
 export const JobErrorSchema = z.object({
-  code: z.string().overwrite(currentErrorCode),
+  code: z.string(),
   message: z.string(),
   hint: z.string().optional().describe('How to fix the error.'),
 });
@@ -126,12 +125,7 @@ export const JobSchema = z.object({
   /** True if the job is ready but cannot run, because no worker handles its kind or its replica is not a member. */
   isStranded: z.boolean().optional(),
   /** Percentage and status message. Null if the handler reports no progress. */
-  progress: z
-    .preprocess(
-      withCurrentProgressNames,
-      z.object({ percent: z.number().min(0).max(100).nullable(), message: z.string() }),
-    )
-    .nullable(),
+  progress: z.object({ percent: z.number().min(0).max(100).nullable(), message: z.string() }).nullable(),
   result: JsonSchema.nullable(),
   error: JobErrorSchema.nullable(),
   /** The last ten attempts, oldest first. */

@@ -5,7 +5,6 @@
 
 import { z } from 'zod';
 import { DurationSchema } from '../config/duration';
-import { currentErrorCode } from '../versions/legacy-names';
 import { EnqueueJobSchema, JobIdSchema } from './jobs';
 import { JsonSchema } from './json';
 import { SearchSchema, TotalSchema } from './search';
@@ -104,7 +103,7 @@ export const ScheduleSchema = z.object({
    * The reason why the latest tick could not create its job, or null if it could. The schedule continues with the next
    * tick.
    */
-  problem: z.object({ code: z.string().overwrite(currentErrorCode), message: z.string(), at: z.string() }).nullable(),
+  problem: z.object({ code: z.string(), message: z.string(), at: z.string() }).nullable(),
   etag,
 });
 export type Schedule = z.infer<typeof ScheduleSchema>;

@@ -5,7 +5,6 @@
 
 import { z } from 'zod';
 import { BackupDestinationSchema, BackupRulesSchema } from '../config/backup-schema';
-import { withCurrentRuleNames } from '../versions/legacy-names';
 import { OffSiteStateSchema, PingStateSchema, StoredFailureSchema } from './follow-up';
 import { ManifestSchema } from './manifest';
 import { BackupRulesTextSchema } from './rules-text';
@@ -26,8 +25,6 @@ export const CatalogRecordSchema = z.object({
   isOfCopy: z.boolean().optional(),
 });
 export type CatalogRecord = z.output<typeof CatalogRecordSchema>;
-
-const StoredRulesSchema = z.preprocess(withCurrentRuleNames, BackupRulesTextSchema);
 
 const RetentionSchema = z.object({
   newest: z.number(),
@@ -56,12 +53,12 @@ export const BackupStateSchema = z.object({
     targetAgeMs: z.number(),
   }),
   /** The rules in the replica's configuration, which apply while no cluster policy is set. Older versions omit it. */
-  fileRules: StoredRulesSchema.optional(),
+  fileRules: BackupRulesTextSchema.optional(),
   /**
    * The keys that the replica's configuration sets explicitly, mapped to where they are set. These keys override the
    * cluster policy. Older versions omit this field.
    */
-  said: z.preprocess(withCurrentRuleNames, z.record(z.string(), z.string())).optional(),
+  said: z.record(z.string(), z.string()).optional(),
   /** The lower retention that a restored policy requests and that no user has confirmed yet, or null if none. */
   wantedRetention: RetentionSchema.nullable().optional(),
   /** Whether the backup directory is on the same disk as the etcd data. Absent if unknown. */
@@ -91,7 +88,7 @@ export const BackupPolicyRecordSchema = z.object({
    */
   isBelowFiles: z.boolean().optional(),
   place: BackupDestinationSchema.optional(),
-  rules: StoredRulesSchema.refine(
+  rules: BackupRulesTextSchema.refine(
     (rules) => BackupRulesSchema.safeParse(rules).success,
     'contains backup rules that this version of Quorate does not support',
   ),

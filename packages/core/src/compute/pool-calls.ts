@@ -4,7 +4,6 @@
  */
 
 import { z } from 'zod';
-import { currentErrorCode } from '../versions/legacy-names';
 import { ChannelIdSchema } from './channel-calls';
 import { nodeCall, nodeStream } from './link';
 import { PoolFileSystemSchema } from './pool-file-system';
@@ -176,5 +175,5 @@ export const volumeStreams = {
 };
 /** The node's response to the `volume.write` stream. */
 export const WriteResultSchema = z.object({
-  error: z.object({ code: z.string().overwrite(currentErrorCode), message: z.string() }).nullable(),
+  error: z.object({ code: z.string(), message: z.string() }).nullable(),
 });

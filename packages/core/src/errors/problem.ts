@@ -1,5 +1,4 @@
 import { z } from 'zod';
-import { currentErrorCode } from '../versions/legacy-names';
 import type { AppError } from './app-error';
 import { getErrorDefinition } from './codes';
 
@@ -8,7 +7,7 @@ export const ProblemSchema = z.object({
   type: z.string(),
   title: z.string(),
   status: z.number().int(),
-  code: z.string().overwrite(currentErrorCode),
+  code: z.string(),
   detail: z.string(),
   hint: z.string(),
   requestId: z.string(),

@@ -1,5 +1,4 @@
 import { z } from 'zod';
-import { currentEventType } from '../versions/legacy-names';
 
 /** All types of cluster events. A type consists of a category and what happened, in the past tense. */
 export const EVENT_TYPES = [
@@ -88,7 +87,7 @@ export const EventSchema = z.object({
   v: z.literal(1),
   /** A hex ID that sorts by time: a 48-bit timestamp in milliseconds, followed by random bits. */
   id: z.string(),
-  type: z.preprocess(currentEventType, EventTypeSchema),
+  type: EventTypeSchema,
   /** The name of the replica that recorded the event. */
   event_src_id: z.string(),
   /** When the event happened, in ISO 8601 (UTC). */

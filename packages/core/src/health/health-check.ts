@@ -2,14 +2,13 @@
 // decide which of them fail, and `message-catalog.ts` provides their messages.
 
 import { z } from 'zod';
-import { currentHealthCode } from '../versions/legacy-names';
 import { HealthCheckCodeSchema } from './codes';
 
 export const SeveritySchema = z.enum(['info', 'warning', 'critical']);
 export type Severity = z.infer<typeof SeveritySchema>;
 
 export const HealthCheckSchema = z.object({
-  code: z.preprocess(currentHealthCode, HealthCheckCodeSchema),
+  code: HealthCheckCodeSchema,
   severity: SeveritySchema,
   /** A one-sentence summary of the problem. `why` explains its impact, and `remedy` explains how to fix it. */
   title: z.string(),

@@ -1,7 +1,6 @@
 // The state machine of a join, and the schemas for its preflight checks and progress.
 
 import { z } from 'zod';
-import { currentErrorCode } from '../versions/legacy-names';
 
 /**
  * The phases of a join, in order. See apps/daemon/src/modules/cluster/join/DESIGN.md.
@@ -88,7 +87,7 @@ export const JoinCheckSchema = z.object({
   /** How to fix the problem, or null if the check passed. */
   fix: z.string().nullable(),
   /** The `ErrorCode` of a failed check, or null if the check did not fail. */
-  code: z.string().overwrite(currentErrorCode).nullable(),
+  code: z.string().nullable(),
 });
 export type JoinCheck = z.infer<typeof JoinCheckSchema>;
 

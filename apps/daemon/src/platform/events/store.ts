@@ -2,7 +2,6 @@
 
 import { keyAfter, maxKey } from '@quorate/core/browse/key-order';
 import { EventSchema, type QuorateEvent } from '@quorate/core/events/event';
-import { currentEventType, legacyEventType } from '@quorate/core/versions/legacy-names';
 import type { EtcdClient, KeyValue, Op, WatchBatch } from '@quorate/etcd/api';
 import { withBoundedRanges } from '../store/bounded-ranges';
 import { confirmedRead } from '../store/confirmed-read';
@@ -13,7 +12,6 @@ import {
   createSharedLease,
   createTextPrefilter,
   type RecordsEtcd,
-  toSearchText,
 } from '../store/records';
 import type { Span } from '../store/search-index';
 import type { CommitOptions } from '../store/txn';
@@ -21,21 +19,12 @@ import type { CommitOptions } from '../store/txn';
 /** Events are kept for 30 days. The events of one hour share a lease, so expiry does not depend on a wall clock. */
 const EVENT_TTL_SECONDS = 30 * 24 * 3600;
 
-const toStored = (event: QuorateEvent) => ({ ...event, type: legacyEventType(event.type) });
-
-/** Matches the value of the `type` field in the JSON of an event. */
-const TYPE_FIELD_VALUE = /(?<="type":")[^"]+/;
-
-/** Returns the lower-case text of a stored event with its current type name, which users search for. */
-export const toEventSearchText = (kv: KeyValue): string => toSearchText(kv).replace(TYPE_FIELD_VALUE, currentEventType);
-
 /** Creates the events store. */
 export const createEventsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' | 'watch'>) => {
   const records = createRecords(etcd, {
     schema: EventSchema,
     prefix: keys.events,
     getKey: (id) => keys.event(newestFirst(id)),
-    toStored,
   });
   const sharedLease = createSharedLease(etcd, EVENT_TTL_SECONDS);
   const bounded = withBoundedRanges(etcd);
@@ -93,7 +82,7 @@ export const createEventsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
         bounded.range({ prefix: keys.events, limit, ...bounds }, signal ? { signal } : {}),
       );
       const events = kvs
-        .filter(createTextPrefilter(options.searchTexts ?? [], toEventSearchText))
+        .filter(createTextPrefilter(options.searchTexts ?? []))
         .flatMap(decodeOrSkip);
       // Advance to the end of a fully read span, because all of its events may have expired.
       const last = ((more ? undefined : within?.last) ?? kvs.at(-1)?.key)?.slice(keys.events.length);

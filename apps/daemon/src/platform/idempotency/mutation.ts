@@ -6,7 +6,6 @@
 import { createHmac } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type ErrorCode, getErrorDefinition, isErrorCode } from '@quorate/core/errors/codes';
-import { currentErrorCode, legacyErrorCode } from '@quorate/core/versions/legacy-names';
 import type { Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import type { Failpoint } from '@quorate/kit/failpoint';
@@ -189,7 +188,7 @@ const StoredOutcomeSchema = z.union([
     .object({
       kind: z.literal('refusal'),
       problem: z.object({
-        code: z.string().overwrite(currentErrorCode),
+        code: z.string(),
         message: z.string(),
         hint: z.string(),
         data: z.record(z.string(), z.unknown()),
@@ -198,11 +197,11 @@ const StoredOutcomeSchema = z.union([
     .strict(),
 ]);
 
-/** Serializes an outcome to JSON, which the caller encrypts. Error codes use their legacy names. */
+/** Serializes an outcome to JSON, which the caller encrypts. */
 export const serializeOutcome = (outcome: Outcome): string => {
   if (outcome.ok) return JSON.stringify({ kind: 'answer', data: outcome.data });
   const { code, message, hint, data } = outcome.error;
-  return JSON.stringify({ kind: 'refusal', problem: { code: legacyErrorCode(code), message, hint, data } });
+  return JSON.stringify({ kind: 'refusal', problem: { code, message, hint, data } });
 };
 
 /**

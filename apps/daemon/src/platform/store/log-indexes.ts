@@ -1,6 +1,5 @@
 /** Configures the search indexes of the audit log and the event log, which are too long to scan for each search. */
 
-import { toEventSearchText } from '../events/store';
 import { keys } from './keys';
 import { createSearchIndex, type IndexDeps, type SearchIndex, type Span } from './search-index';
 
@@ -46,5 +45,5 @@ export const createEventsIndex = (deps: IndexDeps): EventsIndex => {
     pageSize: 1_000,
     newest: { prefix: keys.events, limit: 1 },
   };
-  return mapIndex(createSearchIndex(deps, { ...log, getText: toEventSearchText }), (getSpans) => getSpans(keys.events));
+  return mapIndex(createSearchIndex(deps, log), (getSpans) => getSpans(keys.events));
 };

@@ -35,17 +35,10 @@ type Replacement<T> = { readonly value: T; readonly expected: bigint; readonly l
 const PAGE_SIZE = 1_000;
 const UTF_8 = new TextDecoder();
 
-/** Converts a validated record to the form in which it is stored. The schema must accept that form. */
-type ToStored<T> = (record: T) => unknown;
-
-/** Renames the legacy keys of a stored record before validation, so that they are not preserved as unknown fields. */
-type FromStored = (stored: unknown) => unknown;
-
 type RecordsOptions<S extends z.ZodType> = {
   schema: S;
   prefix: string;
   getKey: (id: string) => string;
-  toStored?: ToStored<z.output<S>>;
 };
 
 /**
@@ -57,7 +50,7 @@ type RecordsOptions<S extends z.ZodType> = {
  */
 export const createRecords = <S extends z.ZodType>(etcd: RecordsEtcd, options: RecordsOptions<S>) => {
   type T = z.output<S>;
-  const codec = createCodec(options.schema, options.toStored);
+  const codec = createCodec(options.schema);
   const toCallOptions = (read: ReadOptions) => ({
     ...(read.signal ? { signal: read.signal } : {}),
     ...(read.serializable ? { serializable: true } : {}),
@@ -143,17 +136,11 @@ export type Codec<T> = {
  * Fields that the schema does not know, at any depth, are assumed to come from a newer Quorate version. They are
  * preserved when a record is read, copied with changes and written back.
  */
-export const createCodec = <S extends z.ZodType>(
-  schema: S,
-  toStored: ToStored<z.output<S>> = (record) => record,
-  fromStored: FromStored = (stored) => stored,
-): Codec<z.output<S>> => {
+export const createCodec = <S extends z.ZodType>(schema: S): Codec<z.output<S>> => {
   return {
-    encode: (value) => {
-      return Buffer.from(JSON.stringify(toStored(withUnknownFields(value, schema.parse(value)) as z.output<S>)));
-    },
+    encode: (value) => Buffer.from(JSON.stringify(withUnknownFields(value, schema.parse(value)))),
     decode: (kv) => {
-      const raw = fromStored(readJson(kv));
+      const raw = readJson(kv);
       if (isTooDeep(raw)) throw unreadableError(kv.key, createTooDeepError());
       const parsed = schema.safeParse(raw);
       if (!parsed.success) throw unreadableError(kv.key, parsed.error);
@@ -186,14 +173,11 @@ export const toSearchText = ({ value }: KeyValue): string => UTF_8.decode(value)
  * Creates a fast filter that rules out records for a search without decoding them. The filter returns true if the raw
  * text contains every search term, ignoring case. The caller must still check the decoded record.
  */
-export const createTextPrefilter = (
-  texts: readonly (string | undefined)[],
-  getText = toSearchText,
-): ((kv: KeyValue) => boolean) => {
+export const createTextPrefilter = (texts: readonly (string | undefined)[]): ((kv: KeyValue) => boolean) => {
   const terms = toSearchTerms(texts);
   if (terms.length === 0) return () => true;
   return (kv) => {
-    const text = getText(kv);
+    const text = toSearchText(kv);
     return terms.every((term) => text.includes(term));
   };
 };

@@ -1,5 +1,3 @@
-import type { ClusterStatus } from '@quorate/core/api/cluster';
-import { withCurrentResponseNames } from '@quorate/core/versions/legacy-names';
 import type { Trpc } from '../api-context';
 import { type Connection, isStreaming } from './connection';
 
@@ -12,12 +10,7 @@ const POLL_MS = 5_000;
  */
 export const clusterStatusQuery = (trpc: Trpc, connection: Connection) =>
   trpc.cluster.status.queryOptions(undefined, {
-    select: withCurrentNames,
     staleTime: Number.POSITIVE_INFINITY,
     refetchInterval: isStreaming(connection) ? false : POLL_MS,
     refetchIntervalInBackground: true,
   });
-
-/** During a rolling upgrade, the dashboard can fail over to a replica that still runs 0.3.2. */
-const withCurrentNames = (status: ClusterStatus): ClusterStatus =>
-  Object.hasOwn(status, 'healthChecks') ? status : (withCurrentResponseNames(status) as ClusterStatus);

@@ -1,7 +1,6 @@
 // The etcd records of API tokens.
 
 import { ProjectRolesSchema, RoleSchema, ScopeSchema } from '@quorate/core/access/role';
-import { legacyScope } from '@quorate/core/versions/legacy-names';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
@@ -35,11 +34,7 @@ export const ApiTokenRecordSchema = z.object({
   lastUsedFrom: z.string().nullable(),
 });
 export type ApiTokenRecord = z.infer<typeof ApiTokenRecordSchema>;
-/** Encodes and decodes API tokens. Scopes are written with their legacy names, which older versions expect. */
-export const apiTokenCodec = createCodec(ApiTokenRecordSchema, (record) => ({
-  ...record,
-  scopes: record.scopes?.map(legacyScope) ?? null,
-}));
+export const apiTokenCodec = createCodec(ApiTokenRecordSchema);
 
 /** How long an expired or revoked token stays listed, so that its last use can be looked up. */
 const RETENTION_SECONDS = 7 * 24 * 3600;

@@ -3,7 +3,6 @@
 import { type BackupPolicyRecord, BackupPolicyRecordSchema } from '@quorate/core/backup/catalog';
 import { type BackupRules, BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { AppError } from '@quorate/core/errors/app-error';
-import { withCurrentRuleNamesIn, withLegacyRuleNames } from '@quorate/core/versions/legacy-names';
 import type { Compare, EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
@@ -14,11 +13,7 @@ import { type CommitOptions, type CommitResult, commit } from '../../../platform
 export type FoundBackupPolicy = { readonly modRevision: bigint; readonly record: BackupPolicyRecord | null };
 
 const KEY = keys.backupPolicy;
-const codec = createCodec(
-  BackupPolicyRecordSchema,
-  (record) => ({ ...record, rules: withLegacyRuleNames(record.rules) }),
-  withCurrentRuleNamesIn('rules'),
-);
+const codec = createCodec(BackupPolicyRecordSchema);
 
 /** Parses the rules of a stored policy, which converts durations to milliseconds. */
 export const parsePolicyRules = ({ rules }: Pick<BackupPolicyRecord, 'rules'>): BackupRules =>

@@ -9,7 +9,6 @@ import {
   type CatalogRecord,
   CatalogRecordSchema,
 } from '@quorate/core/backup/catalog';
-import { withCurrentRuleNamesIn, withLegacyRuleNames } from '@quorate/core/versions/legacy-names';
 import type { Compare, EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
@@ -38,15 +37,7 @@ export type FoundDeletion = {
 };
 
 const recordCodec = createCodec(CatalogRecordSchema);
-const states = createCodec(
-  BackupStateSchema,
-  (state) => ({
-    ...state,
-    fileRules: withLegacyRuleNames(state.fileRules),
-    said: withLegacyRuleNames(state.said),
-  }),
-  withCurrentRuleNamesIn('fileRules', 'said'),
-);
+const states = createCodec(BackupStateSchema);
 const deletions = createCodec(DeletionSchema);
 
 /** The number of records per read. A manifest with its verification result is about 3 KB. */

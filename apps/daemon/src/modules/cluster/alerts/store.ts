@@ -7,7 +7,6 @@ import {
   MuteRecordSchema,
 } from '@quorate/core/alerts/channel';
 import { type Incident, IncidentSchema, toAlertKey } from '@quorate/core/alerts/incident';
-import { legacyHealthCode } from '@quorate/core/versions/legacy-names';
 import type { EtcdClient, Op } from '@quorate/etcd/api';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys, keysForKind } from '../../../platform/store/keys';
@@ -20,9 +19,8 @@ const MUTES = keysForKind('alerts/mutes');
 const INCIDENTS = keysForKind('alerts/incidents');
 /** The codec for alert channel records. Key rotation also uses it, to re-encrypt them. */
 export const channelCodec = createCodec(ChannelRecordSchema);
-const withLegacyCode = (record: { readonly code: string }) => ({ ...record, code: legacyHealthCode(record.code) });
-const muteCodec = createCodec(MuteRecordSchema, withLegacyCode);
-const incidentCodec = createCodec(IncidentSchema, withLegacyCode);
+const muteCodec = createCodec(MuteRecordSchema);
+const incidentCodec = createCodec(IncidentSchema);
 
 /** All alert records at one revision. An unreadable record is omitted, and the next write replaces it. */
 export type StoredAlerts = {

@@ -1,6 +1,5 @@
 import { MemberIdSchema } from '@quorate/core/cluster/member';
 import { EventSchema, type QuorateEvent } from '@quorate/core/events/event';
-import { legacyEventType } from '@quorate/core/versions/legacy-names';
 import type { Compare, EtcdClient, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import type { EventsStore } from '../../../platform/events/store';
@@ -28,15 +27,10 @@ export const createRemovalsStore = (
   etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant'>,
   events: Pick<EventsStore, 'toPut'>,
 ) => {
-  const toStored = (record: RemovalRecord) => ({
-    ...record,
-    event: { ...record.event, type: legacyEventType(record.event.type) },
-  });
   const records = createRecords(etcd, {
     schema: RemovalRecordSchema,
     prefix: keys.removals,
     getKey: keys.removal,
-    toStored,
   });
   const unchanged = (stored: Stored<RemovalRecord>): Compare => ({
     kind: 'mod-revision',
