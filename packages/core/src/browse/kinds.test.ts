@@ -21,7 +21,7 @@ describe('record kinds', () => {
 
   it('distinguishes internal records from user data', () => {
     expect(['jobs/lanes', 'jobs/counts', 'jobs/leases', 'audit-head', 'once'].every(isInternalKind)).toBe(true);
-    expect(['access/users', 'jobs/live', 'jobs/over', 'schedules', 'join-tokens', 'audit'].some(isInternalKind)).toBe(
+    expect(['access/users', 'jobs/own', 'jobs/over', 'schedules', 'join-tokens', 'audit'].some(isInternalKind)).toBe(
       false,
     );
   });

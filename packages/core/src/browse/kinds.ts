@@ -189,14 +189,12 @@ const KINDS = {
   'jobs/pages': { refusal: JOB_REASON },
   'jobs/ends': { refusal: JOB_REASON },
   'jobs/own': { refusal: JOB_REASON },
-  'jobs/live': { refusal: JOB_REASON },
   'jobs/waiting': { refusal: JOB_REASON },
   'jobs/over': { refusal: JOB_REASON },
   'jobs/quarantined': { refusal: JOB_REASON },
   'jobs/log': {},
   'jobs/cancels': { is: 'own' },
   'jobs/claimed': { is: 'own' },
-  'jobs/claims': { is: 'own' },
   'jobs/counts': { is: 'own' },
   'jobs/dependents': { is: 'own' },
   'jobs/due': { is: 'own' },
@@ -209,9 +207,7 @@ const KINDS = {
   'jobs/open': { is: 'own' },
   'jobs/progress': { is: 'own' },
   'jobs/unique': { is: 'own' },
-  'jobs/wants': { is: 'own' },
   // Once these records expire, other workers immediately take over the work.
-  'jobs/owners': { is: 'own', restored: 'expires' },
   'jobs/workers': { is: 'own', restored: 'expires' },
 } as const satisfies Readonly<Record<string, KindTraits>>;
 
@@ -252,7 +248,7 @@ export const toForeignPath = (key: string): string => `${FOREIGN_PREFIX}${key}`;
 export const parseForeignKey = (path: string): string | null =>
   path.startsWith(FOREIGN_PREFIX) ? path.slice(FOREIGN_PREFIX.length) : null;
 
-/** Returns the kind of a record, such as "access/users", "jobs/live", "events" or "other". */
+/** Returns the kind of a record, such as "access/users", "jobs/own", "events" or "other". */
 export const getRecordKind = (path: string): string => {
   if (parseForeignKey(path) !== null) return FOREIGN_KIND;
   const [family = '', part] = path.split('/');

@@ -1,5 +1,5 @@
 /**
- * Creates and parses job IDs. An ID contains the queue, shard and priority, so the job's etcd key can be derived from
+ * Creates and parses job IDs. An ID contains the queue and the priority, so the job's etcd key can be derived from
  * it without an index.
  *
  * An ID consists of these base-36 fields: `queue` (7 characters), `shard` (2), `priority` (1), `time` (9) and `tail`
@@ -9,7 +9,7 @@
  * the job's slot in its page, and the rest is the name of the page.
  */
 
-/** The shard is part of every ID, and of the etcd keys under which versions before 0.3.0 store jobs. */
+/** The shard field of an ID follows the page counter. The queue does not interpret it. */
 const SHARD_COUNT = 32;
 const QUEUE_CHARS = 7;
 const SHARD_CHARS = 2;
@@ -122,7 +122,3 @@ export const digestToQueueId = (digest: string): string =>
   base36(Number.parseInt(digest.slice(0, 13), 16) % 36 ** QUEUE_CHARS, QUEUE_CHARS);
 
 const base36 = (value: number, chars: number): string => value.toString(36).padStart(chars, '0').slice(-chars);
-
-/** Returns the names of all shards in ascending order. */
-export const allShards = (): readonly string[] =>
-  Array.from({ length: SHARD_COUNT }, (_, index) => base36(index, SHARD_CHARS));

@@ -201,11 +201,7 @@ export const PageResultsRecordSchema = z.object({
 export type PageResultsRecord = z.infer<typeof PageResultsRecordSchema>;
 
 export const WorkerRecordSchema = z.object({
-  /**
-   * Version 2 is a built-in worker that supports pages. Releases before 0.3.0 cannot decode such a record, and
-   * therefore do not reserve shards for the worker.
-   */
-  v: z.union([z.literal(1), z.literal(2)]),
+  v: z.literal(1),
   /** The replica that runs a built-in worker, or the name of an external worker. */
   replica: z.string(),
   startedAtMs: z.number(),

@@ -8,10 +8,10 @@ const JOB = 'abc12340v5000000001aaaabbbb';
 describe('keys', () => {
   /** Collects all key constants, and the results of calling all key builders with a sample ID. */
   const collectKeys = (group: object): readonly string[] =>
-    Object.entries(group).flatMap(([name, value]: [string, unknown]) => {
+    Object.values(group).flatMap((value: unknown) => {
       if (typeof value === 'string') return [value];
       if (typeof value === 'object' && value !== null) return collectKeys(value);
-      return typeof value === 'function' && name !== 'parseLiveKey' ? [String(value(JOB, JOB, JOB))] : [];
+      return typeof value === 'function' ? [String(value(JOB, JOB, JOB))] : [];
     });
   const all = collectKeys(keys);
 
@@ -21,10 +21,10 @@ describe('keys', () => {
 
   it('uses only kinds that are in the table of stored kinds', () => {
     const kinds = all.map((key) => getRecordKind(keyToPath(key)));
-    // "access/" and "jobs/claim" are prefixes that cover several kinds.
+    // A prefix such as "access/" covers several kinds.
     const isFamily = (kind: string) =>
       kind === '' ||
-      ((kind.endsWith('/') || kind === 'jobs/claim') &&
+      (kind.endsWith('/') &&
         filterKinds(() => true).some((storedKind) => storedKind.startsWith(kind)));
     expect(kinds.filter((kind) => !isFamily(kind) && !isStoredKind(kind))).toEqual([]);
   });
@@ -35,10 +35,5 @@ describe('keys', () => {
       expect(prefixes.filter((prefix) => keysForKind(kind).getKey('x').startsWith(prefix))).toEqual([
         keysForKind(kind).prefix,
       ]);
-  });
-
-  it('recovers a job ID from its key in `live/`', () => {
-    expect(keys.jobs.parseLiveKey(keys.jobs.live(JOB))).toBe(JOB);
-    expect(keys.jobs.live(JOB).startsWith(keys.jobs.shardQueue('0v', 'abc1234'))).toBe(true);
   });
 });

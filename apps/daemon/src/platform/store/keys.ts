@@ -3,7 +3,7 @@
  * kinds are listed in `browse/kinds.ts` in `@quorate/core`, and STORED.md describes what each key holds.
  */
 import type { StoredKind } from '@quorate/core/browse/kinds';
-import { encodeTime, getJobQueueId, getJobRank, newestFirst, parseJobId } from '@quorate/core/jobs/job-id';
+import { encodeTime, getJobQueueId, getJobRank, newestFirst } from '@quorate/core/jobs/job-id';
 
 const ROOT = '/quorate/v1';
 const JOBS = `${ROOT}/jobs`;
@@ -172,21 +172,8 @@ export const keys = {
     completionsPrefix: `${JOBS}/ends/`,
     /** The prefix of a page's completion records, each keyed by its first slot. Pages sort newest first. */
     pageCompletions: (page: string) => `${JOBS}/ends/${newestFirst(page.slice(10))}/${getJobQueueId(page)}/${page}/`,
-    /** A job that has its own record. Like `live`, this builder is selected by its name, a `RecordStorage` value. */
+    /** A job that has its own record. */
     own: (id: string) => `${JOBS}/own/${id}`,
-    /** Where versions before 0.3.0 store claimable and running jobs, by shard, queue and rank. */
-    legacyLivePrefix: `${JOBS}/live/`,
-    shard: (shard: string) => `${JOBS}/live/${shard}/`,
-    shardQueue: (shard: string, queueId: string) => `${JOBS}/live/${shard}/${queueId}/`,
-    live: (id: string) => {
-      const { shard = '', queueId = '', rank = '' } = parseJobId(id) ?? {};
-      return `${JOBS}/live/${shard}/${queueId}/${rank}`;
-    },
-    /** Returns the job ID for a key under `live/`. */
-    parseLiveKey: (key: string) => {
-      const [shard = '', queueId = '', rank = ''] = key.slice(`${JOBS}/live/`.length).split('/');
-      return `${queueId}${shard}${rank}`;
-    },
     waitingPrefix: `${JOBS}/waiting/`,
     waiting: (id: string) => `${JOBS}/waiting/${id}`,
     duePrefix: `${JOBS}/due/`,
@@ -196,16 +183,10 @@ export const keys = {
     finished: (phase: string, id: string) => `${JOBS}/over/${phase}/${newestFirst(id.slice(10))}/${id}`,
     quarantinedPrefix: `${JOBS}/quarantined/`,
     quarantined: (id: string) => `${JOBS}/quarantined/${id}`,
-    owner: (shard: string) => `${JOBS}/owners/${shard}`,
     workers: `${JOBS}/workers/`,
     worker: (id: string) => `${JOBS}/workers/${id}`,
-    /** The common prefix of `claimed/` and `claims/`. */
-    claims: `${JOBS}/claim`,
-    claimed: `${JOBS}/claimed/`,
-    /** Claims of jobs in `live/`, in the format that versions before 0.3.0 read and write. */
-    legacyClaims: `${JOBS}/claims/`,
-    claim: (worker: string, seq: number, isOlder = false) =>
-      `${JOBS}/${isOlder ? 'claims' : 'claimed'}/${worker}/${encodeTime(seq)}`,
+    claims: `${JOBS}/claimed/`,
+    claim: (worker: string, seq: number) => `${JOBS}/claimed/${worker}/${encodeTime(seq)}`,
     cancels: `${JOBS}/cancels/`,
     cancel: (id: string) => `${JOBS}/cancels/${id}`,
     queues: `${JOBS}/queues/`,

@@ -84,7 +84,6 @@ describe('createBookkeepingPredicate', () => {
       'workers and job counters',
       [
         keys.jobs.worker('n1-a'),
-        keys.jobs.owner('0a'),
         keys.jobs.count('n1-e0', 'q', 'live'),
         keys.jobs.claim('n1-a', 1),
       ],
@@ -93,7 +92,7 @@ describe('createBookkeepingPredicate', () => {
     [
       'backup jobs',
       [
-        keys.jobs.live(backupJobId),
+        keys.jobs.own(backupJobId),
         keys.jobs.waiting(backupJobId),
         keys.jobs.finished('succeeded', targeted),
         keys.jobs.logs(targeted),
@@ -112,8 +111,8 @@ describe('createBookkeepingPredicate', () => {
     ],
     ['pages of other queues', [keys.jobs.page(getPageName(foreign))], false],
     ['the backup queue', [keys.jobs.queue(backupJobId.slice(0, 7)), keys.jobs.queue(targeted.slice(0, 7))], true],
-    ['jobs of other queues', [keys.jobs.live(foreign), keys.jobs.finished('failed', foreign)], false],
-    ['jobs for unknown replicas', [keys.jobs.live(elsewhere)], false],
+    ['jobs of other queues', [keys.jobs.own(foreign), keys.jobs.finished('failed', foreign)], false],
+    ['jobs for unknown replicas', [keys.jobs.own(elsewhere)], false],
     [
       'user data and settings',
       [keys.user('a'), keys.ca, keys.clusterKey, `${keys.root}schedules/x`, keys.jobs.queue(foreign.slice(0, 7))],

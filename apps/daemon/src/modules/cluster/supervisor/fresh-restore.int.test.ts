@@ -118,13 +118,12 @@ beforeAll(async () => {
     'removals/1',
     'maintenance/defragmenting',
     'jobs/workers/w',
-    'jobs/owners/00',
   ];
   const keptKeys = [
     'access/users/u',
     'access/spent/x',
     'join-tokens/t',
-    'jobs/claims/w/1',
+    'jobs/claimed/w/1',
     'jobs/queues/q',
     'schedules/s',
     'audit/1',
@@ -171,7 +170,7 @@ describe('restoring onto a host without data', () => {
       'audit/1',
       'ca',
       'cluster-key',
-      'jobs/claims/w/1',
+      'jobs/claimed/w/1',
       'jobs/queues/q',
       'join-tokens/t',
       'outward/state',

@@ -22,7 +22,7 @@ const getClasses = (
   { kinds, queues }: ClaimJobsInput,
 ): PickOptions['classes'] => {
   const { queueCache } = engine;
-  if (!canClaim() || queueCache.roster().workers.length + queueCache.roster().legacy.length === 0) return [];
+  if (!canClaim() || queueCache.roster().workers.length === 0) return [];
   return [...queueCache.classes()]
     .filter(([, { name, kind }]) => kind !== undefined && kinds.includes(kind) && queues?.includes(name) !== false)
     .map(([queueId, { name }]) => ({
@@ -35,7 +35,7 @@ const getClasses = (
 
 /** Picks the queued jobs to claim for a request. */
 export const pickForRequest = (deps: ExternalPickDeps, input: ClaimJobsInput): PickResult =>
-  pickJobs([deps.engine.queueCache.open, deps.engine.queueCache.live], {
+  pickJobs(deps.engine.queueCache.open, {
     classes: getClasses(deps, input),
     max: input.max,
     capacityOfKind: () => SYNC_LIMITS.jobs,

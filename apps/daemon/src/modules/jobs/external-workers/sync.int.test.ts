@@ -191,7 +191,7 @@ describe('an immediate claim for an external worker', () => {
   const beforeImmediateClaim = ({ state }: ApiReplica, action: () => Promise<unknown>): void => {
     state.beforeTxn = ({ then }) => {
       const puts = (prefix: string) => then.some((op) => op.kind === 'put' && op.key.startsWith(prefix));
-      if (!puts(keys.jobs.pages) || !puts(keys.jobs.claimed)) return undefined;
+      if (!puts(keys.jobs.pages) || !puts(keys.jobs.claims)) return undefined;
       state.beforeTxn = () => undefined;
       return action();
     };

@@ -18,6 +18,7 @@ import {
   needsOwnTransaction,
   reusedKeyError,
   toIdempotencyRecordName,
+  toJobForSplitting,
   toNewJobView,
   writeJobs,
 } from './accept-jobs';
@@ -120,13 +121,11 @@ const splitIntoTransactions = (items: readonly PendingJob[]): readonly (readonly
   let load = createOpsEstimator();
   let bytes = 0;
   for (const item of items) {
-    // A job with `runAt` always counts as delayed, because that time can pass before the request is resent.
-    const job = item.input.runAt === undefined ? item.job : { ...item.job, record: { ...item.job.record, runAtMs: 0 } };
+    const job = toJobForSplitting(item.job, item.input);
     const last = groups.at(-1) ?? [];
     const size = Buffer.byteLength(textInPage(job.record));
-    const opsInAnyStorage = load.add(job);
     // Each idempotency key of a job needs one more operation.
-    const ops = item.idempotencyKey === null ? load.countOps('own') : opsInAnyStorage + last.length + 1;
+    const ops = load.add(job) + (item.idempotencyKey === null ? 0 : last.length + 1);
     bytes += size;
     if (last.length > 0 && ops <= ENQUEUE_OPS_MAX && bytes <= MAX_TRANSACTION_BYTES) {
       last.push(item);

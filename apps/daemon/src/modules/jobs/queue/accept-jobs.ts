@@ -55,7 +55,7 @@ export const writeJobs = async (
   caller: EnqueueCaller,
 ): Promise<readonly EnqueueResult[]> => {
   const digest = caller.idempotencyKey === null ? '' : digestInputs(inputs);
-  const batches = splitIntoBatches(jobs, caller.idempotencyKey !== null);
+  const batches = splitIntoBatches(jobs, inputs);
   const accepted = await Promise.all(
     batches.map((batch, batchIndex) => enqueueBatch(deps, { batch, batchIndex, digest }, caller)),
   );
@@ -71,27 +71,30 @@ export const toIdempotencyRecordName = (identity: string, idempotencyKey: string
   sha256(JSON.stringify([identity, idempotencyKey, batchIndex]));
 
 /**
- * Splits jobs into batches of one transaction each. A job with a unique key or dependencies gets its own batch. With an
- * idempotency key (`isKeyed`), a retry must produce the same batches, even on a replica with an older version.
+ * Returns a job as it counts when a request is split. A job with `runAt` always counts as delayed, because that time
+ * can pass before the request is resent.
  */
-const splitIntoBatches = (jobs: readonly NewJob[], isKeyed: boolean): readonly (readonly NewJob[])[] => {
+export const toJobForSplitting = (job: NewJob, input: Pick<EnqueueJob, 'runAt'> | undefined): NewJob =>
+  input?.runAt === undefined ? job : { ...job, record: { ...job.record, runAtMs: 0 } };
+
+/**
+ * Splits jobs into batches of one transaction each. A job with a unique key or dependencies gets its own batch. A
+ * resent request is split in the same way, because its idempotency records are numbered by batch.
+ */
+const splitIntoBatches = (jobs: readonly NewJob[], inputs: readonly EnqueueJob[]): readonly (readonly NewJob[])[] => {
   const batches: NewJob[][] = [];
   let load = createOpsEstimator();
   let chars = 0;
-  for (const job of jobs) {
+  for (const [index, job] of jobs.entries()) {
     const last = batches.at(-1);
     const size = JSON.stringify(job.record.payload).length;
     const isAlone = needsOwnTransaction(job) || (last?.[0] !== undefined && needsOwnTransaction(last[0]));
-    const ops = load.add(job);
-    if (
-      last === undefined ||
-      isAlone ||
-      (isKeyed ? load.countOps('live') : ops) > ENQUEUE_OPS_MAX ||
-      chars + size > MAX_BATCH_CHARS
-    ) {
+    const counted = toJobForSplitting(job, inputs[index]);
+    const isFull = load.add(counted) > ENQUEUE_OPS_MAX || chars + size > MAX_BATCH_CHARS;
+    if (last === undefined || isAlone || isFull || last.length >= MAX_BATCH_JOBS) {
       batches.push([job]);
       load = createOpsEstimator();
-      load.add(job);
+      load.add(counted);
       chars = size;
     } else {
       last.push(job);
@@ -100,6 +103,8 @@ const splitIntoBatches = (jobs: readonly NewJob[], isKeyed: boolean): readonly (
   }
   return batches;
 };
+/** The maximum number of jobs in one transaction. It bounds the overhead per job, which `MAX_BATCH_CHARS` omits. */
+const MAX_BATCH_JOBS = 100;
 /** The maximum length of the payloads in one transaction. A character takes up to 3 bytes, and etcd allows 1.5 MiB. */
 const MAX_BATCH_CHARS = 500_000;
 /** Returns true for a job that has a unique key or dependencies. */

@@ -182,8 +182,6 @@ describe('a large batch', () => {
       );
       expect(new Set(toStates(await send(await start(), jobs, 'request')))).toEqual(new Set(['new']));
       expect(await countJobs()).toBe(count);
-      // Jobs in the legacy format are claimed much more slowly.
-      expect((await server.client.range({ prefix: `${keys.jobs.root}live/` })).kvs).toEqual([]);
     });
   });
 });

@@ -14,7 +14,7 @@ import { cancelInactiveJob, deleteInactiveJob, putCancelRequest, retryInactiveJo
 import type { Buckets } from '../store/expiry-buckets';
 import { createLane, LANE_OPS_MAX, type LaneWrite } from '../store/lane';
 import { planLogDeletion } from '../store/log-store';
-import { type FoundJob, findJob, type JobAtRevision } from '../store/read-store';
+import { type FoundJob, findJob } from '../store/read-store';
 import { joinWrites, unchanged } from '../store/records';
 import type { JobsEtcd } from '../store/worker-store';
 import { createLaneMutex } from '../worker/lane-mutex';
@@ -51,7 +51,7 @@ type Write = (write: LaneWrite) => Promise<boolean>;
 export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: ChangeDeps) => {
   const withLane = createLaneMutex(createLane(etcd, `${replica}-a0`));
 
-  const find = async (id: string, signal: AbortSignal): Promise<JobAtRevision> => {
+  const find = async (id: string, signal: AbortSignal): Promise<FoundJob> => {
     const job = parseJobId(id) === null ? null : await findJob(etcd, id, signal);
     if (job === null) throw jobNotFoundError(id);
     return job;
@@ -63,8 +63,8 @@ export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: Chan
    */
   const change = async (
     { id, action, signal }: { id: string; action: keyof typeof PHASES_BY_JOB_ACTION; signal: AbortSignal },
-    apply: (job: JobAtRevision, write: Write, tries: number) => Promise<boolean>,
-  ): Promise<JobAtRevision> => {
+    apply: (job: FoundJob, write: Write, tries: number) => Promise<boolean>,
+  ): Promise<FoundJob> => {
     for (let tries = 0; tries < MAX_TRIES; tries += 1) {
       const changed = await withLane(async (lane) => {
         const job = await find(id, signal);
@@ -104,10 +104,9 @@ export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: Chan
   };
 
   const retry = async (id: string, signal: AbortSignal): Promise<Job> => {
-    await engine.queueCache.loadRoster();
     const before = await change({ id, action: 'retry', signal }, (job, write) => {
       requireRetryable(job);
-      if (job.isReadable) return write(retryInactiveJob(job, engine.storage()));
+      if (job.isReadable) return write(retryInactiveJob(job));
       throw new AppError('JOB_NOT_ALLOWED', {
         message: `the record of job ${id} is unreadable`,
         hint: 'You can cancel or delete this job, but not run it. Enqueue a new job instead.',

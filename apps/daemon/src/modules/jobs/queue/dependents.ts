@@ -23,7 +23,7 @@ import {
 } from '../store/dependents-store';
 import type { Buckets } from '../store/expiry-buckets';
 import { LANE_OPS_MAX, type Lane, type LaneWrite } from '../store/lane';
-import { joinWrites, type RecordStorage } from '../store/records';
+import { joinWrites } from '../store/records';
 import type { JobsEtcd } from '../store/worker-store';
 
 export type Dependents = {
@@ -46,7 +46,6 @@ type DependentsDeps = {
   readonly buckets: Buckets;
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'warn'>;
-  readonly storage: () => RecordStorage;
   readonly withLane: <T>(work: (lane: Lane) => Promise<T>) => Promise<T>;
 };
 
@@ -235,7 +234,7 @@ const updateDependents = async (
  * finished.
  */
 const planDecision = async (
-  { etcd, buckets, clock, storage }: DependentsDeps,
+  { etcd, buckets, clock }: DependentsDeps,
   id: string,
   signal: AbortSignal,
 ): Promise<Decision | null> => {
@@ -255,7 +254,7 @@ const planDecision = async (
   const met = waiting.awaits.filter((dependency) => states.get(dependency) === 'succeeded');
   return met.length === 0
     ? null
-    : { id, isCanceled: false, write: meetDependencies(waiting, met, { nowMs, storage: storage() }) };
+    : { id, isCanceled: false, write: meetDependencies(waiting, met, nowMs) };
 };
 
 const hasFailed = (state: DependencyState | undefined): boolean =>

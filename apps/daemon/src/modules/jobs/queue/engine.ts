@@ -12,7 +12,6 @@ import type { AnyJobKind } from '../job-kind';
 import { createBuckets } from '../store/expiry-buckets';
 import { createLane } from '../store/lane';
 import { ensureQueue } from '../store/queues-store';
-import type { RecordStorage } from '../store/records';
 import type { JobsEtcd } from '../store/worker-store';
 import { type JobMetricsSink, NOOP_METRICS } from '../worker/job-metrics';
 import { createLaneMutex } from '../worker/lane-mutex';
@@ -68,11 +67,6 @@ export type JobsEngine = {
   readonly workInternalOnly: (stop: AbortSignal) => Promise<void>;
   /** The cached state of workers, queues and claimable jobs. */
   readonly queueCache: QueueCache;
-  /**
-   * Returns where to store a job that becomes ready. This is `live` while a version before 0.3.0 may have to read the
-   * job.
-   */
-  readonly storage: () => RecordStorage;
   /** The tracker for job dependencies. */
   readonly dependents: Dependents;
   /** Receives the metrics of jobs on this replica, including the jobs of external workers. */
@@ -91,14 +85,12 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
   let workerId = '';
   const fenceOffset = () => deps.fenceOffset?.() ?? NO_FENCE_OFFSET;
   const queueCache = createQueueCache({ etcd, clock, logger, signal, fenceOffset }, () => workerId);
-  const storage = (): RecordStorage =>
-    queueCache.roster().revision > 0n && queueCache.roster().legacy.length === 0 ? 'own' : 'live';
   const dependents = createDependents(
-    { etcd, buckets, clock, logger, storage, withLane: createLaneMutex(createLane(etcd, `${replica}-d0`)) },
+    { etcd, buckets, clock, logger, withLane: createLaneMutex(createLane(etcd, `${replica}-d0`)) },
     signal,
   );
   const queueIds = new Map<string, Promise<string>>();
-  const writer = createWriter({ lanes, clock, signal, random, storage, metrics });
+  const writer = createWriter({ lanes, clock, signal, random, metrics });
 
   const runWorkerLoop = async (stop: AbortSignal, runnableKinds: JobsEngine['kinds']): Promise<void> => {
     const backoff = createBackoff({ baseMs: 200, maxMs: 5_000, random });
@@ -120,7 +112,6 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
             vault,
             queueCache,
             writer,
-            storage,
             kinds: runnableKinds,
             metrics,
             idleMarker: deps.idleMarker,
@@ -143,7 +134,6 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
     },
     vault,
     queueCache,
-    storage,
     dependents,
     metrics,
     enqueuer: writer,
@@ -151,9 +141,7 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
       const key = `${queue}/${kind ?? ''}/${target ?? ''}`;
       const cached = queueIds.get(key);
       if (cached !== undefined) return cached;
-      const creating = ensureQueue(etcd, { queue, kind, replica: target }, signal).then((queueId) =>
-        queueCache.loadRoster().then(() => queueId),
-      );
+      const creating = ensureQueue(etcd, { queue, kind, replica: target }, signal);
       queueIds.set(key, creating);
       creating.catch(() => queueIds.delete(key));
       return creating;

@@ -12,7 +12,7 @@ import type { Clock } from '@quorate/kit/clock';
 import { LANE_OPS_MAX, type Lane, type LaneWrite } from '../store/lane';
 import { createBudget, type TxnBudget } from '../store/outcome-store';
 import { encodePage, fitsPage, getStorageKey, isSameHead, PAGE_CHARS, textInPage } from '../store/pages';
-import { encodeJson, joinWrites, putOpen, putReady, putWaiting, type RecordStorage } from '../store/records';
+import { encodeJson, joinWrites, putOpen, putReady, putWaiting } from '../store/records';
 import type { JobRef } from '../store/worker-store';
 import { createBatcher } from '../worker/batcher';
 import type { JobMetricsSink } from '../worker/job-metrics';
@@ -80,30 +80,22 @@ const canSharePage = (candidate: NewJob, other: NewJob): boolean =>
  * Returns the operations for a job outside a page: its record, plus its due key, dependency edges or open entry.
  * Counter updates are not included.
  */
-const opsForOwnRecord = (record: JobRecord, storage: RecordStorage): number =>
-  isReady(record) && storage === 'live' ? 1 : 1 + Math.max(1, record.awaits?.length ?? 0);
+const opsForOwnRecord = (record: JobRecord): number => 1 + Math.max(1, record.awaits?.length ?? 0);
 
 /**
- * Creates an estimator for the maximum number of etcd operations that a set of jobs needs, with or without pages. Every
- * replica computes the same estimate for the same jobs.
+ * Creates an estimator for the maximum number of etcd operations that a set of jobs needs. `add` adds a job to the set
+ * and returns the new estimate. Every replica computes the same estimate for the same jobs.
  */
-export const createOpsEstimator = (): {
-  readonly add: (job: NewJob) => number;
-  readonly countOps: (storage: RecordStorage) => number;
-} => {
+export const createOpsEstimator = (): { readonly add: (job: NewJob) => number } => {
   const queues = new Set<string>();
   const heads: NewJob[] = [];
-  const ops = { live: 0, own: 0 };
-  const countOps = (storage: RecordStorage): number => ops[storage] + queues.size;
+  let ops = 0;
   return {
-    countOps,
     add: (job) => {
       queues.add(job.queueId);
-      ops.live += opsForOwnRecord(job.record, 'live');
-      if (!fitsPage(job.record)) ops.own += opsForOwnRecord(job.record, 'own');
-      else if (!heads.some((head) => canSharePage(head, job)))
-        ops.own += heads.push(job) === 1 ? 2 + MORE_PAGES_OPS : 2;
-      return Math.max(countOps('live'), countOps('own'));
+      if (!fitsPage(job.record)) ops += opsForOwnRecord(job.record);
+      else if (!heads.some((head) => canSharePage(head, job))) ops += heads.push(job) === 1 ? 2 + MORE_PAGES_OPS : 2;
+      return ops + queues.size;
     },
   };
 };
@@ -124,7 +116,6 @@ type PageDraft = NewJob & { readonly page: string; readonly texts: string[] | nu
 type Batch = {
   readonly calls: readonly EnqueueCall[];
   readonly drafts: readonly PageDraft[];
-  readonly storage: RecordStorage;
   readonly immediateClaim: ImmediateClaim | null;
   readonly outcomes: OutcomeBatch | null;
 };
@@ -135,8 +126,6 @@ type WriterDeps = {
   readonly clock: Pick<Clock, 'now'>;
   readonly signal: AbortSignal;
   readonly random: () => number;
-  /** Returns `live` while jobs must be written in the legacy format, without pages. */
-  readonly storage: () => RecordStorage;
   readonly metrics: Pick<JobMetricsSink, 'enqueued'>;
 };
 
@@ -155,13 +144,13 @@ const BATCHING = { ms: 10, jobs: 64 };
  */
 const createCallTaker = ({ clock, random }: Pick<WriterDeps, 'clock' | 'random'>) => {
   const nextPageName = createPageNameGenerator(random);
-  return (waiting: EnqueueCall[], storage: RecordStorage, budget: TxnBudget): Pick<Batch, 'calls' | 'drafts'> => {
+  return (waiting: EnqueueCall[], budget: TxnBudget): Pick<Batch, 'calls' | 'drafts'> => {
     const drafts: PageDraft[] = [];
     const queues = new Set<string>();
     const nowMs = clock.now();
     const addToDraft = (job: NewJob, text: string): string => {
       const { queueId, priority, record } = job;
-      const isPaged = storage === 'own' && fitsPage(record);
+      const isPaged = fitsPage(record);
       let draft = isPaged
         ? drafts.findLast((candidate) => candidate.texts !== null && canSharePage(candidate, job))
         : undefined;
@@ -176,7 +165,7 @@ const createCallTaker = ({ clock, random }: Pick<WriterDeps, 'clock' | 'random'>
           chars: 0,
         };
         drafts.push(draft);
-        budget.ops -= (isPaged ? 2 : opsForOwnRecord(record, storage)) + (queues.has(queueId) ? 0 : 1);
+        budget.ops -= (isPaged ? 2 : opsForOwnRecord(record)) + (queues.has(queueId) ? 0 : 1);
         budget.bytes -= PAGE_OVERHEAD_BYTES;
         queues.add(queueId);
       }
@@ -189,7 +178,7 @@ const createCallTaker = ({ clock, random }: Pick<WriterDeps, 'clock' | 'random'>
     for (const call of waiting) {
       if (
         callCount > 0 &&
-        (call.guard !== null || call.bytes > budget.bytes || estimateOps(call.jobs, storage) > budget.ops)
+        (call.guard !== null || call.bytes > budget.bytes || estimateOps(call.jobs) > budget.ops)
       )
         break;
       call.ids = call.jobs.map((job, index) => addToDraft(job, call.texts[index] ?? ''));
@@ -201,7 +190,7 @@ const createCallTaker = ({ clock, random }: Pick<WriterDeps, 'clock' | 'random'>
 };
 
 /** Creates the job writer of one replica. */
-export const createWriter = ({ lanes, clock, signal, random, storage: getStorage, metrics }: WriterDeps): Writer => {
+export const createWriter = ({ lanes, clock, signal, random, metrics }: WriterDeps): Writer => {
   const takeCalls = createCallTaker({ clock, random });
   let worker: LocalWorker | null = null;
   const externalWorkers = new Set<ProposeClaim>();
@@ -217,7 +206,6 @@ export const createWriter = ({ lanes, clock, signal, random, storage: getStorage
 
   const next = (waiting: EnqueueCall[]): Batch | null => {
     const [first] = waiting;
-    const storage = chooseStorage(first?.jobs ?? [], getStorage());
     const budget = createBudget(ENQUEUE_OPS_MAX);
     // Outcomes go first. If they leave no space for the first call, the next transaction is reserved for calls, so that
     // neither side starves.
@@ -226,19 +214,17 @@ export const createWriter = ({ lanes, clock, signal, random, storage: getStorage
     const fits =
       outcomes === null ||
       first === undefined ||
-      (estimateOps(first.jobs, storage) <= budget.ops && first.bytes <= budget.bytes);
+      (estimateOps(first.jobs) <= budget.ops && first.bytes <= budget.bytes);
     if (waiting === shared) preferCalls = !fits;
     const { calls, drafts } = takeCalls(
       fits ? waiting : [],
-      storage,
       outcomes === null ? createBudget(ENQUEUE_OPS_MAX) : budget,
     );
     if (calls.length === 0 && outcomes === null) return null;
-    const canStart = storage === 'own' && drafts.length > 0 && drafts.every(({ record }) => isReady(record));
+    const canStart = drafts.length > 0 && drafts.every(({ record }) => isReady(record));
     return {
       calls,
       drafts,
-      storage,
       outcomes,
       immediateClaim: canStart ? findImmediateClaim(drafts, [worker?.propose, ...externalWorkers]) : null,
     };
@@ -281,20 +267,12 @@ export const createWriter = ({ lanes, clock, signal, random, storage: getStorage
   };
 };
 
-const estimateOps = (jobs: readonly NewJob[], storage: RecordStorage): number => {
+const estimateOps = (jobs: readonly NewJob[]): number => {
   if (jobs.length === 1 && jobs[0]?.record.awaits === undefined) return 3;
   const load = createOpsEstimator();
-  for (const job of jobs) load.add(job);
-  return load.countOps(storage);
-};
-
-/**
- * Returns the preferred storage, unless the jobs need too many operations in it. A bulk request that was split by the
- * rules of older versions may fit only in `live/`, and a large batch request fits only in pages.
- */
-const chooseStorage = (jobs: readonly NewJob[], preferred: RecordStorage): RecordStorage => {
-  if (estimateOps(jobs, preferred) <= ENQUEUE_OPS_MAX) return preferred;
-  return preferred === 'own' ? 'live' : 'own';
+  let ops = 0;
+  for (const job of jobs) ops = load.add(job);
+  return ops;
 };
 
 /** Returns the claim of the first worker that takes all jobs of these drafts. */
@@ -322,11 +300,11 @@ const putDraft = ({ page, record, texts }: PageDraft): Extract<Op, { kind: 'put'
 });
 
 /** Builds the write that stores the jobs of a draft without claiming them. */
-const putUnclaimed = (draft: PageDraft, storage: RecordStorage): Partial<LaneWrite> => {
+const putUnclaimed = (draft: PageDraft): Partial<LaneWrite> => {
   const { page, queueId, record, count } = draft;
   if (draft.texts === null)
     return isReady(record)
-      ? putReady(idInPage(page, 0), record, storage)
+      ? putReady(idInPage(page, 0), record)
       : putWaiting(idInPage(page, 0), record, 'scheduled');
   const open = putOpen(page, { v: 1, kind: record.kind, timeoutMs: record.timeoutMs, slots: [[0, count]] });
   return { ops: [putDraft(draft), open], counts: [{ queueId, phase: 'queued', by: count }] };
@@ -337,12 +315,12 @@ const putUnclaimed = (draft: PageDraft, storage: RecordStorage): Partial<LaneWri
  * the jobs are written again without them and with the same IDs.
  */
 const writeBatch = async (
-  { calls, drafts, storage, immediateClaim, outcomes }: Batch,
+  { calls, drafts, immediateClaim, outcomes }: Batch,
   write: (write: LaneWrite) => ReturnType<Lane['write']>,
 ): Promise<boolean> => {
   const guards = () =>
     calls.flatMap(({ guard, ids }) => (guard === null ? [] : [{ compares: guard.compares, ops: guard.ops(ids) }]));
-  const buildUnclaimedWrite = () => joinWrites([...drafts.map((draft) => putUnclaimed(draft, storage)), ...guards()]);
+  const buildUnclaimedWrite = () => joinWrites([...drafts.map(putUnclaimed), ...guards()]);
   if (immediateClaim === null && outcomes === null) return (await write(buildUnclaimedWrite())).ok;
   let isSent = false;
   try {

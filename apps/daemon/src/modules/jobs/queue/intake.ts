@@ -65,7 +65,7 @@ export const createIntake = (
       workerIndex: Math.max(0, workers.indexOf(worker.id)),
       workerCount: Math.max(1, workers.length),
     };
-    return pickJobs([queueCache.open, queueCache.live], {
+    return pickJobs(queueCache.open, {
       classes,
       max,
       capacityOfKind: capacity.capacityOfKind,

@@ -19,7 +19,6 @@ export const toJob = ({ id, phase, record, over, claim }: Omit<FoundJob, 'kv' | 
   queue: record.queue,
   phase,
   priority: Number(parseJobId(id)?.rank[0] ?? 0),
-  // Redact on every read, because older versions stored secrets in plaintext.
   payload: redactPayload(record),
   attempts: record.attempts + (phase === 'running' ? 1 : 0),
   maxAttempts: record.retry.attempts,

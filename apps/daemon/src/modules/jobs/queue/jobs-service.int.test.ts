@@ -242,7 +242,7 @@ describe('a stored job', () => {
     },
   );
 
-  it('is listed with a cursor from 0.3.2, but not with an expired or malformed cursor', async () => {
+  it('is not listed with an expired or malformed cursor', async () => {
     const jobs = start('n1', null);
     await jobs.enqueue([jobRequest(1), jobRequest(2)], caller());
     const cursor = (await jobs.list({ limit: 1 }, NEVER)).nextCursor ?? '';
@@ -253,7 +253,6 @@ describe('a stored job', () => {
       code: 'CURSOR_EXPIRED',
     });
     await expect(jobs.list({ limit: 5, cursor: `${cursor}x` }, NEVER)).rejects.toMatchObject({ code: 'INVALID_INPUT' });
-    expect((await jobs.list({ limit: 5, cursor: cursor.replace(/!.*/, '') }, NEVER)).jobs).toHaveLength(2);
   });
 
   it('is listed in phase order among many others, and can be found by queue', async () => {

@@ -69,15 +69,14 @@ type Cursor = { readonly phase: string; readonly after: string; readonly revisio
  */
 export const listJobs = async (deps: ListDeps, input: ListInput, signal: AbortSignal): Promise<Page> => {
   const { etcd } = deps;
-  const { revision, ...position } = parseCursor(input.cursor);
-  if (revision === null)
+  if (!input.cursor)
     return atOneRevision(async () => {
       const now = await confirmedRead(etcd, () =>
         etcd.range({ prefix: keys.jobs.queues, limit: 1, keysOnly: true }, { signal }),
       );
-      return listAt(deps, { input, cursor: { ...position, revision: now.revision } }, signal);
+      return listAt(deps, { input, cursor: { phase: '', after: '', revision: now.revision } }, signal);
     });
-  return listAt(deps, { input, cursor: { ...position, revision } }, signal).catch((cause: unknown) => {
+  return listAt(deps, { input, cursor: parseCursor(input.cursor) }, signal).catch((cause: unknown) => {
     if (!isEtcdFailure(cause, 'compacted', 'future-revision')) throw cause;
     throw new AppError('CURSOR_EXPIRED', {
       message: 'the cursor has expired, because etcd has compacted the revision at which the job listing started',
@@ -183,19 +182,15 @@ const matchesFilters = ({ queue, kind, isVisible }: ListInput, job: Job): boolea
 const classMatchesFilters = ({ queue, kind }: ListInput, { name, kind: classKind }: QueueRecord): boolean =>
   (queue === undefined || name === queue) && (kind === undefined || classKind === undefined || classKind === kind);
 
-/**
- * Formats a cursor as `<phase>:<after>!<revision>`. A 0.3.2 replica reads the revision as part of the position, which
- * is harmless because "!" sorts before every character of a position.
- */
+/** Formats a cursor as `<phase>:<after>!<revision>`. */
 const formatCursor = ({ phase, after, revision }: Cursor): string => `${phase}:${after}!${revision}`;
 
-/** The revision is null for the first page and for a cursor from a 0.3.2 replica. */
-const parseCursor = (cursor = ':'): Omit<Cursor, 'revision'> & { readonly revision: bigint | null } => {
-  const [, phase, after = '', revision] = /^([a-z]*):([^!]*)(?:!([1-9]\d{0,17}))?$/.exec(cursor || ':') ?? [];
+const parseCursor = (cursor: string): Cursor => {
+  const [, phase, after = '', revision = ''] = /^([a-z]*):([^!]*)!([1-9]\d{0,17})$/.exec(cursor) ?? [];
   if (phase === undefined)
     throw new AppError('INVALID_INPUT', {
       message: 'the cursor is not valid',
       hint: 'Pass the nextCursor value from the previous page unchanged.',
     });
-  return { phase, after, revision: revision === undefined ? null : BigInt(revision) };
+  return { phase, after, revision: BigInt(revision) };
 };

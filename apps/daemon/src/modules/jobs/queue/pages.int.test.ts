@@ -18,7 +18,6 @@ import { keys } from '../../../platform/store/keys';
 import { defineJobKind, type JobResult, type JobRun } from '../job-kind';
 import { createLane } from '../store/lane';
 import { sweepPages } from '../store/maintenance-store';
-import { registerWorker, unregisterWorker } from '../store/worker-store';
 import { OFFERS_MAX } from '../worker/offers';
 import { createJobsEngine } from './engine';
 import { createJobsService } from './jobs-service';
@@ -206,14 +205,16 @@ describe('enqueue calls that each fill a transaction', () => {
     await Promise.all(streams);
   });
 
-  it('are split as in older versions if they have an idempotency key, so that those versions can serve a retry', async () => {
+  it('are split in the same way when a request with an idempotency key is resent', async () => {
     const { jobs, expectCounts } = start('n1', null);
     const requests = Array.from({ length: 100 }, (_, n) =>
       EnqueueJobSchema.parse({ kind: 'test.run', payload: { n }, timeout: `${1 + n}s` }),
     );
-    await jobs.enqueue(requests, { by: 'ada', identity: 'ada', idempotencyKey: 'once', signal: NEVER });
+    const send = () => jobs.enqueue(requests, { by: 'ada', identity: 'ada', idempotencyKey: 'once', signal: NEVER });
+    const first = await send();
+    expect((await readPrefix(keys.jobs.idempotencyKey(''))).length).toBeGreaterThan(1);
+    expect(await send()).toMatchObject(first.map(({ job: { id } }) => ({ job: { id }, isNew: false })));
     await expectCounts({ queued: 100 });
-    expect(await readPrefix(keys.jobs.idempotencyKey(''))).toHaveLength(1);
   });
 });
 
@@ -295,64 +296,5 @@ describe('sweepPages', () => {
       NEVER,
     );
     expect((await readPrefix(keys.jobs.pages)).map(({ key }) => key)).toEqual(kept.map(keys.jobs.page));
-  });
-});
-
-describe('jobs in the format of versions before 0.3.0', () => {
-  /** While a worker of such a version is registered, the queue writes new jobs to `live/`. */
-  const registerOldWorker = () => {
-    const record = { v: 1, replica: 'n9', startedAtMs: 0 } as const;
-    return registerWorker(server.client, { id: 'n9-old', ttlSeconds: 60, record }, NEVER);
-  };
-
-  it('are listed among jobs in pages, and run after the old worker has left', async () => {
-    const worker = await registerOldWorker();
-    const idle = start('n1', null);
-    const older = await idle.enqueue(150, (n) => ({ priority: n === 149 ? 1 : 5 }));
-    expect([(await readPrefix(keys.jobs.legacyLivePrefix)).length, await readPrefix(keys.jobs.pages)]).toEqual([
-      150,
-      [],
-    ]);
-    await unregisterWorker(server.client, worker, NEVER);
-    await expect.poll(idle.engine.storage, poll).toBe('own');
-    const newer = await idle.enqueue(20, (n) => ({ priority: n === 19 ? 0 : 5 }));
-    expect(toIds(await idle.listAll('queued', 60))).toEqual([
-      newer[19],
-      older[149],
-      ...older.slice(0, -1),
-      ...newer.slice(0, -1),
-    ]);
-    expect(await idle.jobs.cancel(older[0] ?? '', NEVER)).toMatchObject({ phase: 'cancelled' });
-    const ran: string[] = [];
-    for (const name of ['n2', 'n3']) start(name, (_, { id }) => ran.push(id), { concurrency: 10 });
-    await idle.expectCounts({ succeeded: 169, cancelled: 1, queued: 0, running: 0 });
-    expect(ran.toSorted()).toEqual([...older.slice(1), ...newer].sort());
-    expect([await readPrefix(keys.jobs.legacyLivePrefix), await readPrefix(keys.jobs.claims)]).toEqual([[], []]);
-  });
-
-  it('start on their assigned replica although another worker claims before every transaction', async () => {
-    let seq = 0;
-    const txn: EtcdClient['txn'] = async (...call) => {
-      seq += 1;
-      await server.client.txn({
-        compares: [],
-        then: [{ kind: 'put', key: keys.jobs.claim('n9-old', seq, true), value: Buffer.from('busy') }],
-      });
-      return server.client.txn(...call);
-    };
-    const worker = await registerOldWorker();
-    const n1 = start('n1', () => null, { etcd: { ...server.client, txn } });
-    await n1.enqueue(2, (n) => (n === 0 ? { priority: 0 } : { replica: 'n1' }));
-    await expect.poll(async () => (await n1.listAll('succeeded')).map(({ replica }) => replica), poll).toEqual(['n1']);
-    await unregisterWorker(server.client, worker, NEVER);
-  });
-
-  it('are written only while a worker of such a version is registered', async () => {
-    const worker = await registerOldWorker();
-    const { engine, enqueue } = start('n1', null);
-    await enqueue(1);
-    expect(await readPrefix(keys.jobs.pages)).toEqual([]);
-    await unregisterWorker(server.client, worker, NEVER);
-    await expect.poll(engine.storage, poll).toBe('own');
   });
 });

@@ -11,9 +11,9 @@ import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';
 import { bucketName } from './expiry-buckets';
 import type { Bucket, LaneWrite } from './lane';
-import { parseOpenEntry, takeFromEntries, toLegacyEntry } from './open-store';
+import { parseOpenEntry, takeFromEntries } from './open-store';
 import { getStorageKey, pageWithout } from './pages';
-import type { JobAtRevision } from './read-store';
+import type { FoundJob } from './read-store';
 import {
   cancelledRecord,
   deleteOp,
@@ -24,7 +24,6 @@ import {
   joinWrites,
   putFinished,
   putReady,
-  type RecordStorage,
   unchanged,
 } from './records';
 import { absent, type JobsEtcd } from './worker-store';
@@ -33,7 +32,7 @@ import { absent, type JobsEtcd } from './worker-store';
  * Builds the write that removes a queued, waiting, quarantined or finished job from its current location, provided that
  * the location is unchanged.
  */
-const removeFromLocation = ({ id, phase, record, over, kv, storage, revision }: JobAtRevision): LaneWrite => {
+const removeFromLocation = ({ id, phase, record, over, kv, storage }: FoundJob): LaneWrite => {
   const compares = [unchanged(kv)];
   if (phase === 'scheduled' || phase === 'retrying') return { compares, ...dropWaiting(id, record) };
   const bucket = over === null ? {} : { bucket: { name: bucketName(over.phase, over.endedAtMs), lease: kv.lease } };
@@ -52,7 +51,7 @@ const removeFromLocation = ({ id, phase, record, over, kv, storage, revision }: 
       ],
     };
   }
-  const entry = storage === 'live' ? toLegacyEntry(kv, revision) : parseOpenEntry(kv);
+  const entry = parseOpenEntry(kv);
   const rest =
     storage === 'page' ? toSlotRanges(listSlots(entry?.slots ?? []).filter((slot) => slot !== getJobSlot(id))) : [];
   return joinWrites([
@@ -62,7 +61,7 @@ const removeFromLocation = ({ id, phase, record, over, kv, storage, revision }: 
 };
 
 /** Builds the write that cancels a job that is not running and deletes its cancel request. */
-export const cancelInactiveJob = (job: JobAtRevision, options: { nowMs: number; bucket: Bucket }): LaneWrite =>
+export const cancelInactiveJob = (job: FoundJob, options: { nowMs: number; bucket: Bucket }): LaneWrite =>
   joinWrites([
     removeFromLocation(job),
     putFinished(job.id, cancelledRecord(job.record, options.nowMs), options.bucket),
@@ -73,7 +72,7 @@ export const cancelInactiveJob = (job: JobAtRevision, options: { nowMs: number; 
  * Builds the write that queues a job again with zero attempts and its history intact. For a finished job, the write
  * fails if another unfinished job has the same unique key.
  */
-export const retryInactiveJob = (job: JobAtRevision, storage: RecordStorage): LaneWrite => {
+export const retryInactiveJob = (job: FoundJob): LaneWrite => {
   const { id, record, over } = job;
   const key = getUniqueKey(record);
   const unique =
@@ -82,7 +81,7 @@ export const retryInactiveJob = (job: JobAtRevision, storage: RecordStorage): La
       : [];
   return joinWrites([
     removeFromLocation(job),
-    putReady(id, resetForRetry(record), storage),
+    putReady(id, resetForRetry(record)),
     { ops: [deleteOp(keys.jobs.cancel(id))] },
     ...unique,
   ]);
@@ -91,7 +90,7 @@ export const retryInactiveJob = (job: JobAtRevision, storage: RecordStorage): La
 /** Builds the write that deletes a finished or quarantined job and erases its payload from its page. */
 export const deleteInactiveJob = async (
   etcd: Pick<JobsEtcd, 'get'>,
-  job: JobAtRevision,
+  job: FoundJob,
   signal: AbortSignal,
 ): Promise<LaneWrite> => {
   const unique = {

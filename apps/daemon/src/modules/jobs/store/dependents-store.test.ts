@@ -49,7 +49,7 @@ describe('the writes for a job with dependencies', () => {
   });
 
   it('keep the job waiting when only one dependency has succeeded', () => {
-    const write = meetDependencies(makeWaitingJob(), [A], { nowMs: 100, storage: 'live' });
+    const write = meetDependencies(makeWaitingJob(), [A], 100);
     expect(write.compares).toEqual(UNCHANGED_COMPARES);
     expect(summarize(write)).toEqual({
       puts: { [keys.jobs.waiting(ID)]: { ...record, awaits: [B] } },
@@ -59,11 +59,14 @@ describe('the writes for a job with dependencies', () => {
   });
 
   it('queue the job when all dependencies have succeeded, and keep its "after" list', () => {
-    const write = meetDependencies(makeWaitingJob(), [B, A], { nowMs: 100, storage: 'live' });
+    const write = meetDependencies(makeWaitingJob(), [B, A], 100);
     expect(write.compares).toEqual(UNCHANGED_COMPARES);
     const { puts, deletes, counts } = summarize(write);
-    const { awaits: _awaits, ...live } = record;
-    expect(puts).toEqual({ [keys.jobs.live(ID)]: { ...live, readyAtMs: 100 } });
+    const { awaits: _awaits, ...ready } = record;
+    expect(puts).toEqual({
+      [keys.jobs.own(ID)]: { ...ready, readyAtMs: 100 },
+      [keys.jobs.open(ID)]: { v: 1, kind: record.kind, attempt: 1 },
+    });
     expect(deletes).toEqual([keys.jobs.waiting(ID), keys.jobs.due(0, ID), ...edgeKeys(A, B)].sort());
     expect(counts).toEqual([
       ['scheduled', -1],
@@ -73,7 +76,7 @@ describe('the writes for a job with dependencies', () => {
 
   it('keep the job scheduled, with unchanged counts, if its run time is in the future', () => {
     const { puts, deletes, counts } = summarize(
-      meetDependencies(makeWaitingJob({ runAtMs: 500 }), [A, B], { nowMs: 100, storage: 'live' }),
+      meetDependencies(makeWaitingJob({ runAtMs: 500 }), [A, B], 100),
     );
     expect(Object.keys(puts)).toEqual([keys.jobs.waiting(ID), keys.jobs.due(500, ID)]);
     expect(puts[keys.jobs.waiting(ID)]).not.toHaveProperty('awaits');
@@ -81,9 +84,9 @@ describe('the writes for a job with dependencies', () => {
     expect(counts).toEqual([]);
     expect(
       Object.keys(
-        summarize(meetDependencies(makeWaitingJob({ runAtMs: 50 }), [A, B], { nowMs: 100, storage: 'live' })).puts,
+        summarize(meetDependencies(makeWaitingJob({ runAtMs: 50 }), [A, B], 100)).puts,
       ),
-    ).toEqual([keys.jobs.live(ID)]);
+    ).toEqual([keys.jobs.own(ID), keys.jobs.open(ID)]);
   });
 
   it('cancel the job with an error, delete its edges and release its unique key', () => {

@@ -17,7 +17,6 @@ import {
   putFinished,
   putReady,
   putWaiting,
-  type RecordStorage,
   readOrNull,
   type Step,
   unchanged,
@@ -133,7 +132,7 @@ export const dropEdge = ({ dependency, id }: Edge): LaneWrite => ({
 export const meetDependencies = (
   { id, kv, record, awaits }: WaitingJob,
   met: readonly string[],
-  { nowMs, storage }: { nowMs: number; storage: RecordStorage },
+  nowMs: number,
 ): LaneWrite => {
   const { awaits: _awaits, ...rest } = record;
   const remaining = awaits.filter((dependency) => !met.includes(dependency));
@@ -150,7 +149,7 @@ export const meetDependencies = (
     return writeIfUnchanged(kv, [{ ops: [...ops, ...edges], counts: [] }]);
   }
   const { runAtMs: _runAtMs, ...readyRecord } = rest;
-  return writeIfUnchanged(kv, [dropWaiting(id, record), putReady(id, { ...readyRecord, readyAtMs: nowMs }, storage)]);
+  return writeIfUnchanged(kv, [dropWaiting(id, record), putReady(id, { ...readyRecord, readyAtMs: nowMs })]);
 };
 
 /** Builds the write that cancels a waiting job because a dependency did not succeed. */

@@ -9,10 +9,10 @@ import { cancelInactiveJob } from './changes-store';
 import { createBuckets } from './expiry-buckets';
 import { createLane, type LaneWrite } from './lane';
 import { readLostClaims, recoverClaim } from './maintenance-store';
-import { getEntryJobs, parseOpenEntry, readLegacyEntries, takeFromEntries } from './open-store';
+import { getEntryJobs, parseOpenEntry, takeFromEntries } from './open-store';
 import { planOutcomes } from './outcome-store';
 import { findJob } from './read-store';
-import { joinWrites, putReady, type RecordStorage } from './records';
+import { joinWrites, putReady } from './records';
 import { putClaim, readClaims, registered, registerWorker, unregisterWorker } from './worker-store';
 
 const NEVER = new AbortController().signal;
@@ -40,19 +40,17 @@ const failMissing = (): never => {
 };
 
 /** Queues a job and reads its entry. Returns a function that registers a worker and claims the job with that entry. */
-const queueJob = async (storage: RecordStorage) => {
-  await write(putReady(ID, record, storage));
+const queueJob = async () => {
+  await write(putReady(ID, record));
   const open = await server.client.get(keys.jobs.open(ID));
-  const entry =
-    (open === null ? (await readLegacyEntries(server.client, NEVER)).get('abc1234')?.[0] : parseOpenEntry(open)) ??
-    failMissing();
+  const entry = parseOpenEntry(open ?? failMissing()) ?? failMissing();
   return async (id: string) => {
     const worker = await registerWorker(
       server.client,
-      { id, ttlSeconds: 60, record: { v: 2, replica: 'n1', startedAtMs: 0 } },
+      { id, ttlSeconds: 60, record: { v: 1, replica: 'n1', startedAtMs: 0 } },
       NEVER,
     );
-    const key = keys.jobs.claim(id, 1, storage === 'live');
+    const key = keys.jobs.claim(id, 1);
     const claim = {
       compares: [registered(worker)],
       ops: [putClaim({ key, replica: 'n1', claimedAtMs: 5, fenceOffset: 0n }, getEntryJobs(entry, [0]))],
@@ -61,21 +59,21 @@ const queueJob = async (storage: RecordStorage) => {
   };
 };
 
-describe.each(['own', 'live'] as const)('a job in %s/', (storage) => {
+describe('a queued job', () => {
   it('is claimed by only one of two workers that read the same entry', async () => {
-    const claimAs = await queueJob(storage);
+    const claimAs = await queueJob();
     expect([(await claimAs('w1')).isClaimed, (await claimAs('w2')).isClaimed]).toEqual([true, false]);
   });
 
   it('cannot be canceled based on a read from before its claim', async () => {
-    const claimAs = await queueJob(storage);
+    const claimAs = await queueJob();
     const job = (await findJob(server.client, ID, NEVER)) ?? failMissing();
     await claimAs('w1');
     expect(await write(cancelInactiveJob(job, { nowMs: 9, bucket: { name: 'cancelled-0', lease: 0n } }))).toBe(false);
   });
 
   it('is recovered exactly once after its worker is gone, and that worker can no longer write an outcome', async () => {
-    const { worker } = await (await queueJob(storage))('w1');
+    const { worker } = await (await queueJob())('w1');
     const claim = (await readClaims(server.client, {}, NEVER)).claims[0] ?? failMissing();
     const recover = (name: string) =>
       recoverClaim({ etcd: server.client, lane: lane(name), ...endDeps() }, claim, {
@@ -86,7 +84,7 @@ describe.each(['own', 'live'] as const)('a job in %s/', (storage) => {
     await unregisterWorker(server.client, worker, NEVER);
     expect((await readLostClaims(server.client, NEVER)).lost).toEqual([claim]);
     expect((await Promise.all([recover('w2'), recover('w3')])).sort()).toEqual([0, 1]);
-    const job = { id: ID, storage, attempt: 1, record, sizeBytes: 0, rest: null };
+    const job = { id: ID, storage: 'own' as const, attempt: 1, record, sizeBytes: 0, rest: null };
     expect(
       await write(
         (await planOutcomes(endDeps(), claim, [{ job, end: { kind: 'succeeded', result: null }, endedAtMs: 9 }])).write,
@@ -94,27 +92,9 @@ describe.each(['own', 'live'] as const)('a job in %s/', (storage) => {
     ).toBe(false);
     expect(await findJob(server.client, ID, NEVER)).toMatchObject({
       phase: 'queued',
-      storage,
+      storage: 'own',
       record: { attempts: 1, lost: 1 },
     });
-  });
-});
-
-describe('a worker of a version before 0.3.0', () => {
-  it('loses ownership of a shard when a newer worker claims from it', async () => {
-    const claimAs = await queueJob('live');
-    await write({
-      ops: ['04', '05'].map((shard) => ({
-        kind: 'put',
-        key: keys.jobs.owner(shard),
-        value: Buffer.from('{"v":1,"worker":"old"}'),
-      })),
-    });
-    await claimAs('w1');
-    expect([await server.client.get(keys.jobs.owner('04')), await server.client.get(keys.jobs.owner('05'))]).toEqual([
-      null,
-      expect.anything(),
-    ]);
   });
 });
 
@@ -123,7 +103,7 @@ describe('a lane', () => {
     const first = lane('twin');
     const second = lane('twin');
     const put = (targetLane: ReturnType<typeof lane>, id: string) =>
-      targetLane.write({ compares: [], ...putReady(id, record, 'own') }, WRITE_OPTIONS);
+      targetLane.write({ compares: [], ...putReady(id, record) }, WRITE_OPTIONS);
     const ids = ['1', '2', '3', '4'].map((digit) =>
       makeJobId({ queueId: 'qqqqqqq', shard: '09', priority: 5, nowMs: 1, tail: `0000000${digit}` }),
     );

@@ -20,7 +20,6 @@ export const watchJobKeys = async (
 ): Promise<JobWatches> => {
   const { revision } = await etcd.range({ prefix: keys.jobs.waiting(id), keysOnly: true, limit: 1 }, { signal });
   const prefixes = [
-    keys.jobs.live(id),
     keys.jobs.own(id),
     keys.jobs.pageCompletions(getPageName(id)),
     keys.jobs.waiting(id),

@@ -1,5 +1,5 @@
 /** Reads the jobs of one phase from etcd with bounded range reads, for paginated lists. */
-import { allShards, getJobQueueId, getJobRank, newestFirst } from '@quorate/core/jobs/job-id';
+import { getJobQueueId, getJobRank, newestFirst } from '@quorate/core/jobs/job-id';
 import type { JobPhase } from '@quorate/core/jobs/phase';
 import { listSlots } from '@quorate/core/jobs/slots';
 import type { KeyValue } from '@quorate/etcd/api';
@@ -100,14 +100,12 @@ const planListing = async (
       sources: [recordSource(keys.jobs.finishedPrefix(phase), phase), ...inPages],
     };
   }
-  const { claims } = await readClaims(etcd, {}, signal);
-  const running = claims.flatMap((claim) => claim.jobs.map((job) => toRunningLocation(claim, job)));
-  if (phase === 'running')
-    return {
-      sortKey: getJobRank,
-      sources: [],
-      known: running.filter(({ id }) => queueIds.includes(getJobQueueId(id))),
-    };
+  if (phase === 'running') {
+    const { claims } = await readClaims(etcd, {}, signal);
+    const running = claims.flatMap((claim) => claim.jobs.map((job) => toRunningLocation(claim, job)));
+    const known = running.filter(({ id }) => queueIds.includes(getJobQueueId(id)));
+    return { sortKey: getJobRank, sources: [], known };
+  }
   const open = queueIds.map(
     (queueId): Source => ({
       prefix: keys.jobs.queueOpenPrefix(queueId),
@@ -115,17 +113,7 @@ const planListing = async (
       toLocations: toOpenLocations,
     }),
   );
-  if ((await etcd.range({ prefix: keys.jobs.legacyLivePrefix, limit: 1, keysOnly: true }, { signal })).kvs.length === 0)
-    return { sortKey: getJobRank, sources: open };
-  const claimed = new Set(running.map(({ id }) => id));
-  const toLocations = (kv: KeyValue) =>
-    [keys.jobs.parseLiveKey(kv.key)].flatMap((id): JobLocation[] =>
-      claimed.has(id) ? [] : [{ id, place: 'queued', kv }],
-    );
-  const live = queueIds.flatMap((queueId) =>
-    allShards().map((shard) => ({ ...recordSource(keys.jobs.shardQueue(shard, queueId), 'queued'), toLocations })),
-  );
-  return { sortKey: getJobRank, sources: [...open, ...live] };
+  return { sortKey: getJobRank, sources: open };
 };
 
 const toOpenLocations = (kv: KeyValue): readonly JobLocation[] => {

@@ -17,7 +17,6 @@ import {
   joinWrites,
   putQuarantined,
   putReady,
-  type RecordStorage,
   readOrNull,
   unchanged,
 } from './records';
@@ -36,8 +35,8 @@ export const readLostClaims = async (
   // Read the claims first, so that a worker that registers and claims between the two reads does not appear lost.
   const { claims } = await readClaims(etcd, {}, signal);
   if (claims.length === 0) return { lost: [], workers: [] };
-  const { workers, legacy, external } = await readRoster(etcd, signal);
-  const registeredIds = new Set([...workers, ...legacy, ...external.keys()]);
+  const { workers, external } = await readRoster(etcd, signal);
+  const registeredIds = new Set([...workers, ...external.keys()]);
   return { lost: claims.filter(({ worker }) => !registeredIds.has(worker)), workers };
 };
 
@@ -77,7 +76,7 @@ export const recoverClaim = async (
  */
 export const releaseDue = async (
   { etcd, lane }: MaintenanceDeps,
-  { nowMs, storage, signal }: { nowMs: number; storage: RecordStorage; signal: AbortSignal },
+  { nowMs, signal }: { nowMs: number; signal: AbortSignal },
 ): Promise<number | null> => {
   const { kvs } = await etcd.range({ prefix: keys.jobs.duePrefix, limit: BATCH_SIZE }, { signal });
   const waiting = kvs.map(({ key }) => ({ key, ...parseDueKey(key) }));
@@ -94,14 +93,14 @@ export const releaseDue = async (
     const unchangedCheck = {
       compares: [unchanged({ key: keys.jobs.waiting(id), modRevision: kv?.modRevision ?? 0n })],
     };
-    return index > 0 && bytes > LANE_BYTES_MAX ? [] : [unchangedCheck, dueStep({ key, id, storage }, kv)];
+    return index > 0 && bytes > LANE_BYTES_MAX ? [] : [unchangedCheck, dueStep({ key, id }, kv)];
   });
   await lane.write(joinWrites(writes), { signal, retryUntilKnown: false });
   return nowMs;
 };
 
 const dueStep = (
-  { key, id, storage }: { key: string; id: string; storage: RecordStorage },
+  { key, id }: { key: string; id: string },
   kv: KeyValue | null,
 ): Partial<LaneWrite> => {
   const record = readOrNull(kv, decodeJob);
@@ -111,7 +110,7 @@ const dueStep = (
   const { runAtMs, ...rest } = record;
   return joinWrites([
     dropWaiting(id, record),
-    putReady(id, runAtMs === undefined ? rest : { ...rest, readyAtMs: runAtMs }, storage),
+    putReady(id, runAtMs === undefined ? rest : { ...rest, readyAtMs: runAtMs }),
   ]);
 };
 

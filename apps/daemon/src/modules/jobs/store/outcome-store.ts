@@ -158,11 +158,7 @@ const removeRunningJob = (job: JobRef): Partial<LaneWrite> => ({
 
 /** Moves whatever is left of an unreadable job to quarantine. */
 const quarantineUnreadable = (job: AttemptOutcome['job']): JobTransition => ({
-  // An older version may have finished the job while the claim still existed.
-  step:
-    job.storage === 'live' && job.rest === null
-      ? {}
-      : joinWrites([removeRunningJob(job), putQuarantined(job.id, job.rest ?? encodeJson({ v: 1 }))]),
+  step: joinWrites([removeRunningJob(job), putQuarantined(job.id, job.rest ?? encodeJson({ v: 1 }))]),
   phase: null,
 });
 
@@ -194,7 +190,7 @@ const planTransition = async (
   }
   if (ended.phase === 'queued')
     return {
-      step: joinWrites([{ ...removal, ops: [] }, putReady(id, ended.record, job.storage === 'live' ? 'live' : 'own')]),
+      step: joinWrites([{ ...removal, ops: [] }, putReady(id, ended.record)]),
       phase: null,
     };
   return {

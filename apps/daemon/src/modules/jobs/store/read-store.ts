@@ -59,14 +59,10 @@ export type FoundJob = Pick<JobLocation, 'id' | 'kv' | 'storage'> & {
   readonly claim: FoundClaim | null;
 };
 
-/** A job with the revision at which it was read. At that revision, no claim other than `claim` includes the job. */
-export type JobAtRevision = FoundJob & { readonly revision: bigint };
-
 type ReadEtcd = Pick<JobsEtcd, 'txn' | 'status' | 'range'>;
 
 const INACTIVE_PLACES = ['waiting', 'quarantined', 'succeeded', 'failed', 'cancelled'] as const;
 const getPossibleKeys = (id: string): readonly string[] => [
-  keys.jobs.live(id),
   keys.jobs.open(id),
   keys.jobs.open(getPageName(id)),
   ...INACTIVE_PLACES.map((place) =>
@@ -115,8 +111,7 @@ export const locateJobs = async (
   const succeededByPage = new Map<string, Promise<readonly JobLocation[]>>();
   const keysPerJob = gets.length / ids.length;
   const locate = async (id: string, index: number): Promise<JobLocation | null> => {
-    const [live, own, page, ...inactive] = gets.slice(index * keysPerJob, (index + 1) * keysPerJob);
-    if (live) return (await findInClaims(id)) ?? { id, place: 'queued', storage: 'live', kv: live };
+    const [own, page, ...inactive] = gets.slice(index * keysPerJob, (index + 1) * keysPerJob);
     if (own) return { id, place: 'queued', storage: 'own', kv: own };
     for (const [index, place] of INACTIVE_PLACES.entries())
       if (inactive[index]) return { id, place, kv: inactive[index] };
@@ -184,7 +179,7 @@ export const atOneRevision = <T>(read: () => Promise<T>): Promise<T> =>
     throw error;
   });
 
-/** The number of jobs that are looked up in one transaction. Each job has eight possible keys. */
+/** The number of jobs that are looked up in one transaction. Each job has seven possible keys. */
 const FIND_BATCH_SIZE = 15;
 
 /** Finds jobs by ID, in order. Jobs that do not exist are omitted. */
@@ -192,25 +187,21 @@ export const findJobs = async (
   etcd: ReadEtcd,
   ids: readonly string[],
   signal: AbortSignal,
-): Promise<readonly JobAtRevision[]> => {
-  const found: JobAtRevision[] = [];
+): Promise<readonly FoundJob[]> => {
+  const found: FoundJob[] = [];
   for (let index = 0; index < ids.length; index += FIND_BATCH_SIZE)
     await atOneRevision(async () => {
       const { locations, revision } = await confirmedRead(etcd, () =>
         locateJobs(etcd, ids.slice(index, index + FIND_BATCH_SIZE), signal),
       );
-      for (const job of await loadJobsAt(
-        etcd,
-        { locations: locations.filter((location) => location !== null), revision },
-        signal,
-      ))
-        found.push({ ...job, revision });
+      const existing = locations.filter((location) => location !== null);
+      found.push(...(await loadJobsAt(etcd, { locations: existing, revision }, signal)));
     });
   return found;
 };
 
 /** Finds a job by ID. Returns null if the job does not exist or has expired. */
-export const findJob = async (etcd: ReadEtcd, id: string, signal: AbortSignal): Promise<JobAtRevision | null> =>
+export const findJob = async (etcd: ReadEtcd, id: string, signal: AbortSignal): Promise<FoundJob | null> =>
   (await findJobs(etcd, [id], signal))[0] ?? null;
 
 export type QueueCounts = {

@@ -156,12 +156,8 @@ export const getUniqueKey = ({ kind, uniqueKey = '' }: Pick<JobRecord, 'kind' | 
 /** The operations and counter changes for one state change of a job. */
 export type Step = { readonly ops: readonly Op[]; readonly counts: readonly CountChange[] };
 
-/**
- * Where a queued or running job is stored: in a shared page, in its own record, or in `live/` as in versions before
- * 0.3.0.
- */
-export type JobStorage = 'page' | RecordStorage;
-export type RecordStorage = 'own' | 'live';
+/** Where a queued or running job is stored: in a shared page or in its own record. */
+export type JobStorage = 'page' | 'own';
 
 /** Builds the operation that makes a page or a job claimable. */
 export const putOpen = (id: string, open: ClaimableRecord): Op => ({
@@ -171,12 +167,10 @@ export const putOpen = (id: string, open: ClaimableRecord): Op => ({
 });
 
 /** Builds the step that queues a job with its own record. */
-export const putReady = (id: string, record: JobRecord, storage: RecordStorage): Step => ({
+export const putReady = (id: string, record: JobRecord): Step => ({
   ops: [
-    { kind: 'put', key: keys.jobs[storage](id), value: encodeJson(record) },
-    ...(storage === 'own'
-      ? [putOpen(id, { v: 1, kind: record.kind, timeoutMs: record.timeoutMs, attempt: record.attempts + 1 })]
-      : []),
+    { kind: 'put', key: keys.jobs.own(id), value: encodeJson(record) },
+    putOpen(id, { v: 1, kind: record.kind, timeoutMs: record.timeoutMs, attempt: record.attempts + 1 }),
   ],
   counts: [{ queueId: getJobQueueId(id), phase: 'queued', by: 1 }],
 });

@@ -23,7 +23,7 @@ export type SkipJobs = (phase: JobPhase, after: string) => string | null;
 export type JobsIndex = SearchIndex<SkipJobs>;
 
 const { jobs } = keys;
-const QUEUED_PREFIXES = [jobs.pages, jobs.own(''), jobs.legacyLivePrefix];
+const QUEUED_PREFIXES = [jobs.pages, jobs.own('')];
 
 /** Creates the search index for jobs. */
 export const createJobsIndex = (deps: IndexDeps): JobsIndex => {
@@ -56,14 +56,9 @@ export const createJobsIndex = (deps: IndexDeps): JobsIndex => {
   });
 };
 
-/**
- * Returns the searchable text of a key. Records are decoded and redacted as in a listing, because early versions stored
- * secrets in plaintext. Pages never hold plaintext secrets.
- */
+/** Returns the searchable text of a key. Records are decoded and redacted as in a listing. */
 const getSearchText = (kv: KeyValue): string => {
-  const name = kv.key.startsWith(jobs.legacyLivePrefix)
-    ? jobs.parseLiveKey(kv.key)
-    : kv.key.slice(kv.key.lastIndexOf('/') + 1);
+  const name = kv.key.slice(kv.key.lastIndexOf('/') + 1);
   if (kv.key.startsWith(jobs.pages)) {
     const text = toSearchText(kv);
     const ids = Array.from({ length: Math.min(MAX_JOBS_PER_PAGE, text.split('\n').length) }, (_, slot) =>

@@ -77,8 +77,6 @@ export type WorkerRoster = {
    * tasks.
    */
   readonly workers: readonly string[];
-  /** The built-in workers of versions before 0.3.0. */
-  readonly legacy: readonly string[];
   /** The external workers and unreadable registrations, each with its mod revision. */
   readonly external: ReadonlyMap<string, bigint>;
   /** The job kinds that external workers have requested. */
@@ -95,13 +93,11 @@ const parseWorkerEntry = (kv: KeyValue): WorkerEntry => ({
 
 const buildRoster = (entries: readonly WorkerEntry[], revision: bigint): WorkerRoster => {
   const all = entries.toSorted((left, right) => Number(left.kv.createRevision - right.kv.createRevision));
-  const builtIn = (v: number) =>
-    all.flatMap(({ id, record }) => (record?.v === v && record.external === undefined ? [id] : []));
+  const builtIn = all.filter(({ record }) => record !== null && record.external === undefined);
   const others = all.filter(({ record }) => record === null || record.external !== undefined);
   const kinds = new Set(others.flatMap(({ record }) => record?.external?.kinds ?? []));
   return {
-    workers: builtIn(2),
-    legacy: builtIn(1),
+    workers: builtIn.map(({ id }) => id),
     external: new Map(others.map(({ id, kv }) => [id, kv.modRevision])),
     kinds,
     revision,
@@ -139,10 +135,7 @@ export type JobRef = {
   readonly timeoutMs?: number | undefined;
 };
 
-/**
- * A stored claim. Either all or none of its jobs are in `live/`. The jobs of one page are consecutive and in slot
- * order.
- */
+/** A stored claim. The jobs of one page are consecutive and in slot order. */
 export type FoundClaim = {
   readonly key: string;
   readonly worker: string;
@@ -209,9 +202,8 @@ const parseClaim = (kv: KeyValue): FoundClaim | null => {
   if (record === null) return null;
   const { key, modRevision, createRevision } = kv;
   const { replica, claimedAtMs, pages = [] } = record;
-  const storage = key.startsWith(keys.jobs.legacyClaims) ? 'live' : 'own';
   const jobs = [
-    ...record.jobs.map(({ id, attempt, timeoutMs }): JobRef => ({ id, storage, attempt, timeoutMs })),
+    ...record.jobs.map(({ id, attempt, timeoutMs }): JobRef => ({ id, storage: 'own', attempt, timeoutMs })),
     ...pages.flatMap(({ page, slots, timeoutMs }) =>
       listSlots(slots).map((slot): JobRef => ({ id: idInPage(page, slot), storage: 'page', attempt: 1, timeoutMs })),
     ),
@@ -236,14 +228,10 @@ export const readClaims = async (
   { worker, revision }: { worker?: string; revision?: bigint },
   signal: AbortSignal,
 ): Promise<{ readonly claims: readonly FoundClaim[]; readonly isComplete: boolean; readonly revision: bigint }> => {
-  const prefixes =
-    worker === undefined
-      ? [keys.jobs.claims]
-      : [keys.jobs.claimed, keys.jobs.legacyClaims].map((prefix) => `${prefix}${worker}/`);
-  const ranges = await Promise.all(prefixes.map((prefix) => etcd.range({ prefix, revision }, { signal })));
-  const found = ranges.flatMap(({ kvs }) => kvs.map(parseClaim));
-  const claims = found.filter((claim) => claim !== null);
-  return { claims, isComplete: claims.length === found.length, revision: revision ?? ranges[0]?.revision ?? 0n };
+  const prefix = worker === undefined ? keys.jobs.claims : `${keys.jobs.claims}${worker}/`;
+  const range = await etcd.range({ prefix, revision }, { signal });
+  const claims = range.kvs.map(parseClaim).filter((claim) => claim !== null);
+  return { claims, isComplete: claims.length === range.kvs.length, revision: revision ?? range.revision };
 };
 
 /** The number of keys that are read concurrently. */

@@ -2,7 +2,6 @@
  * Claims jobs for a built-in or external worker. One transaction removes the picked jobs from their entries in `open/`,
  * writes the claim record and reads the job records.
  */
-import type { QueueRecord } from '@quorate/core/jobs/job-record';
 import { listSlots, toSlotRanges } from '@quorate/core/jobs/slots';
 import type { Compare, Op } from '@quorate/etcd/api';
 import { isRetryableEtcdWrite } from '@quorate/etcd/errors';
@@ -42,7 +41,7 @@ export const newClaim = (
   { worker, replica, compares }: Claimant,
   jobs: readonly JobRef[],
 ) => {
-  const key = keys.jobs.claim(worker, Math.floor(random() * 36 ** 9), jobs[0]?.storage === 'live');
+  const key = keys.jobs.claim(worker, Math.floor(random() * 36 ** 9));
   const { offset, unchanged } = queueCache.fenceOffset();
   const claim = { key, worker, replica, claimedAtMs: clock.now(), fenceOffset: offset, jobs };
   return {
@@ -53,19 +52,6 @@ export const newClaim = (
     onCommitted: (revision: bigint, values: ReadonlyMap<string, Uint8Array>): LoadedClaim =>
       loadClaim({ ...claim, modRevision: revision, createRevision: revision }, values),
   };
-};
-
-/**
- * Returns the common ID prefix of all workers that may run jobs of these classes. Claims by other workers cannot
- * conflict.
- */
-const getWorkerIdPrefix = (classes: readonly (Pick<QueueRecord, 'kind' | 'replica'> | undefined)[]): string => {
-  const [firstPrefix = '', secondPrefix] = new Set(
-    classes.map((record) =>
-      record?.kind !== undefined ? 'x-' : record?.replica === undefined ? '' : `${record.replica}-`,
-    ),
-  );
-  return secondPrefix === undefined ? firstPrefix : '';
 };
 
 /** Combines a claim with the loaded records of its jobs. */
@@ -109,20 +95,16 @@ export const createClaim = (deps: ClaimDeps) => {
     });
     const jobs = updates.flatMap((update) => update.jobs);
     const claim = newClaim(deps, claimant, jobs);
-    const workerIdPrefix = getWorkerIdPrefix(updates.map(({ queueId }) => queueCache.classes().get(queueId)));
     const reads = updates.map(({ entry }): Op => ({ kind: 'get', key: getStorageKey(entry) }));
     const counts = updates.flatMap(({ queueId, jobs: { length } }) => [
       { queueId, phase: 'queued' as const, by: -length },
       { queueId, phase: 'running' as const, by: length },
     ]);
     const result = await lane.write(
-      joinWrites([claim.write, admission.guard, takeFromEntries(updates, workerIdPrefix), { ops: reads, counts }]),
+      joinWrites([claim.write, admission.guard, takeFromEntries(updates), { ops: reads, counts }]),
       { signal, retryUntilKnown: true },
     );
-    (jobs[0]?.storage === 'live' ? queueCache.live : queueCache.open).applyClaim(
-      updates,
-      result.ok ? result.revision : null,
-    );
+    queueCache.open.applyClaim(updates, result.ok ? result.revision : null);
     if (!result.ok) return null;
     // If the commit was detected without its response, the records must be read separately.
     const values =

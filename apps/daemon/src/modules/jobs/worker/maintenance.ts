@@ -84,8 +84,8 @@ export const startMaintenance = (workerDeps: WorkerDeps, session: WorkerSession)
   const unsubscribe = queueCache.listen(() => {
     const latest = queueCache.roster();
     const isGone = (id: string): boolean =>
-      !latest.external.has(id) && !latest.workers.includes(id) && !latest.legacy.includes(id);
-    if (latest !== roster && [...roster.workers, ...roster.legacy, ...roster.external.keys()].some(isGone))
+      !latest.external.has(id) && !latest.workers.includes(id);
+    if (latest !== roster && [...roster.workers, ...roster.external.keys()].some(isGone))
       recoveryLoop.wake();
     if (isPrimary() && !wasPrimary) for (const loop of [dueLoop, cancelLoop, sweepLoop]) loop.wake();
     if (queueCache.cancelRequests().size > cancelRequestCount) cancelLoop.wake();
@@ -177,7 +177,7 @@ const createRecovery = ({
  * Creates the state of the loop that queues due jobs on the primary worker. The loop runs when the first job is due,
  * and when an earlier due time is written.
  */
-const createDueReleaser = ({ etcd, clock, withLane, storage, isPrimary }: MaintenanceDeps) => {
+const createDueReleaser = ({ etcd, clock, withLane, isPrimary }: MaintenanceDeps) => {
   const near = withBoundedRanges(etcd);
   let nextAtMs: number | null = null;
   return {
@@ -189,7 +189,7 @@ const createDueReleaser = ({ etcd, clock, withLane, storage, isPrimary }: Mainte
       if (!isPrimary()) return;
       do
         nextAtMs = await withLane((lane) =>
-          releaseDue({ etcd: near, lane }, { nowMs: clock.now(), storage: storage(), signal }),
+          releaseDue({ etcd: near, lane }, { nowMs: clock.now(), signal }),
         );
       while (nextAtMs !== null && nextAtMs <= clock.now() && !signal.aborted);
     },

@@ -82,7 +82,7 @@ describe('pickJobs', () => {
     });
     const classes = [{ queueId, queue: 'mail', capacity: 100, isShared: true }];
     const source = { of: () => ({ offers, isComplete: true }), loadMore: () => undefined };
-    const { picked, hasDeferred } = pickJobs([source], {
+    const { picked, hasDeferred } = pickJobs(source, {
       classes,
       max: 15,
       capacityOfKind: () => 100,

@@ -4,11 +4,11 @@
  */
 
 import { partitionPoint } from '@quorate/core/api/search';
-import { getJobQueueId, getJobRank } from '@quorate/core/jobs/job-id';
+import { getJobQueueId } from '@quorate/core/jobs/job-id';
 import type { KeyValue, WatchEvent } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { keys } from '../../../platform/store/keys';
-import { type EntryUpdate, type OpenEntry, parseOpenEntry, readLegacyEntries, readOpen } from '../store/open-store';
+import { type EntryUpdate, type OpenEntry, parseOpenEntry, readOpen } from '../store/open-store';
 import type { JobsEtcd } from '../store/worker-store';
 
 /**
@@ -42,8 +42,6 @@ type OffersDeps = {
 export const OFFERS_MAX = 4_096;
 const READ_PAGE_SIZE = 512;
 const RETRY_DELAY_MS = 200;
-/** The minimum interval between reads of `live/`. The interval is at least twice the duration of the last read. */
-const LEGACY_READ_INTERVAL_MS = 100;
 
 /**
  * The cached entries of one class. Keys after `horizon` are not cached, and null means that all keys are.
@@ -149,74 +147,6 @@ export const createOpenOffers = ({ etcd, clock, signal, changed, failed }: Offer
             rest.length === 0 ? null : { ...cached, entry: { ...entry, slots: rest, modRevision } },
           );
       }
-    },
-  };
-};
-
-/**
- * Creates the cache for legacy jobs in `live/`, which is normally empty. It is read again after every possible change.
- */
-export const createLegacyOffers = ({ etcd, clock, signal, changed, failed }: OffersDeps): Offers => {
-  let classes: Map<string, Offer[]> | null = null;
-  let isStale = false;
-  let isReading = false;
-
-  const read = async (): Promise<void> => {
-    isReading = true;
-    while (isStale && !signal.aborted) {
-      isStale = false;
-      const startedAtMs = clock.monotonic();
-      try {
-        // Legacy entries have no head start, so any worker with capacity may take them.
-        const toOffers = (entries: readonly OpenEntry[]): Offer[] =>
-          entries
-            .toSorted((first, second) => (getJobRank(first.id) < getJobRank(second.id) ? -1 : 1))
-            .map((entry) => ({ entry, sinceMs: Number.NEGATIVE_INFINITY, isBusy: false }));
-        classes = new Map(
-          [...(await readLegacyEntries(etcd, signal))].map(([queueId, entries]) => [queueId, toOffers(entries)]),
-        );
-        changed();
-      } catch (error) {
-        isStale = true;
-        failed(error);
-      }
-      await clock
-        .sleep(Math.max(LEGACY_READ_INTERVAL_MS, 2 * (clock.monotonic() - startedAtMs)), signal)
-        .catch(() => undefined);
-    }
-    isReading = false;
-  };
-  const scheduleRead = (): void => {
-    isStale = true;
-    // `read` never rejects.
-    if (!isReading) void read();
-  };
-
-  return {
-    of: (queueId) => {
-      const offers = classes?.get(queueId) ?? [];
-      // Two concurrent claims from `live/` would conflict, so offer nothing while one is in flight.
-      return offers.some(({ isBusy }) => isBusy)
-        ? { offers: [], isComplete: false }
-        : { offers, isComplete: classes !== null };
-    },
-    loadMore: () => undefined,
-    applyEvents: scheduleRead,
-    applyClaim: (updates, revision) => {
-      const updatedIds = new Set(updates.map(({ entry }) => entry.id));
-      const freeAt = updates[0]?.entry.freeAt ?? 0n;
-      // A successful claim proves that no other claim was made for its classes, so the other entries are still
-      // unclaimed.
-      const isFree = ({ entry }: Offer): boolean =>
-        revision !== null && !updatedIds.has(entry.id) && (entry.freeAt ?? 0n) >= freeAt;
-      for (const queueId of new Set([...updatedIds].map(getJobQueueId))) {
-        const remaining = classes?.get(queueId)?.filter(isFree) ?? [];
-        for (const offer of remaining)
-          if (revision !== null && (offer.entry.freeAt ?? 0n) < revision)
-            offer.entry = { ...offer.entry, freeAt: revision };
-        classes?.set(queueId, remaining);
-      }
-      scheduleRead();
     },
   };
 };

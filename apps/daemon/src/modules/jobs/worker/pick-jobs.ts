@@ -50,26 +50,24 @@ export type PickResult = {
   readonly isComplete: boolean;
 };
 
-type Candidate = Omit<Picked, 'count'> & { readonly order: string; readonly group: string };
+type Candidate = Omit<Picked, 'count'> & { readonly order: string; readonly isAssigned: boolean };
 
 /**
- * Picks the jobs for one claim transaction, skipping kinds without capacity. Requests more entries from a source whose
- * cache runs out.
+ * Picks the jobs for one claim transaction, skipping kinds without capacity. Requests more entries of a class whose
+ * cached entries run out.
  */
-export const pickJobs = (sources: readonly Pick<Offers, 'of' | 'loadMore'>[], options: PickOptions): PickResult => {
+export const pickJobs = (source: Pick<Offers, 'of' | 'loadMore'>, options: PickOptions): PickResult => {
   const candidates: Candidate[] = [];
   let hasDeferred = false;
   let isComplete = true;
   for (const jobClass of options.classes) {
     if (jobClass.capacity <= 0 || options.max <= 0) continue;
-    for (const source of sources) {
-      const cached = source.of(jobClass.queueId);
-      const found = findCandidates(cached.offers, jobClass, options);
-      if (!found.isEnough) source.loadMore(jobClass.queueId);
-      candidates.push(...found.candidates);
-      hasDeferred ||= found.hasDeferred;
-      isComplete &&= cached.isComplete;
-    }
+    const cached = source.of(jobClass.queueId);
+    const found = findCandidates(cached.offers, jobClass, options);
+    if (!found.isEnough) source.loadMore(jobClass.queueId);
+    candidates.push(...found.candidates);
+    hasDeferred ||= found.hasDeferred;
+    isComplete &&= cached.isComplete;
   }
   candidates.sort((first, second) => (first.order < second.order ? -1 : 1));
   return { picked: takeWithinLimits(candidates, options), hasDeferred, isComplete };
@@ -90,23 +88,12 @@ const findCandidates = (
     if (offer.isBusy || capacityOfKind(entry.kind) <= 0) continue;
     const isAssigned =
       !isShared ||
-      entry.storage === 'live' ||
       getPageCounter(entry.id) % assignment.workerCount === assignment.workerIndex;
     const isEarly = !isAssigned && nowMs - offer.sinceMs < HEAD_START_MS;
     hasDeferred ||= isEarly;
     if (isEarly || (!isAssigned && otherEntries >= ENTRIES_MAX)) continue;
-    // Legacy jobs that only some workers may run go first and in their own claim, because a claim of shared legacy jobs
-    // keeps failing while other workers are faster.
     const rank = getJobRank(entry.id);
-    const needsOwnClaim = entry.storage === 'live' && !isShared;
-    candidates.push({
-      offer,
-      entry,
-      queueId,
-      queue,
-      order: `${needsOwnClaim ? '-' : ''}${rank[0]}${isAssigned ? 0 : 1}${rank}`,
-      group: `${isAssigned}${entry.storage === 'live'}${needsOwnClaim}`,
-    });
+    candidates.push({ offer, entry, queueId, queue, order: `${rank[0]}${isAssigned ? 0 : 1}${rank}`, isAssigned });
     if (isAssigned) {
       jobs += countSlots(entry.slots);
       assignedEntries += 1;
@@ -118,8 +105,8 @@ const findCandidates = (
 };
 
 /**
- * Takes candidates up to the limits, and only from the first candidate's group, so that a contested entry cannot fail
- * an otherwise safe claim.
+ * Takes candidates up to the limits. Entries of this worker and of other workers are never mixed, so that a contested
+ * entry cannot fail an otherwise safe claim.
  */
 const takeWithinLimits = (
   candidates: readonly Candidate[],
@@ -130,12 +117,12 @@ const takeWithinLimits = (
   const byKind = new Map<string, number>();
   const used = new Set<string>();
   let remaining = Math.min(max, JOBS_MAX);
-  for (const { offer, entry, queueId, queue, group } of candidates) {
+  for (const { offer, entry, queueId, queue, isAssigned } of candidates) {
     const queueCapacity = byQueue.get(queue) ?? 0;
     const kindCapacity = byKind.get(entry.kind) ?? capacityOfKind(entry.kind);
     const count = Math.min(remaining, queueCapacity, kindCapacity, countSlots(entry.slots));
     if (count <= 0) continue;
-    if (group !== candidates[0]?.group || picked.length >= ENTRIES_MAX || used.add(queueId).size > CLASSES_MAX) break;
+    if (isAssigned !== candidates[0]?.isAssigned || picked.length >= ENTRIES_MAX || used.add(queueId).size > CLASSES_MAX) break;
     picked.push({ offer, entry, queueId, queue, count });
     byQueue.set(queue, queueCapacity - count);
     byKind.set(entry.kind, kindCapacity - count);

@@ -12,11 +12,11 @@ import { watchCancelRequests } from '../store/changes-store';
 import { watchFreed } from '../store/limits-store';
 import { watchClaimable } from '../store/open-store';
 import { type KnownQueue, watchQueues } from '../store/queues-store';
-import { type JobsEtcd, readRoster, type WorkerRoster, watchRoster } from '../store/worker-store';
-import { createLegacyOffers, createOpenOffers } from './offers';
+import { type JobsEtcd, type WorkerRoster, watchRoster } from '../store/worker-store';
+import { createOpenOffers } from './offers';
 
 const RETRY_DELAY_MS = 200;
-const EMPTY_ROSTER: WorkerRoster = { workers: [], legacy: [], external: new Map(), kinds: new Set(), revision: 0n };
+const EMPTY_ROSTER: WorkerRoster = { workers: [], external: new Map(), kinds: new Set(), revision: 0n };
 
 type QueueCacheDeps = {
   readonly etcd: JobsEtcd;
@@ -36,8 +36,7 @@ export const createQueueCache = ({ etcd, clock, logger, signal, fenceOffset }: Q
   let roster = EMPTY_ROSTER;
   let classes: ReadonlyMap<string, KnownQueue> = new Map();
   let cancelRequests: ReadonlyMap<string, bigint> = new Map();
-  let isWatchingRoster = false;
-  let isWatchingAll = false;
+  let isWatching = false;
 
   const changed = (): void => {
     for (const listener of listeners) listener();
@@ -61,7 +60,6 @@ export const createQueueCache = ({ etcd, clock, logger, signal, fenceOffset }: Q
 
   const limits = createLimits({ etcd, clock, signal, self, workerIds: () => roster.workers, wake: changed });
   const open = createOpenOffers({ etcd, clock, signal, changed, failed });
-  const live = createLegacyOffers({ etcd, clock, signal, changed, failed });
   const onRoster = (latest: WorkerRoster): void => {
     if (latest.revision >= roster.revision) roster = latest;
     changed();
@@ -75,15 +73,10 @@ export const createQueueCache = ({ etcd, clock, logger, signal, fenceOffset }: Q
     cancelRequests = latest;
     changed();
   };
-  const startRosterWatch = (): void => {
-    if (!isWatchingRoster) keepWatching(() => watchRoster(etcd, signal), onRoster);
-    isWatchingRoster = true;
-  };
 
   return {
     limits,
     open,
-    live,
     /** The fencing offset for the next claim. */
     fenceOffset,
     roster: () => roster,
@@ -91,25 +84,19 @@ export const createQueueCache = ({ etcd, clock, logger, signal, fenceOffset }: Q
     classes: () => classes,
     /** Returns the cancel requests, as a map from job ID to revision. */
     cancelRequests: () => cancelRequests,
-    /** Resolves once the registered workers are known. Throws on etcd errors. */
-    loadRoster: async (): Promise<void> => {
-      startRosterWatch();
-      if (roster === EMPTY_ROSTER) onRoster(await readRoster(etcd, signal));
-    },
     /** Notifies the listeners that they should check the cache again. */
     changed,
     /** Adds a listener for all changes, and returns a function that removes it. */
     listen: (listener: () => void): (() => void) => {
       listeners.add(listener);
-      if (!isWatchingAll) {
-        startRosterWatch();
+      if (!isWatching) {
+        keepWatching(() => watchRoster(etcd, signal), onRoster);
         keepWatching(() => watchQueues(etcd, signal), onQueues);
         keepWatching(() => watchFreed(etcd, signal), limits.onFreed);
         keepWatching(() => watchCancelRequests(etcd, signal), onCancelRequests);
-        keepWatching(() => watchClaimable(etcd, 'openPrefix', signal), open.applyEvents);
-        keepWatching(() => watchClaimable(etcd, 'legacyLivePrefix', signal), live.applyEvents);
+        keepWatching(() => watchClaimable(etcd, signal), open.applyEvents);
       }
-      isWatchingAll = true;
+      isWatching = true;
       return () => void listeners.delete(listener);
     },
   };

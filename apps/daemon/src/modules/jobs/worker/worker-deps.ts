@@ -6,7 +6,6 @@ import type { Dependents } from '../queue/dependents';
 import type { Writer } from '../queue/enqueue';
 import type { PayloadVault } from '../queue/payload-vault';
 import type { Buckets } from '../store/expiry-buckets';
-import type { RecordStorage } from '../store/records';
 import type { JobsEtcd, Registration } from '../store/worker-store';
 import type { JobMetricsSink } from './job-metrics';
 import type { QueueCache } from './queue-cache';
@@ -25,8 +24,6 @@ export type WorkerDeps = {
   readonly writer: Pick<Writer, 'setWorker' | 'wake'>;
   /** Returns a value that stays the same while nothing is written to etcd, so that loops can skip idle iterations. */
   readonly idleMarker?: (() => bigint | null) | undefined;
-  /** Returns where to store a job that becomes ready. */
-  readonly storage: () => RecordStorage;
 };
 
 /**

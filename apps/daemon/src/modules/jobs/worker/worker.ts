@@ -32,7 +32,7 @@ export const runWorkerSession = async (deps: WorkerDeps, options: WorkerOptions,
   const { etcd, clock, logger } = deps;
   const { replica, commands } = options;
   const record = {
-    v: 2 as const,
+    v: 1 as const,
     replica,
     startedAtMs: clock.now(),
     ...(commands === undefined ? {} : { commands: [...commands] }),
