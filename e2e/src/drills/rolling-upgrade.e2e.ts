@@ -1,6 +1,7 @@
 /**
  * Upgrades Quorate on three replicas that are also nodes, with default timers. No write may fail, and VMs with and
- * without HA must keep their QEMU processes.
+ * without HA must keep their QEMU processes. The new build differs from the current one by its version and by a feature
+ * gate, which must stay closed until the last replica runs the new build.
  */
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';
@@ -8,6 +9,7 @@ import { UpgradePlanSchema } from '@quorate/core/api/upgrade';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createVmHelpers } from '../harness/node-host';
 import { isAlive } from '../harness/processes';
+import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { superviseUpgrade, useUpgradableInstallation } from '../harness/upgradable-installation';
@@ -15,6 +17,7 @@ import { hasQemu } from '../harness/vm-processes';
 import { startClientWrites } from '../traffic/client-writes';
 
 const NEXT_VERSION = '9.9.9';
+const GATE = { name: 'the drill feature', since: NEXT_VERSION, procedures: ['projects.create'] };
 const POLL = { timeout: 60_000, interval: 200 };
 
 describe.runIf(hasQemu())('a rolling upgrade', () => {
@@ -30,6 +33,9 @@ describe.runIf(hasQemu())('a rolling upgrade', () => {
   });
   const vms = () => createVmHelpers(getCluster().replica(0));
   const pids = new Map<string, number>();
+  /** Uses the gated feature, and returns the error message if it is rejected. */
+  const tryGatedFeature = (replica: Replica): Promise<string> =>
+    replica.mutate('projects.create', { name: `gated-${replica.name}` }).then(() => 'accepted', String);
 
   it('starts with a VM on each replica', async () => {
     const cluster = getCluster();
@@ -46,9 +52,9 @@ describe.runIf(hasQemu())('a rolling upgrade', () => {
     }
   });
 
-  it('replaces every daemon without a failed write', async () => {
+  it('replaces every daemon without a failed write, and rejects the gated feature until then', async () => {
     const cluster = getCluster();
-    installVersion(NEXT_VERSION);
+    installVersion(NEXT_VERSION, GATE);
     const listFailedChecks = async () =>
       UpgradePlanSchema.parse(await cluster.replica(1).query('upgrade.plan', {})).gates.filter(
         ({ outcome }) => outcome === 'red',
@@ -61,13 +67,25 @@ describe.runIf(hasQemu())('a rolling upgrade', () => {
       'quorate upgrade start',
       await cluster.replica(1).quorate(['upgrade', 'start', '--yes', '--no-wait']),
     );
-    expect(await superviseUpgrade(cluster)).toMatchObject({
+    const upgraded: Replica[] = [];
+    const responses: string[] = [];
+    // While the second replica is down, the first one runs the new build and the third one still runs the old build.
+    const beforeRestart = async (replica: Replica): Promise<void> => {
+      if (upgraded.length === 1) responses.push(...(await Promise.all(upgraded.map(tryGatedFeature))));
+      upgraded.push(replica);
+    };
+    expect(await superviseUpgrade(cluster, beforeRestart)).toMatchObject({
       state: 'done',
       replicas: Array(3).fill({ quorate: NEXT_VERSION }),
     });
     const { acknowledged, failed } = await writes.stop();
     expect(failed).toEqual([]);
     expect(acknowledged).toBeGreaterThan(0);
+    expect(responses).toEqual([expect.stringContaining(`${GATE.name} requires Quorate ${NEXT_VERSION} on every replica`)]);
+  });
+
+  it('enables the gated feature on every replica', async () => {
+    for (const replica of getCluster().replicas) await expect.poll(() => tryGatedFeature(replica), POLL).toBe('accepted');
   });
 
   it('leaves each VM running in its original process, which the new daemon controls', async () => {

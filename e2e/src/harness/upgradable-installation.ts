@@ -2,10 +2,12 @@ import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { UpgradeOutputSchema, type UpgradeStatus } from '@quorate/core/api/upgrade';
 import { QUORATE_VERSION } from '@quorate/core/version';
+import type { FeatureGate } from '@quorate/core/versions/features';
 import { afterAll, beforeAll } from 'vitest';
 import type { Binaries } from './binaries';
 import type { Cluster } from './cluster';
 import { childEnv, executable, testDir } from './paths';
+import type { Replica } from './replica';
 import { waitFor } from './wait-for';
 
 /** The exit status with which a daemon asks systemd to restart it with the newly installed binary. */
@@ -13,7 +15,8 @@ const EXIT_RESTART = 75;
 
 /**
  * Registers hooks that install a private copy of the daemon for an upgrade drill.
- * @returns The binaries for the cluster, and a function that replaces the copy with one of another version number.
+ * @returns The binaries for the cluster, and a function that replaces the copy with one of another version number
+ *   and, optionally, with an additional feature gate.
  */
 export const useUpgradableInstallation = (name: string) => {
   const dir = testDir(`${name}-installed`);
@@ -33,23 +36,36 @@ export const useUpgradableInstallation = (name: string) => {
     executable: (program) => (program === 'quorated' ? wrapper : executable(program)),
     childEnv,
   };
-  const installVersion = (version: string): void => {
-    const program = path.join(dir, 'dist/quorated-program.js');
-    writeFileSync(
-      program,
-      readFileSync(program, 'latin1').replaceAll(`"${QUORATE_VERSION}"`, `"${version}"`),
-      'latin1',
-    );
+  const installVersion = (version: string, gate?: FeatureGate): void => {
+    const file = path.join(dir, 'dist/quorated-program.js');
+    const program = readFileSync(file, 'latin1').replaceAll(`"${QUORATE_VERSION}"`, `"${version}"`);
+    writeFileSync(file, gate === undefined ? program : addFeatureGate(program, gate), 'latin1');
   };
   return { binaries, installVersion };
 };
 
-/** Restarts the daemons that exit for an upgrade, as systemd would, until the upgrade is done or has stopped. */
-export const superviseUpgrade = (cluster: Cluster): Promise<UpgradeStatus> =>
+/** Adds a gate to the list `featureGates` in the source text of the bundled daemon. */
+const addFeatureGate = (program: string, gate: FeatureGate): string => {
+  const listStart = /featureGates: ?\[/;
+  if (!listStart.test(program)) throw new Error('the bundled daemon has no list of feature gates');
+  return program.replace(listStart, (match) => `${match}${JSON.stringify(gate)},`);
+};
+
+/**
+ * Restarts the daemons that exit for an upgrade, as systemd would, until the upgrade is done or has stopped.
+ * @param beforeRestart - Runs while a replica is down, before the replica starts with the new version.
+ */
+export const superviseUpgrade = (
+  cluster: Cluster,
+  beforeRestart?: (replica: Replica) => Promise<void>,
+): Promise<UpgradeStatus> =>
   waitFor(
     async () => {
-      for (const replica of cluster.replicas)
-        if (!replica.isRunning() && replica.exit()?.code === EXIT_RESTART) replica.start();
+      for (const replica of cluster.replicas) {
+        if (replica.isRunning() || replica.exit()?.code !== EXIT_RESTART) continue;
+        await beforeRestart?.(replica);
+        replica.start();
+      }
       const { upgrade } = UpgradeOutputSchema.parse(await cluster.replica(0).query('upgrade.status'));
       return upgrade?.state === 'done' || upgrade?.state === 'stopped' ? upgrade : null;
     },

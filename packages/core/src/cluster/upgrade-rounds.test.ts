@@ -86,19 +86,18 @@ describe('planRounds for Quorate', () => {
   });
 });
 
-describe('a downgrade to a release without the fencing offset', () => {
-  const backTo032 = (...running: string[]) =>
-    running.map((version, index) =>
-      hostVersions(`n${index}`, '3.6.17', ['3.6.17'], {
-        running: version,
-        onDisk: '0.3.2',
-        isNew: version !== '0.3.2',
-      }),
+describe('a downgrade to a release without a gated feature', () => {
+  const gates = [{ name: 'VM renaming', since: '0.6.0', procedures: [] }];
+  const planDowngrade = (...versions: string[]) => {
+    const hosts = versions.map((running, index) =>
+      hostVersions(`n${index}`, '3.6.17', ['3.6.17'], { running, onDisk: '0.5.0', isNew: running !== '0.5.0' }),
     );
+    return planRounds(hosts, { isDowngrade: true, gates });
+  };
 
   it('is possible until the last replica is upgraded, and rejected afterward', () => {
-    expect(plannedRounds(backTo032('0.4.0', '0.3.2'), true)).toEqual(['quorate 0.3.2']);
-    expect(plannedRounds(backTo032('0.4.0', '0.4.0'), true)).toEqual([]);
-    expect(missing(backTo032('0.4.0', '0.4.0'), true)).toContain('lower fencing tokens');
+    expect(planDowngrade('0.6.0', '0.5.0').rounds).toMatchObject([{ program: 'quorate', version: '0.5.0' }]);
+    expect(planDowngrade('0.6.0', '0.6.0').rounds).toEqual([]);
+    expect(planDowngrade('0.6.0', '0.6.0').missing[0]).toContain('does not support VM renaming');
   });
 });

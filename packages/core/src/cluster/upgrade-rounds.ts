@@ -6,7 +6,7 @@
  * records that 3.6 reads.
  */
 import recommendedEtcd from '../health/recommended-etcd.json';
-import { features, findMembersWithoutFeature } from '../versions/features';
+import { type FeatureGate, hasFeature, RELEASE } from '../versions/features';
 import { isRecommendedEtcd, toMinorVersion } from './etcd-change';
 import { compareNatural } from './natural-order';
 import type { UpgradeRound } from './upgrade';
@@ -25,20 +25,22 @@ export type RoundPlan = {
   readonly missing: readonly string[];
 };
 
+type RoundOptions = { readonly isDowngrade: boolean; readonly gates?: readonly FeatureGate[] };
+
 /**
  * Plans the upgrade or downgrade. Quorate is changed first, because a newer Quorate release supports newer etcd
  * versions.
  */
 export const planRounds = (
   hosts: readonly HostVersions[],
-  { isDowngrade }: { readonly isDowngrade: boolean },
+  { isDowngrade, gates = RELEASE.featureGates }: RoundOptions,
 ): RoundPlan => {
-  const quorate = planQuorateRound(hosts, isDowngrade);
+  const quorate = planQuorateRound(hosts, { isDowngrade, gates });
   const etcd = isDowngrade ? planEtcdDowngrade(hosts) : planEtcdUpgrade(hosts);
   return { rounds: [...quorate.rounds, ...etcd.rounds], missing: [...quorate.missing, ...etcd.missing] };
 };
 
-const planQuorateRound = (hosts: readonly HostVersions[], isDowngrade: boolean): RoundPlan => {
+const planQuorateRound = (hosts: readonly HostVersions[], { isDowngrade, gates }: Required<RoundOptions>): RoundPlan => {
   const changed = hosts.filter(({ quorate }) => quorate.isNew);
   if (changed.length === 0) return NO_ROUNDS;
   const versions = sortedDistinct(hosts.map(({ quorate }) => quorate.onDisk ?? quorate.running));
@@ -56,14 +58,13 @@ const planQuorateRound = (hosts: readonly HostVersions[], isDowngrade: boolean):
       rounds: [],
       missing: [`The installed Quorate ${version} is older than the running version. To downgrade, use --downgrade.`],
     };
-  const hasFenceOffset =
-    findMembersWithoutFeature(
-      'fence-offset',
-      hosts.map(({ quorate }) => ({ version: quorate.running })),
-    ).length === 0;
-  if (hasFenceOffset && findMembersWithoutFeature('fence-offset', [{ version }]).length > 0) {
-    const reason = `Quorate ${version} would issue lower fencing tokens than those already in use, so nodes would reject operations on VMs.`;
-    return { rounds: [], missing: [`${reason} Install ${features['fence-offset']} or newer on each host.`] };
+  // An enabled feature may already have stored data that a version without the feature cannot handle.
+  const lost = gates.find(
+    (gate) => !hasFeature(version, gate) && hosts.every(({ quorate }) => hasFeature(quorate.running, gate)),
+  );
+  if (lost !== undefined) {
+    const reason = `Quorate ${version} does not support ${lost.name}, which is already enabled in this cluster.`;
+    return { rounds: [], missing: [`${reason} Install ${lost.since} or newer on each host.`] };
   }
   return { rounds: [{ program: 'quorate', version, isDowngrade: isLower }], missing: [] };
 };

@@ -449,7 +449,7 @@ describe('evaluateHealthChecks', () => {
     ],
     [
       'a Node.js version past its end of life',
-      { members: threeVoters.map((voter) => ({ ...voter, quorateVersion: '0.4.0' })), nodeVersion: '23.11.0' },
+      { nodeVersion: '23.11.0' },
       ['RUNTIME_END_OF_LIFE warning: support ended on 2025-06-01'],
     ],
     ['an unknown version', { members: withMember('n1', { quorateVersion: null, etcdVersion: null }) }, []],

@@ -1,10 +1,8 @@
 import { expect, it } from 'vitest';
 import { evaluateRuntime } from './runtime-end-of-life';
 
-const evaluate = (nodeVersion: string | undefined, now: string, otherReplica: string | null = '0.4.0') => {
-  const members = [{ quorateVersion: '0.4.0' }, { quorateVersion: otherReplica }];
-  return evaluateRuntime({ nodeVersion, nowMs: Date.parse(now), members }, 'n0');
-};
+const evaluate = (nodeVersion: string | undefined, now: string) =>
+  evaluateRuntime({ nodeVersion, nowMs: Date.parse(now) }, 'n0');
 
 it('warns from the day after the end-of-life date', () => {
   expect(evaluate('24.24.0', '2028-04-30T23:59:59Z')).toEqual([]);
@@ -15,9 +13,4 @@ it('warns from the day after the end-of-life date', () => {
 
 it.each(['99.0.0', undefined])('does not warn about the version %s', (version) => {
   expect(evaluate(version, '2040-01-01')).toEqual([]);
-});
-
-it.each(['0.3.2', null])('does not warn while another replica has the Quorate version %s', (otherReplica) => {
-  expect(evaluate('20.20.2', '2027-01-01')).toHaveLength(1);
-  expect(evaluate('20.20.2', '2027-01-01', otherReplica)).toEqual([]);
 });

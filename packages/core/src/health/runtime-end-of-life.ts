@@ -1,6 +1,4 @@
 /** The health check for a replica whose Node.js version is no longer supported. */
-import type { Member } from '../cluster/member';
-import { findMembersWithoutFeature } from '../versions/features';
 import type { HealthCheck } from './health-check';
 import { buildHealthCheck } from './message-catalog';
 
@@ -23,7 +21,6 @@ const DAY_MS = 86_400_000;
 
 type RuntimeView = {
   readonly nowMs: number;
-  readonly members: readonly Pick<Member, 'quorateVersion'>[];
   readonly nodeVersion?: string | undefined;
 };
 
@@ -33,13 +30,11 @@ type RuntimeView = {
  * @param view - `nodeVersion` has the form "24.24.0". If it is undefined, the check is skipped.
  * @param name - The name of the replica.
  * @returns `RUNTIME_END_OF_LIFE` from the day after the end-of-life date. The list is empty for a version that is not
- *   in the table, and while any replica may be too old to read the code.
+ *   in the table.
  */
-export const evaluateRuntime = ({ nodeVersion, nowMs, members }: RuntimeView, name: string): HealthCheck[] => {
+export const evaluateRuntime = ({ nodeVersion, nowMs }: RuntimeView, name: string): HealthCheck[] => {
   if (nodeVersion === undefined) return [];
   const endOfLife = END_OF_LIFE[Number.parseInt(nodeVersion, 10)];
   if (endOfLife === undefined || nowMs < Date.parse(endOfLife) + DAY_MS) return [];
-  const versions = members.map(({ quorateVersion }) => ({ version: quorateVersion }));
-  if (findMembersWithoutFeature('runtime-health-check', versions).length > 0) return [];
   return [buildHealthCheck('RUNTIME_END_OF_LIFE', { name, version: nodeVersion, endOfLife })];
 };

@@ -21,7 +21,7 @@ import { createAccessCache } from './authentication/access-cache';
 import { type AccessView, createAccessView } from './authentication/access-view';
 import { createAuthenticator, isDigestOf, sha256 } from './authentication/authenticate';
 import { createLastUsedTracker } from './authentication/last-used';
-import { createRoleCheck, type ReplicaVersions } from './project-members/role-check';
+import { createRoleCheck } from './project-members/role-check';
 import { createProjectMembersService } from './project-members/service';
 import type { AccessKeyGetter } from './sessions/signed-secrets';
 import type { AccessStores } from './stores';
@@ -41,8 +41,6 @@ export type AccessDeps = {
   readonly memberName: string;
   /** Lists the replicas on which a client can continue its session. */
   readonly replicas: () => SessionResponse['replicas'];
-  /** Lists the versions of the replicas, for the feature gate of projects. */
-  readonly replicaVersions: ReplicaVersions;
   /** The identity provider's configuration, or undefined if single sign-on is disabled. */
   readonly oidc?: OidcConfig | undefined;
   /** The proxy settings for requests to the identity provider. */
@@ -79,7 +77,7 @@ export const createAccessService = (deps: AccessDeps) => {
     view,
     announce: deps.announceSetup,
   });
-  const checkRoles = createRoleCheck(stores.projectMembers, deps.replicaVersions);
+  const checkRoles = createRoleCheck(stores.projectMembers);
   let watchLoop: ReturnType<typeof view.start> | null = null;
   return {
     authenticate: createAuthenticator({

@@ -26,7 +26,6 @@ export const createAccessModule = (
     clock: context.clock,
     logger: context.logger.child({ component: 'access' }),
     dataDir: context.paths.dataDir,
-    replicaVersions: () => context.observer.feed.get().members,
     replicas: () =>
       context.observer.feed
         .get()

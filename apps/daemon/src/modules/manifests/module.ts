@@ -1,6 +1,5 @@
 /** The manifests module, which plans, applies and exports manifests. It stores nothing. See DESIGN.md. */
 import { isAppError } from '@quorate/core/errors/app-error';
-import { requireFeature } from '@quorate/core/versions/features';
 import type { ServiceContext } from '../../platform/context';
 import type { VmsDeps } from '../compute/vms/deps';
 import { applyRound } from './apply';
@@ -23,10 +22,7 @@ export const startManifestsModule = (context: ServiceContext, { queue }: Pick<Vm
       const { items, problems } = await planManifest(toContext(request), input, request.projects);
       return { resources: items.map(toPlannedResource), problems };
     },
-    apply: async (input, request) => {
-      requireFeature('projects', context.observer.feed.get().members);
-      return applyRound(toContext(request), input, request.projects);
-    },
+    apply: async (input, request) => applyRound(toContext(request), input, request.projects),
     export: (input, request) => exportManifest(toContext(request), input, request.projects),
   };
   return { services: { manifests } };

@@ -8,6 +8,7 @@ import { roleAllows } from '@quorate/core/access/role-allows';
 import type { Consistency } from '@quorate/core/api/consistency';
 import { createTooDeepError, isTooDeep } from '@quorate/core/api/depth';
 import { AppError } from '@quorate/core/errors/app-error';
+import { RELEASE, requireFeature } from '@quorate/core/versions/features';
 import { TRPCError } from '@trpc/server';
 import type { AuditNotes, Idempotency } from '../store/txn';
 import type { Actor } from './actor';
@@ -73,11 +74,13 @@ export const authorizeCall = async (request: ProjectRequest, meta: ProcedureMeta
   return resolveProjects(request, meta, input);
 };
 
-/** Like `authorizeCall`, but reads the input only after the role check. */
+/** Like `authorizeCall`, but reads the input only after the role check, and also checks the feature gates. */
 const authorize = async (options: MiddlewareOptions, actor: Actor) => {
-  const { ctx, meta = {}, signal = ctx.closing } = options;
+  const { ctx, path, meta = {}, signal = ctx.closing } = options;
   const request = { actor, services: requireServices(ctx), project: ctx.project, signal };
   requireAccess(request, meta);
+  for (const gate of RELEASE.featureGates)
+    if (gate.procedures.includes(path)) requireFeature(gate, request.services.cluster.status().members);
   await requireSafeInput(options);
   return resolveProjects(request, meta, await options.getRawInput());
 };

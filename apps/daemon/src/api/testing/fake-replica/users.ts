@@ -43,7 +43,6 @@ export const startFakeUsers = async ({ isSetUp, extraUsers, ...deps }: FakeUsers
   const stopped = new AbortController();
   const stores = createMemoryAccessStores();
   const service = createAccessService({
-    replicaVersions: () => [],
     proxySettings: DIRECT,
     ...deps,
     stores,

@@ -18,7 +18,6 @@ let server: TestEtcd;
 let replicas: TestReplicas;
 let replica: TestReplica;
 let ada: Actor;
-let otherVersion: string | null;
 
 beforeAll(async () => {
   server = await startTestEtcd({ address: '127.0.39.61' });
@@ -26,8 +25,7 @@ beforeAll(async () => {
 });
 afterAll(() => server?.stop());
 beforeEach(async () => {
-  otherVersion = '0.4.0';
-  replica = await replicas.start('n1', { replicaVersions: () => [{ name: 'n2', quorateVersion: otherVersion }] });
+  replica = await replicas.start('n1');
   ada = authenticateOn(replica, (await replicas.setUp(replica)).response.accessToken);
 });
 afterEach(() => replicas.clear());
@@ -77,18 +75,4 @@ it('does not let a scoped token create a developer or reset the password of one'
   expect(await errorCodeOf(() => users.resetPassword({ id, disableTwoFactor: false }, requestBy(scoped)))).toBe(
     'FORBIDDEN',
   );
-});
-
-it('stores no member while a replica runs 0.3.2, and demotes no user while a version is unknown', async () => {
-  const { users } = replica.service;
-  otherVersion = '0.3.2';
-  const { id } = (await users.create({ userName: 'grace', role: 'operator' }, requestBy(ada))).user;
-  const demote = () => users.update({ id, role: 'member' }, requestBy(ada));
-  expect(await errorCodeOf(() => createToken(ada))).toBe('CONFLICT');
-  expect(await errorCodeOf(() => users.create({ userName: 'linus', role: 'member' }, requestBy(ada)))).toBe('CONFLICT');
-  expect(await errorCodeOf(() => demote())).toBe('CONFLICT');
-  otherVersion = null;
-  expect(await errorCodeOf(() => demote())).toBe('CONFLICT');
-  otherVersion = '0.4.0';
-  expect((await demote()).role).toBe('member');
 });

@@ -2,36 +2,22 @@
 
 import { getGrantedRole, type RoleHolder } from '@quorate/core/access/project-access';
 import { MAX_PROJECT_ROLES } from '@quorate/core/api/access';
-import type { Member } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
-import { requireFeature } from '@quorate/core/versions/features';
 import type { ProjectMembersStore } from './store';
-
-export type ReplicaVersions = () => readonly Pick<Member, 'name' | 'quorateVersion'>[];
 
 /**
  * Checks a change of roles. `before` is absent for a new record.
  *
- * @throws AppError `NOT_FOUND` for an unknown project, `INVALID_INPUT` for too many projects, or `CONFLICT` while a
- *   replica does not support projects.
+ * @throws AppError `NOT_FOUND` for an unknown project, or `INVALID_INPUT` for too many projects.
  */
 export type CheckRoles = (change: { before?: RoleHolder; after: RoleHolder }, signal: AbortSignal) => Promise<void>;
 
 /** Creates the check that runs before every write of roles. */
 export const createRoleCheck =
-  (store: Pick<ProjectMembersStore, 'hasProject'>, replicas: ReplicaVersions): CheckRoles =>
+  (store: Pick<ProjectMembersStore, 'hasProject'>): CheckRoles =>
   async ({ before, after }, signal) => {
     const projects = Object.keys(after.projectRoles ?? {});
     const added = projects.filter((project) => getGrantedRole(before?.projectRoles, project) === null);
-    const becomesMember = after.role === 'member' && before?.role !== 'member';
-    if (becomesMember || added.length > 0) requireFeature('projects', replicas());
-    // A 0.3.2 replica ignores a record with the member role, so its cache would keep the user's previous role.
-    const unknown = replicas().find(({ name, quorateVersion }) => name !== '' && quorateVersion === null);
-    if (becomesMember && before !== undefined && unknown !== undefined)
-      throw new AppError('CONFLICT', {
-        message: `cannot change a role to member, because the version of replica ${unknown.name} is unknown`,
-        hint: 'Start or remove that replica. To withdraw access immediately, disable the user.',
-      });
     if (projects.length > MAX_PROJECT_ROLES)
       throw new AppError('INVALID_INPUT', {
         message: `a user, group or token can have roles in at most ${MAX_PROJECT_ROLES} projects`,

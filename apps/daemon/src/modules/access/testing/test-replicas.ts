@@ -80,7 +80,6 @@ export const createTestReplicas = (etcd: EtcdClient) => {
     const announced: string[] = [];
     const stopped = new AbortController();
     const service = createAccessService({
-      replicaVersions: () => [],
       proxySettings: DIRECT,
       stores: createAccessStores(options.etcd ?? etcd),
       clock,

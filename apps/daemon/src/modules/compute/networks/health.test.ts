@@ -16,7 +16,7 @@ const node = (name: string, overrides: Partial<NetworkReport> = {}): ReportingNo
   return { name, isAlive: true, overlay: { index: 1, identity, generation: 1 }, report };
 };
 const listChecks = (...nodes: ReportingNode[]) =>
-  evaluateCompute({ members: [], compute: findNetworkProblems(nodes, [DEFAULT_NETWORK]) });
+  evaluateCompute({ compute: findNetworkProblems(nodes, [DEFAULT_NETWORK]) });
 const UNREACHABLE: Partial<NetworkReport> = { probes: [{ node: 'b', result: 'unreachable' }] };
 
 it.each<[string, Partial<NetworkReport>, string]>([

@@ -3,12 +3,10 @@ import { setMaxListeners } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { ClaimJobsInputSchema } from '@quorate/core/api/workers';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock } from '@quorate/kit/clock';
-import { createFeed } from '@quorate/kit/feed';
 import { silentLogger as logger } from '@quorate/kit/logger';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
@@ -37,28 +35,23 @@ afterAll(async () => {
   await rm(root, { recursive: true, force: true });
 });
 
-const statusWith = (...versions: string[]) =>
-  ({ members: versions.map((quorateVersion) => ({ quorateVersion })) }) as ClusterStatus;
-
 type Options = {
   readonly dataDir?: string;
   readonly generation?: number;
   readonly skewMs?: number;
-  readonly versions?: string[];
   readonly isStale?: boolean;
 };
 
 /** A replica's fencing module and job queue. With `isStale`, the queue keeps the first offset that it has read. */
 const startReplica = async (
   replica: string,
-  { generation = 1, skewMs = 0, versions = ['0.4.0'], isStale = false, ...options }: Options = {},
+  { generation = 1, skewMs = 0, isStale = false, ...options }: Options = {},
 ) => {
   const shutdown = new AbortController();
   const stopping = new AbortController();
   const { signal } = shutdown;
   setMaxListeners(0, signal);
   const dataDir = options.dataDir ?? (await mkdtemp(join(root, replica)));
-  const feed = createFeed(statusWith(...versions));
   const clock = { now: () => Date.now() + skewMs, settled: async () => undefined };
   const etcd = server.client;
   const fencing = startFencing({
@@ -67,7 +60,6 @@ const startReplica = async (
     logger,
     signal,
     clock,
-    observer: { feed },
     paths: { dataDir },
     untilServing: async () => undefined,
   });
@@ -102,7 +94,7 @@ const startReplica = async (
     return (await workers.register({ name: 'holder', lease: 60 }, signal)).id;
   };
   const nextFence = async (): Promise<bigint> => BigInt((await claim(await enqueueForNewWorker()))[0]?.fence ?? -1);
-  return { dataDir, feed, fencing, workers, signal, claim, enqueueForNewWorker, nextFence };
+  return { dataDir, fencing, workers, signal, claim, enqueueForNewWorker, nextFence };
 };
 
 describe('fencing tokens', { timeout: 60_000 }, () => {
@@ -159,13 +151,5 @@ describe('fencing tokens', { timeout: 60_000 }, () => {
     const [reclaimed] = await n2.claim(forgetful);
     expect([reclaimed?.job.id, reclaimed?.attempt]).toEqual([undeliveredJob?.job.id, 1]);
     expect(BigInt(reclaimed?.fence ?? 0)).toBeGreaterThan(n2.fencing.current()?.floor ?? 0n);
-  });
-
-  it('are plain revisions until the last replica is upgraded, and then exceed all tokens of the earlier release', async () => {
-    const n1 = await startReplica('n1', { versions: ['0.4.0', '0.3.2'] });
-    expect(await n1.nextFence()).toBeLessThanOrEqual((await server.client.status()).revision);
-    n1.feed.set(statusWith('0.4.0', '0.4.0'));
-    await expect.poll(() => n1.fencing.current()?.offset, { timeout: 20_000 }).toBeGreaterThan(0n);
-    expect(await n1.nextFence()).toBeGreaterThan(1_000n * 1_000_000_000n);
   });
 });

@@ -5,7 +5,6 @@
 import { join } from 'node:path';
 import { MAX_FENCE_FLOOR, planFenceLevel } from '@quorate/core/jobs/fence-offset';
 import { maxRevision } from '@quorate/core/restore/revision-bump';
-import { findMembersWithoutFeature } from '@quorate/core/versions/features';
 import { createLatch } from '@quorate/kit/abort';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { runLoop } from '@quorate/kit/loop';
@@ -28,7 +27,6 @@ export type Fencing = {
 
 export type FencingContext = Pick<ServiceContext, 'etcd' | 'generation' | 'logger' | 'signal' | 'untilServing'> & {
   readonly clock: Pick<ServiceContext['clock'], 'now' | 'settled'>;
-  readonly observer: Pick<ServiceContext['observer'], 'feed'>;
   readonly paths: Pick<ServiceContext['paths'], 'dataDir'>;
 };
 
@@ -40,18 +38,13 @@ const RETRY = { baseMs: 200, maxMs: 2_000 };
  * the replica stops.
  */
 export const startFencing = (context: FencingContext): Fencing => {
-  const { clock, etcd, generation, logger, observer, signal } = context;
+  const { clock, etcd, generation, logger, signal } = context;
   const store = createFenceOffsetStore(etcd);
   const floorFile = createFloorFile(context);
   const runExclusive = createMutex();
   const ready = createLatch<true>();
   let current: StoredFenceOffset | null = null;
   let isStart = true;
-
-  const isSupported = (): boolean => {
-    const versions = observer.feed.get().members.map(({ quorateVersion }) => ({ version: quorateVersion }));
-    return versions.length > 0 && findMembersWithoutFeature('fence-offset', versions).length === 0;
-  };
 
   /** Reads the offset and raises it until it is sufficient. `reported` is a token that a node holds. */
   const update = async (reported: bigint): Promise<StoredFenceOffset> => {
@@ -60,8 +53,6 @@ export const startFencing = (context: FencingContext): Fencing => {
     const savedFloor = await floorFile.read();
     for (;;) {
       const stored = await store.read(signal);
-      // Once an offset was in use, tokens need one, even if the restored data is older than the feature.
-      const isEnabled = stored.level !== null || savedFloor > 0n || isSupported();
       const facts = {
         stored: stored.level,
         generation,
@@ -70,9 +61,9 @@ export const startFencing = (context: FencingContext): Fencing => {
         highestKnown: maxRevision([savedFloor, reported]),
         isStart,
       };
-      const level = isEnabled ? planFenceLevel(facts) : null;
+      const level = planFenceLevel(facts);
       if (level === null) {
-        isStart &&= !isEnabled;
+        isStart = false;
         await floorFile.raise(stored.floor);
         current = stored;
         ready.resolve(true);
@@ -90,17 +81,6 @@ export const startFencing = (context: FencingContext): Fencing => {
     for await (const _ of watchFenceOffset(etcd, revision, signal)) await refresh();
   };
   runLoop({ name: 'fencing token offset', everyMs: RETRY.baseMs, backoff: RETRY, signal, logger, run: watchOffset });
-
-  const enableAfterUpgrade = async (): Promise<void> => {
-    await ready.wait(signal);
-    for await (const _ of observer.feed.watch(signal)) {
-      if (!isStart) return;
-      // A failed attempt is repeated with the next status of the cluster.
-      if (isSupported())
-        await refresh().catch((err: unknown) => logger.debug({ err }, 'failed to store the fencing token offset'));
-    }
-  };
-  void enableAfterUpgrade().catch(() => undefined);
 
   return {
     ready: async (until) => void (await ready.wait(until)),
