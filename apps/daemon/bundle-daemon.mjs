@@ -9,7 +9,7 @@ const source = (file) => join(import.meta.dirname, 'src/cli', file);
  * Bundles `quorated` into the small executable `quorated.mjs`, the program `quorated-program.js` and the network
  * service `quorated-network.js`.
  *
- * The first two file names are fixed, because replicas that run 0.3.2 reject an upgrade package that lacks either file.
+ * The first two file names are fixed, because running replicas reject an upgrade package that lacks either file.
  *
  * @param {string} directory The output directory.
  * @param {import('esbuild').BuildOptions} [more] Options that override `bundleOptions`.

@@ -139,7 +139,7 @@ export const createDialer = (
     const credentials = { ...stored, endedSerials: [...revokedSerials, ...(stored.endedSerials ?? [])] };
     const { socket, generation, serial } = await connect(url, credentials).catch(async (error: unknown) => {
       isRemoved ||= isAppError(error, 'CERTIFICATE_REVOKED');
-      // Replicas before 0.4.0 do not support the generation request, so its failure is ignored.
+      // A failed generation request is ignored, because the next connection attempt repeats it.
       if (isAppError(toAppError(error).cause, 'GENERATION_FENCED'))
         await returnIfUndone(url, credentials).catch(() => undefined);
       throw error;

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { renewsAtMs } from '@quorate/core/cluster/certificate-lifetime';
 import {
   MAX_REVOKED_SERIALS,
+  NODE_GENERATION_PATH,
   NODE_JOIN_PATH,
   NodeCertificateSchema,
   nodeRequests,
@@ -13,6 +14,8 @@ import {
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import type { Invitation } from '@quorate/core/join/invitation';
+import { QUORATE_VERSION } from '@quorate/core/version';
+import { requireSupportedVersion } from '@quorate/core/versions/oldest-supported';
 import { createReplicaClient } from '@quorate/host/replica-client';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { type Loop, runLoop } from '@quorate/kit/loop';
@@ -44,10 +47,14 @@ const NodeIdentitySchema = z.object({
 /** The contents of `node.json`. */
 export type NodeIdentity = z.infer<typeof NodeIdentitySchema>;
 
+/** The part of a replica's response that every version can be asked for. */
+const VersionSchema = z.object({ quorateVersion: z.string().optional() });
+
 const RENEWAL_CHECK_INTERVAL_MS = 3_600_000;
 const identityPath = (dir: string): string => join(dir, 'node.json');
+/** Writes `node.json`. The file also records this Quorate version, which `quorated` checks before it starts. */
 const save = (dir: string, identity: NodeIdentity): Promise<void> =>
-  writeFileAtomic(identityPath(dir), `${JSON.stringify(identity)}\n`);
+  writeFileAtomic(identityPath(dir), `${JSON.stringify({ ...identity, quorateVersion: QUORATE_VERSION })}\n`);
 
 /**
  * Reads `node.json`. Returns null if this host has not joined a cluster as a node.
@@ -133,6 +140,8 @@ const joinAt = async (
     };
   };
   try {
+    const cluster = await client.call({ url, method: 'GET', path: NODE_GENERATION_PATH, schema: VersionSchema, signal });
+    requireSupportedVersion(cluster.quorateVersion, { subject: `the replica at ${url} runs` });
     // The key of a removed node is revoked, so that node retries with a new key.
     const { keyPem, certPem } = await requestCertificate(
       existing?.name === name ? existing.keyPem : await loadOrCreatePendingKey(),

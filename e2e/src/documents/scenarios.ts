@@ -320,7 +320,7 @@ const upgrades: readonly Step[] = [
   ...threeReplicas,
   run(0, 'quorated install', {
     before:
-      '[ -e quorate_0.4.0_linux_amd64.tar.gz ] || cp /packages/quorate_*_linux_*.tar.gz quorate_0.4.0_linux_amd64.tar.gz',
+      '[ -e quorate_0.5.0_linux_amd64.tar.gz ] || cp /packages/quorate_*_linux_*.tar.gz quorate_0.5.0_linux_amd64.tar.gz',
     expectedOutput: /installed Quorate/,
     after: 'voters 3',
   }),

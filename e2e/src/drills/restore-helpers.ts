@@ -51,7 +51,7 @@ export const saveSnapshot = async (cluster: Cluster, dir: string): Promise<strin
     revision,
     keys: null,
     cluster: { clusterId, generation, caFingerprint, replica: replica.name, memberId: servedBy.memberId },
-    versions: { quorate: '0.1.0', etcd: '3.5.16' },
+    versions: { quorate: '0.5.0', etcd: '3.5.16' },
     durationMs: 1,
     signature: null,
   };

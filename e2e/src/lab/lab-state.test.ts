@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { countReplicas, lockLab, readLabState, unlockLab, writeLabState } from './lab-state';
+import { countReplicas, lockLab, readLabState, requireSupportedLabData, unlockLab, writeLabState } from './lab-state';
 
 describe('lab state', () => {
   let dir: string;
@@ -20,6 +20,12 @@ describe('lab state', () => {
   it('rejects an invalid state file', () => {
     writeFileSync(path.join(dir, 'lab.json'), '{"wanted":"many"}');
     expect(() => readLabState(dir)).toThrow('--fresh');
+  });
+
+  it('rejects the data of an unsupported version, and names --fresh', () => {
+    mkdirSync(path.join(dir, 'quorate-1/data'), { recursive: true });
+    writeFileSync(path.join(dir, 'quorate-1/data/identity.json'), '{"clusterId":"a","quorateVersion":"0.4.0"}');
+    expect(() => requireSupportedLabData(dir, 3)).toThrow(/Quorate 0\.4\.0.*--fresh/);
   });
 
   it('counts replicas up to the last one that has etcd data, including gaps', () => {

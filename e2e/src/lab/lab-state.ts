@@ -4,8 +4,10 @@
  */
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { checkIdentityVersion } from '@quorate/core/versions/oldest-supported';
 import { z } from 'zod';
 import { isAlive } from '../harness/processes';
+import { LabError } from './lab-error';
 
 const LabStateSchema = z.object({
   v: z.literal(1),
@@ -46,6 +48,20 @@ export const countReplicas = (dir: string, maxCount: number): number => {
   for (let count = maxCount; count > 0; count -= 1)
     if (hasMemberData(path.join(dir, `quorate-${count - 1}`))) return count;
   return 0;
+};
+
+/**
+ * Checks that this version can use the data of the lab's first `count` replicas.
+ * @throws LabError if an unsupported version wrote the data.
+ */
+export const requireSupportedLabData = (dir: string, count: number): void => {
+  for (let index = 0; index < count; index += 1) {
+    const file = path.join(dir, `quorate-${index}`, 'data/identity.json');
+    if (!existsSync(file)) continue;
+    const error = checkIdentityVersion(readFileSync(file, 'utf8'), { subject: `the lab in ${dir} was created by` });
+    if (error !== null)
+      throw new LabError(`${error.message}. Run "npm start -- --fresh" to delete that lab and create a new one.`);
+  }
 };
 
 /** Locks the lab for this process. Returns null on success, or the PID of the running lab that holds the lock. */

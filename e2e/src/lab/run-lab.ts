@@ -16,7 +16,7 @@ import { bringUp } from './bring-up';
 import { buildDashboard } from './build-dashboard';
 import { LabError } from './lab-error';
 import { DEFAULT_REPLICAS, evenCountWarning, type LabOptions, MAX_REPLICAS } from './lab-options';
-import { countReplicas, type LabState, lockLab, readLabState, unlockLab, writeLabState } from './lab-state';
+import { countReplicas, type LabState, lockLab, readLabState, requireSupportedLabData, unlockLab, writeLabState } from './lab-state';
 import {
   buildLinux,
   checkOverlaySupport,
@@ -34,6 +34,7 @@ import { formatLabSummary } from './summary';
 export const runLab = async (options: LabOptions): Promise<number> => {
   const dir = path.join(repoRoot(), '.quorate/lab');
   const progress = createProgress((text) => process.stdout.write(text), { color: process.stdout.isTTY === true });
+  if (!options.fresh) requireSupportedLabData(dir, MAX_REPLICAS);
   const holder = lockLab(dir);
   if (holder !== null)
     throw new LabError(

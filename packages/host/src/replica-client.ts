@@ -12,6 +12,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { ProblemSchema } from '@quorate/core/errors/problem';
 import { TUNNEL_PATH, TUNNEL_PROTOCOL } from '@quorate/core/join/wire';
+import { QUORATE_VERSION } from '@quorate/core/version';
+import { VERSION_HEADER } from '@quorate/core/versions/oldest-supported';
 import { type JsonResponse, requestJson, type TlsOptions } from '@quorate/kit/http-json';
 import { sendHttp } from '@quorate/kit/http-send';
 import { getPeerChain } from '@quorate/kit/peer-chain';
@@ -60,6 +62,8 @@ const IDLE_TIMEOUT_MS = 20_000;
 const CLOCK_TIMEOUT_MS = 900;
 const UPGRADE_TIMEOUT_MS = 3_000;
 const MAX_PROBLEM_CHARS = 64 * 1024;
+/** The listener rejects replicas and nodes that do not state a supported version. */
+const COMMON_HEADERS = { [VERSION_HEADER]: QUORATE_VERSION };
 
 /** Creates a client with a keep-alive connection pool. Create a new client when the certificates are renewed. */
 export const createReplicaClient = (tlsOptions: TlsOptions): ReplicaClient => {
@@ -75,6 +79,7 @@ export const createReplicaClient = (tlsOptions: TlsOptions): ReplicaClient => {
         method: call.method,
         url: new URL(call.path, call.url).href,
         body: call.body,
+        headers: COMMON_HEADERS,
         agent,
         tls,
         ...(call.signal ? { signal: call.signal } : {}),
@@ -143,7 +148,7 @@ export const openUpgradedConnection = (
   { path, protocol, tls, responseTimeoutMs = UPGRADE_TIMEOUT_MS }: Upgrade,
 ): Promise<Duplex> =>
   new Promise((resolve, reject) => {
-    const headers = { connection: 'upgrade', upgrade: protocol };
+    const headers = { ...COMMON_HEADERS, connection: 'upgrade', upgrade: protocol };
     const upgradeRequest = request(new URL(path, url), {
       ...tls,
       headers,
@@ -215,7 +220,7 @@ async function* streamFrom(
 const sendGet = (
   href: string,
   options: TlsOptions & { readonly agent: Agent; readonly signal: AbortSignal },
-): Promise<IncomingMessage> => sendHttp({ url: href, headers: { accept: 'application/octet-stream' }, options });
+): Promise<IncomingMessage> => sendHttp({ url: href, headers: { ...COMMON_HEADERS, accept: 'application/octet-stream' }, options });
 
 /** Reads an error response as JSON. Returns undefined if it is not JSON or is too large to be a problem document. */
 const readProblem = async (response: IncomingMessage): Promise<unknown> => {

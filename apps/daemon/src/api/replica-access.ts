@@ -7,6 +7,7 @@ import type { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
+import { requireSupportedVersion, VERSION_HEADER } from '@quorate/core/versions/oldest-supported';
 import { getPeerChain } from '@quorate/kit/peer-chain';
 import { parseOrganizationalUnit, parseSubject } from '@quorate/pki/names';
 import type { PeerIdentity } from '@quorate/pki/types';
@@ -120,10 +121,19 @@ export const enforceAccessRules = (fastify: FastifyInstance, check: AccessCheckD
   // `preParsing` runs after the rate limits and before the body is read.
   fastify.addHook('preParsing', async (request) => {
     const { accessRule } = request.routeOptions.config;
-    if (accessRule === 'node' && hasNodeSubject(check.readClientCertificate(request.raw.socket as TLSSocket))) return;
-    if (accessRule !== undefined && REPLICA_RULES[accessRule] !== null) authenticatePeer(request, check);
+    if (accessRule === undefined || REPLICA_RULES[accessRule] === null) return;
+    const isNode = accessRule === 'node' && hasNodeSubject(check.readClientCertificate(request.raw.socket as TLSSocket));
+    if (!isNode) authenticatePeer(request, check);
+    requireSupportedPeer(request);
   });
 };
+
+/** Throws `UPGRADE_UNSUPPORTED` unless the replica or node that sent the request runs a supported version. */
+export const requireSupportedPeer = ({ headers }: FastifyRequest): void =>
+  requireSupportedVersion(headers[VERSION_HEADER]?.toString(), {
+    subject: 'the connecting host runs',
+    hint: "Install the cluster's Quorate version on that host, move its data directory elsewhere, and join it again.",
+  });
 
 /**
  * Closes the connections of running requests, such as downloads, standby tunnels and node links, when their certificate

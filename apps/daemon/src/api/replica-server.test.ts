@@ -7,9 +7,12 @@ import net from 'node:net';
 import { PassThrough, Readable } from 'node:stream';
 import tls from 'node:tls';
 import { formatSnapshotName } from '@quorate/core/backup/snapshot-name';
+import { NODE_JOIN_PATH, NODE_LINK_PATH } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
 import { ProblemSchema } from '@quorate/core/errors/problem';
 import type { CommitRequest, PrepareRequest } from '@quorate/core/join/wire';
+import { QUORATE_VERSION } from '@quorate/core/version';
+import { VERSION_HEADER } from '@quorate/core/versions/oldest-supported';
 import { createReplicaClient } from '@quorate/host/replica-client';
 import { createFeed } from '@quorate/kit/feed';
 import { silentLogger } from '@quorate/kit/logger';
@@ -184,6 +187,8 @@ const serve = async (overrides: Partial<ReplicaServerDeps> = {}): Promise<{ port
 };
 
 type Call = {
+  /** The Quorate version that the request states, or null for none. */
+  readonly version?: string | null;
   readonly port: number;
   readonly method?: string;
   readonly path: string;
@@ -198,6 +203,7 @@ const call = ({
   body,
   as,
   trust = pki.ca.certPem,
+  version = QUORATE_VERSION,
 }: Call): Promise<{ status: number; json: unknown; headers: NodeJS.Dict<string | string[]> }> =>
   new Promise((resolve, reject) => {
     const identity = as === undefined ? {} : { cert: as.certPem, key: as.keyPem };
@@ -210,7 +216,10 @@ const call = ({
         agent: false,
         ...pinnedTlsOptions(trust),
         ...identity,
-        headers: body === undefined ? {} : { 'content-type': 'application/json' },
+        headers: {
+          ...(body === undefined ? {} : { 'content-type': 'application/json' }),
+          ...(version === null ? {} : { [VERSION_HEADER]: version }),
+        },
       },
       (response) => {
         let text = '';
@@ -290,6 +299,15 @@ describe('replica listener', () => {
       socket.once('error', () => resolve('refused'));
     });
     expect(outcome).toBe('refused');
+  });
+
+  it.each(['0.4.0', null])('rejects replicas and nodes that state the version %s', async (version) => {
+    const { port } = await serve();
+    const nodeRoutes = [['POST', NODE_JOIN_PATH, {}], ['GET', NODE_LINK_PATH, undefined]] as const;
+    for (const [method, path, body] of [...PEER_ROUTES, ...nodeRoutes]) {
+      const response = await call({ port, method, path, body, as: replica, version });
+      expect([path, ...statusAndCode(response)]).toEqual([path, 409, 'UPGRADE_UNSUPPORTED']);
+    }
   });
 
   it('serves replicas of the same cluster and generation', async () => {

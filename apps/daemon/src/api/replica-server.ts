@@ -65,7 +65,7 @@ import {
   createClientCertificateReader,
   enforceAccessRules,
   type PeerCheck,
-  type ReadClientCertificate,
+  type ReadClientCertificate,requireSupportedPeer
 } from './replica-access';
 import { addLifecycleRoutes, type LifecyclePorts } from './replica-lifecycle-routes';
 import { addUpgradeRoutes } from './replica-tunnel';
@@ -177,6 +177,7 @@ const addTokenRoutes = (fastify: FastifyInstance, deps: RouteDeps, failures: Fai
     return reply.send(validateResponse(PrepareResponseSchema, response));
   });
   fastify.post(NODE_JOIN_PATH, WITH_JOIN_TOKEN, async (request, reply) => {
+    requireSupportedPeer(request);
     const body = NodeJoinRequestSchema.parse(request.body);
     const response = await withTokenLimit(request, failures, () =>
       getNodesPort(deps).join(body, request.ip, requestSignal(reply)),

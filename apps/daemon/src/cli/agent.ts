@@ -23,7 +23,7 @@ import { resolvePaths } from '../config/paths';
 import { checkFilePermissions } from '../main/file-permissions';
 import { enableNetworkService } from './install-network';
 import { withInterruptSignal } from './interrupt';
-import { type ConfigOptions, loadConfigFromOptions } from './options';
+import { type ConfigOptions, loadConfigForWriting } from './options';
 
 export type AgentOptions = ConfigOptions & {
   readonly invite?: string;
@@ -36,7 +36,7 @@ export type AgentOptions = ConfigOptions & {
  * a systemd service, the command then starts the agent's unit and exits.
  */
 export const runAgent = async (options: AgentOptions): Promise<void> => {
-  const { config } = await loadConfigFromOptions(options);
+  const { config } = await loadConfigForWriting(options);
   const { dataDir } = resolvePaths(config);
   const dir = getAgentDir(dataDir);
   const invitation = options.invite === undefined ? null : parseInvitation(options.invite);

@@ -6,7 +6,7 @@ import { loadOrCreateClusterKey, readClusterKey } from '@quorate/pki/cluster-key
 import { Command } from 'commander';
 import { type ReplicaPaths, resolvePaths } from '../config/paths';
 import { readIdentity } from '../modules/cluster/supervisor/identity';
-import { type ConfigOptions, loadConfigFromOptions, withConfigOptions } from './options';
+import { type ConfigOptions, loadConfigForWriting, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 
 /** Defines `quorated ca` and its subcommands. */
@@ -34,7 +34,7 @@ export const caCommand = (): Command => {
 };
 
 const init = async (options: ConfigOptions & { json?: boolean }): Promise<void> => {
-  const paths = toPaths(await loadConfigFromOptions(options));
+  const paths = toPaths(await loadConfigForWriting(options));
   const files = toCaFiles(paths);
   if ((await readClusterCa(files)) === null || (await readClusterKey(paths.clusterKeyFile)) === null)
     await requireNotMember(paths);
@@ -68,7 +68,7 @@ const requireNotMember = async ({ dataDir }: ReplicaPaths): Promise<void> => {
 };
 
 const fingerprint = async (options: ConfigOptions & { json?: boolean }): Promise<void> => {
-  const files = toCaFiles(toPaths(await loadConfigFromOptions(options)));
+  const files = toCaFiles(toPaths(await loadConfigForWriting(options)));
   const ca = await readClusterCa(files);
   if (!ca)
     throw new AppError('CA_MISSING', {
@@ -82,5 +82,5 @@ const fingerprint = async (options: ConfigOptions & { json?: boolean }): Promise
   );
 };
 
-const toPaths = ({ config }: Awaited<ReturnType<typeof loadConfigFromOptions>>): ReplicaPaths => resolvePaths(config);
+const toPaths = ({ config }: Awaited<ReturnType<typeof loadConfigForWriting>>): ReplicaPaths => resolvePaths(config);
 const toCaFiles = (paths: ReplicaPaths): CaFiles => ({ certFile: paths.caCertFile, keyFile: paths.caKeyFile });

@@ -17,7 +17,7 @@ import { exec } from '@quorate/kit/exec';
 import { randomHex } from '@quorate/kit/ids';
 import { Command } from 'commander';
 import { resolvePaths } from '../config/paths';
-import { findBundledNode, inheritRuntime, updateStartScripts } from '../modules/cluster/upgrade/bundled-runtime';
+import { findBundledNode, inheritRuntime } from '../modules/cluster/upgrade/bundled-runtime';
 import { readEtcdChoice, writeEtcdChoice } from '../modules/cluster/upgrade/etcd-choice';
 import { readInstallRequest, removeInstallRequest } from '../modules/cluster/upgrade/install-request';
 import { unpackRelease } from '../modules/cluster/upgrade/uploaded-package';
@@ -50,7 +50,7 @@ export const installCommand = (): Command =>
       'after',
       `
 Example:
-  sudo quorated install quorate_0.4.0_linux_amd64.tar.gz
+  sudo quorated install quorate_0.5.0_linux_amd64.tar.gz
 
 If the archive bundles Node.js, the host switches to that Node.js, and a rollback restores the previous one.
 This command upgrades only this host. For a rolling upgrade of all replicas, use "quorate upgrade".`,
@@ -100,7 +100,6 @@ const switchRelease = async (
   const previousTarget = await readlink(CURRENT_LINK).catch(() => null);
   let version = 'another';
   let directory: string | null = null;
-  let restoreStartScripts = async (): Promise<void> => undefined;
   const isRunning = (await unitState()) === 'active';
   try {
     const unpacked = await unpack(archive);
@@ -108,8 +107,9 @@ const switchRelease = async (
     const previousPid = (await readLocalState(adminSocket))?.pid ?? null;
     await clearLastError(dataDir);
     directory = unpacked.directory;
-    restoreStartScripts = await prepareRuntime(join(UPGRADES_DIR, directory), archive);
-    await flushToDisk(join(UPGRADES_DIR, directory));
+    const releaseDir = join(UPGRADES_DIR, directory);
+    if (findBundledNode(releaseDir) === null) await inheritRuntime(RUNNING_RELEASE_DIR, releaseDir);
+    await flushToDisk(releaseDir);
     await setCurrentLink(directory);
     if (isRunning) await restartAndWatch({ dataDir, adminSocket }, previousPid);
   } catch (error) {
@@ -117,7 +117,6 @@ const switchRelease = async (
     await failureRecorder?.write(version, message);
     if (directory !== null) {
       await setCurrentLink(previousTarget);
-      await restoreStartScripts();
       await rm(join(UPGRADES_DIR, directory), { recursive: true, force: true });
     }
     if (isRunning && (directory !== null || failureRecorder !== null)) await restartUnit().catch(() => undefined);
@@ -129,27 +128,6 @@ const switchRelease = async (
     if (entry !== directory && entry !== 'current')
       await rm(join(UPGRADES_DIR, entry), { recursive: true, force: true });
   return version;
-};
-
-/**
- * Ensures that the release in `releaseDir` starts with its bundled Node.js, or with the current one if it has none.
- *
- * @returns A function that undoes the changes outside `releaseDir`.
- * @throws AppError `UNSUPPORTED` if the host's start scripts are outdated and cannot be replaced.
- */
-const prepareRuntime = async (releaseDir: string, archive: string): Promise<() => Promise<void>> => {
-  if (findBundledNode(releaseDir) === null) {
-    await inheritRuntime(RUNNING_RELEASE_DIR, releaseDir);
-    return async () => undefined;
-  }
-  return updateStartScripts(releaseDir, '/usr/bin').catch((cause: unknown) => {
-    // The status of a cluster upgrade shows only the message, so the message includes the command.
-    const problem = 'the start scripts in /usr/bin cannot be updated to use the bundled Node.js';
-    throw new AppError('UNSUPPORTED', {
-      message: `${problem}; run "sudo quorated install ${archive}" on this host`,
-      cause,
-    });
-  });
 };
 
 /** Flushes a new release to disk, so that a power failure after the switch cannot leave a truncated Node.js. */

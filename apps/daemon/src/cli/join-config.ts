@@ -15,6 +15,7 @@ import { editConfigForJoin, JOIN_KEYS } from '../config/edit-config-for-join';
 import { type LoadedConfig, loadConfig } from '../config/load-config';
 import { type Override, overlayFlags } from '../config/overlay';
 import { type ReplicaPaths, resolvePaths } from '../config/paths';
+import { requireSupportedData } from '../main/require-supported-data';
 import type { JoinOptions, Ticket } from './join-options';
 import { getConfigPath, parseSetOptions } from './options';
 
@@ -57,6 +58,7 @@ export const planJoinConfig = async (
   const edit = (tokenPath: string) => editConfigForJoin(formerText ?? '', { ...base, tokenPath }, configPath);
   // The token's path depends on the data directory, so the configuration is first loaded with a placeholder.
   const paths = resolvePaths(await loadConfigText(options, configPath, edit(ticket.tokenFile ?? 'pending')));
+  await requireSupportedData(paths.dataDir);
   // Do not use the `--token-path` file directly, because the daemon's sandbox may hide root's home directory and /tmp.
   const tokenPath = resolve(options.tokenDest ?? join(paths.dataDir, 'cluster-join-token'));
   const configText = edit(tokenPath);

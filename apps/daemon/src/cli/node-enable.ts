@@ -23,7 +23,7 @@ import { enableNetworkService } from './install-network';
 import { ensureFeaturePackages, ensureQemu, type QemuHost } from './install-qemu';
 import { type LocalApi, openLocalApi } from './local-api';
 import { readLocalState } from './local-daemon';
-import { type ConfigOptions, getConfigPath, loadConfigFromOptions } from './options';
+import { type ConfigOptions, getConfigPath, loadConfigForWriting } from './options';
 
 const POLL_MS = 500;
 /** Long enough for the other replicas to restart first when the command runs on all hosts at once. */
@@ -47,7 +47,7 @@ export const enableNode = async (options: ConfigOptions & { readonly networkOnly
   if (options.networkOnly === true) return enableNetworkService(host);
   const configPath = getConfigPath(options);
   await requireWritable(configPath);
-  const { config, sources } = await loadConfigFromOptions(options);
+  const { config, sources } = await loadConfigForWriting(options);
   const source = sources['node.enabled'];
   if (source?.from === 'environment' && !config.node.enabled)
     throw new AppError('CONFIG_INVALID', {

@@ -2,6 +2,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { readEnvironment } from '@quorate/kit/environment';
 import type { Command } from 'commander';
 import { chooseConfigPath, type LoadedConfig, loadConfig } from '../config/load-config';
+import { resolvePaths } from '../config/paths';
+import { requireSupportedData } from '../main/require-supported-data';
 
 /** The options of every command that reads the configuration. */
 export type ConfigOptions = { readonly config?: string; readonly set?: readonly string[] };
@@ -25,6 +27,16 @@ export const withConfigOptions = (
 export const loadConfigFromOptions = (options: ConfigOptions): Promise<LoadedConfig> => {
   const env = readEnvironment();
   return loadConfig({ ...chooseConfigPath(options.config, env), env, flags: parseSetOptions(options.set ?? []) });
+};
+
+/**
+ * Loads the configuration for a command that writes to the data directory.
+ * @throws AppError `CONFIG_INVALID`, or `UPGRADE_UNSUPPORTED` if an unsupported version wrote the data directory.
+ */
+export const loadConfigForWriting = async (options: ConfigOptions): Promise<LoadedConfig> => {
+  const loaded = await loadConfigFromOptions(options);
+  await requireSupportedData(resolvePaths(loaded.config).dataDir);
+  return loaded;
 };
 
 /** Returns the path of the configuration file: from `--config`, from `QUORATE_CONFIG`, or the default. */

@@ -21,7 +21,7 @@ import {
 import { recoverMember, undoRecovery } from '../modules/backup/recovery/recover-member';
 import { type RecoveryState, readRecoveryState } from '../modules/backup/recovery/recovery-state';
 import { requireConfirmation } from './confirm';
-import { type ConfigOptions, loadConfigFromOptions, withConfigOptions } from './options';
+import { type ConfigOptions, loadConfigForWriting, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 
 type Options = ConfigOptions & {
@@ -103,7 +103,7 @@ Examples:
 };
 
 const loadHost = async (options: ConfigOptions): Promise<RecoverHost> => {
-  const { config } = await loadConfigFromOptions(options);
+  const { config } = await loadConfigForWriting(options);
   return { config, paths: resolvePaths(config), searchPath: readEnvironment().PATH ?? '' };
 };
 

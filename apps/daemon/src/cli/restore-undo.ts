@@ -15,7 +15,7 @@ import { probeOtherMembers, type RecoverHost } from '../main/recover-host';
 import { openJournal } from '../modules/backup/restore/journal';
 import { commitOfflineUndo, planOfflineUndo } from '../modules/backup/restore/offline-undo';
 import { requireConfirmation } from './confirm';
-import { type ConfigOptions, loadConfigFromOptions, withConfigOptions } from './options';
+import { type ConfigOptions, loadConfigForWriting, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 
 type Options = ConfigOptions & { readonly json?: boolean; readonly confirm?: string };
@@ -87,7 +87,7 @@ const undo = async (options: Options): Promise<void> => {
 };
 
 const loadHost = async (options: ConfigOptions): Promise<RecoverHost> => {
-  const { config } = await loadConfigFromOptions(options);
+  const { config } = await loadConfigForWriting(options);
   return { config, paths: resolvePaths(config), searchPath: readEnvironment().PATH ?? '' };
 };
 

@@ -20,7 +20,7 @@ import { type RestoredFromBucket, restoreFromBucket } from '../main/restore-from
 import type { FreshRestoreResult } from '../modules/cluster/supervisor/fresh-restore';
 import { withInterruptSignal } from './interrupt';
 import { decryptKitFile, type PassphraseOptions, withPassphraseOptions } from './kit-passphrase';
-import { type ConfigOptions, getConfigPath, loadConfigFromOptions, withConfigOptions } from './options';
+import { type ConfigOptions, getConfigPath, loadConfigForWriting, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 import { promptYesNo } from './read-password';
 
@@ -103,7 +103,7 @@ const restore = async (options: RestoreOptions): Promise<void> => {
       message: 'no backup was specified',
       hint: 'Use --from FILE or --from-bucket. To undo a full-cluster restore, run "quorated restore undo".',
     });
-  const { config } = await loadConfigFromOptions(options);
+  const { config } = await loadConfigForWriting(options);
   const kit = options.kit === undefined ? null : await decryptKitFile(resolve(options.kit), options);
   const env = readEnvironment();
   const paths = resolvePaths(config);

@@ -92,7 +92,7 @@ const DETAIL_LINKS: readonly { readonly page: string; readonly codes: readonly E
     page: 'guides/upgrade.md#upgrade-manually',
     codes: ['ETCD_CHANGE_REFUSED', 'ETCD_VERSION_UNSUPPORTED', 'ETCD_NOT_FOUND'],
   },
-  { page: 'guides/upgrade.md#from-a-version-before-032', codes: ['UPGRADE_UNSUPPORTED'] },
+  { page: 'guides/upgrade.md#unsupported-versions', codes: ['UPGRADE_UNSUPPORTED'] },
   {
     page: 'guides/tls-certificates.md',
     codes: ['CERT_INVALID', 'CLUSTER_KEY_DIVERGED', 'CLUSTER_KEY_INVALID', 'CLUSTER_KEY_MISSING', 'CA_KEY_MISSING'],

@@ -5,7 +5,6 @@
 
 import { JOINED_STEPS, WAITING_FOR_ETCD_STEP } from '@quorate/core/cluster/startup-steps';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { QUORATE_VERSION } from '@quorate/core/version';
 import { systemClock } from '@quorate/kit/clock';
 import { saveCaKey } from '@quorate/pki/ca-files';
 import { auditRecoveryAtStartup, findRecoveryOfGeneration } from '../modules/backup/recovery/service';
@@ -55,7 +54,6 @@ export const completeStartup = async (deps: ServeDeps): Promise<void> => {
     ...prepared.identity,
     hasServed: true,
     servedBy: status.version,
-    quorateVersion: QUORATE_VERSION,
   });
   if (status.isLearner) await startStandbyRouting(context, signal);
   if (context.ca().keyPem === null) await retry('download the CA key', () => downloadKeys(deps));

@@ -1,13 +1,11 @@
-// Starts an in-process replica on data that has been edited to look as if an older release had last used it.
+// Starts an in-process replica on data that has been edited to look as if an older release had written it.
 
-import { readFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { readIdentity, writeIdentity } from '../modules/cluster/supervisor/identity';
-import { keys } from '../platform/store/keys';
-import { readEtcdDataStamp } from './etcd-data-stamp';
-import { createLocalReplica, type LocalReplica, runEtcdctl } from './testing/local-replica';
+import { requireSupportedData } from './require-supported-data';
+import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
 let replica: LocalReplica;
 beforeEach(async () => {
@@ -15,47 +13,28 @@ beforeEach(async () => {
 });
 afterEach(() => replica.remove());
 
-/** Leaves a data directory that records `version` for this replica, and 0.1.0 for a member that was removed. */
-const createDataFromVersion = async (version: string): Promise<void> => {
-  const run = await replica.serve();
-  const record = JSON.parse((await runEtcdctl(replica, 'get', '--prefix', '--print-value-only', keys.replicas)).stdout);
-  await runEtcdctl(
-    replica,
-    'put',
-    keys.replica(record.memberId),
-    JSON.stringify({ ...record, quorateVersion: '0.2.0' }),
-  );
-  await runEtcdctl(
-    replica,
-    'put',
-    keys.replica(record.memberId),
-    JSON.stringify({ ...record, quorateVersion: version }),
-  );
-  const removed = { ...record, memberId: 'abc', name: 'removed', quorateVersion: '0.1.0' };
-  await runEtcdctl(replica, 'put', keys.replica(removed.memberId), JSON.stringify(removed));
-  await run.stop();
-  const identity = await readIdentity(replica.dataDir);
-  if (identity === null) throw new Error('the replica did not write its identity');
-  await writeIdentity(replica.dataDir, { ...identity, quorateVersion: undefined });
+/** Returns the time of the last change of the data directory and of everything in it. */
+const readChangeTimes = async () => {
+  const files = ['.', ...(await readdir(replica.dataDir, { recursive: true })).sort()];
+  return Promise.all(files.map(async (file) => [file, (await stat(join(replica.dataDir, file))).ctimeMs]));
 };
 
-it('rejects data that 0.3.1 last used, and leaves the data unchanged', async () => {
-  await createDataFromVersion('0.3.1');
-  const identityFile = join(replica.dataDir, 'identity.json');
-  const readState = async () => [
-    await readEtcdDataStamp(join(replica.dataDir, 'etcd')),
-    await readFile(identityFile, 'utf8'),
-  ];
-  const before = await readState();
+it('rejects the data of an older replica, and leaves the data unchanged', async () => {
+  await (await replica.serve()).stop();
+  const file = join(replica.dataDir, 'identity.json');
+  const identity = JSON.parse(await readFile(file, 'utf8'));
+  expect(identity.quorateVersion).toBe(QUORATE_VERSION);
+  await writeFile(file, JSON.stringify({ ...identity, quorateVersion: '0.4.0' }));
+  const before = await readChangeTimes();
   expect(await replica.start().end).toMatchObject({
     code: 'UPGRADE_UNSUPPORTED',
-    message: 'replica n0 last ran Quorate 0.3.1; upgrade every replica to 0.3.2 first',
+    message: expect.stringContaining('was written by Quorate 0.4.0'),
   });
-  expect(await readState()).toEqual(before);
+  expect(await readChangeTimes()).toEqual(before);
 });
 
-it('serves data that 0.3.2 last used, even if older versions used the data before', async () => {
-  await createDataFromVersion('0.3.2');
-  await replica.serve();
-  expect(await readIdentity(replica.dataDir)).toMatchObject({ quorateVersion: QUORATE_VERSION });
+it('rejects the data of an older node, which records no version', async () => {
+  await mkdir(join(replica.dataDir, 'node'), { recursive: true });
+  await writeFile(join(replica.dataDir, 'node/node.json'), JSON.stringify({ v: 1, clusterId: '0123456789abcdef' }));
+  await expect(requireSupportedData(replica.dataDir)).rejects.toMatchObject({ code: 'UPGRADE_UNSUPPORTED' });
 });

@@ -17,6 +17,7 @@ import { listKeyIds, parseClusterKey, readClusterKey, type StoredClusterKey } fr
 import { checkKit } from '@quorate/pki/recovery-kit';
 import { createSnapshotAccess } from '../modules/backup/snapshots/context';
 import { readManifestFile } from '../modules/backup/snapshots/snapshot-dir';
+import { requireSupportedManifest } from '../modules/backup/snapshots/supported-version';
 import { type CheckResult, verifySnapshot } from '../modules/backup/snapshots/verify-snapshot';
 import {
   checkRestoreTarget,
@@ -72,6 +73,7 @@ export const toRestorePaths = (paths: RunOptions['paths']): RestorePaths => {
  */
 export const restoreOnHost = async (options: RestoreOptions, signal: AbortSignal): Promise<FreshRestoreResult> => {
   const { config, host, file, kit, paths } = options;
+  await requireSupportedManifest(file);
   if (kit !== null) checkKit(kit);
   const tools = { etcd: host.binary, etcdutl: await findEtcdutl(host.binary, options.searchPath) };
   const deps: FreshRestoreDeps = {

@@ -146,11 +146,11 @@ const startAndServe = async (baseOptions: RunOptions, run: RunContext): Promise<
   const { paths } = baseOptions;
   const { closer, signal } = run;
   await requireDataVolumeMounted(baseOptions);
+  await requireSupportedData(paths.dataDir);
   const permissionProblems = await watchFilePermissions(baseOptions, signal);
   await ensureDataDir(paths.dataDir);
   const lock = await acquireLock(join(paths.dataDir, 'quorated.lock'));
   closer.push('lock', () => lock.release());
-  await requireSupportedData(paths);
   const recoveryJournal = await openRecoveryJournal({
     dataDir: paths.dataDir,
     clock: systemClock,

@@ -30,7 +30,8 @@ export const clusterErrors = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 78,
-    remedy: 'Install and start Quorate 0.3.2 on every replica, and then upgrade to this release.',
+    remedy: 
+      'Quorate cannot be upgraded from a version before 0.5.0. Keep using the older release for this data, or create a new cluster.',
   },
   ETCD_START_FAILED: {
     http: 503,

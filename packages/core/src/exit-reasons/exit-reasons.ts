@@ -34,7 +34,7 @@ export const exitReasons = {
   },
   'startup-rejected': {
     ends: 'process',
-    when: 'At startup, the configuration is invalid, the data belongs to another member or requires an upgrade to 0.3.2 first, or another quorated process uses the data directory',
+    when: 'At startup, the configuration is invalid, the data belongs to another member or to an unsupported version, or another quorated process uses the data directory',
     decidedBy: 'This host, during startup',
     duration: 'Until an administrator fixes the reported problem',
     recovery: 'Manual: the daemon exits with status 78 or 73 and is not restarted',

@@ -6,7 +6,7 @@
 import type { MemberRole } from '../cluster/member';
 import { ELECTION_PER_ROUND_TRIP, FSYNC_PER_HEARTBEAT, TIMER_PROFILES } from '../cluster/timers';
 import { normalizeUrl } from '../config/address';
-import { isUnsupportedVersion, OLDEST_SUPPORTED_VERSION } from '../versions/oldest-supported';
+import { isUnsupportedVersion } from '../versions/oldest-supported';
 import { failCheck, passCheck, warnCheck } from './check-result';
 import { CHECK_IDS, type CheckId, type JoinCheck } from './saga';
 import type { Timers, Versions } from './wire';
@@ -148,16 +148,7 @@ export const evaluateVersions = ({
   const quorate = { joiner: parseVersion(joiner.quorate), cluster: parseVersion(cluster.quorate) };
   const quorateMismatch = `Quorate ${joiner.quorate} cannot join a cluster that runs Quorate ${cluster.quorate}`;
   if (isUnsupportedVersion(cluster.quorate) && !isUnsupportedVersion(joiner.quorate))
-    return fail(
-      quorateMismatch,
-      `Upgrade the cluster to ${OLDEST_SUPPORTED_VERSION} first, and then to ${toReleaseSeries(joiner.quorate)}.`,
-    );
-  if (isUnsupportedVersion(joiner.quorate) && !isUnsupportedVersion(cluster.quorate))
-    return fail(
-      quorateMismatch,
-      `Install Quorate ${toReleaseSeries(cluster.quorate)} on this host. ` +
-        `If the host already runs a replica, upgrade it to ${OLDEST_SUPPORTED_VERSION} first.`,
-    );
+    return fail(quorateMismatch, 'The cluster cannot be upgraded to this release. Create a new cluster instead.');
   if (
     !etcd.joiner ||
     !etcd.cluster ||

@@ -1,25 +1,58 @@
-/** The oldest Quorate release that this release can be upgraded from, and can run next to. */
+/** Rejects the data directories, backups, peers and packages of Quorate versions that are too old. */
+import { z } from 'zod';
 import { compareNatural } from '../cluster/natural-order';
 import { AppError } from '../errors/app-error';
 
-export const OLDEST_SUPPORTED_VERSION = '0.3.2';
+/** The oldest release series whose data this release reads, and next to which this release can run. */
+export const OLDEST_SUPPORTED_SERIES = '0.5';
 
-/** Returns true if a Quorate version, such as "0.3.1", is older than `OLDEST_SUPPORTED_VERSION`. */
-export const isUnsupportedVersion = (version: string): boolean => compareNatural(version, OLDEST_SUPPORTED_VERSION) < 0;
+/** The request header in which replicas and nodes send their Quorate version to a replica listener. */
+export const VERSION_HEADER = 'quorate-version';
 
-/** A replica's name and the Quorate version that the replica runs or last ran. */
-export type ReplicaVersion = { readonly name: string; readonly version: string };
+/** Returns true if a Quorate version, such as "0.4.0", is older than `OLDEST_SUPPORTED_SERIES`. */
+export const isUnsupportedVersion = (version: string): boolean => compareNatural(version, OLDEST_SUPPORTED_SERIES) < 0;
+
+type VersionSource = {
+  /** The start of the error message, up to the version, such as "this node runs". */
+  readonly subject: string;
+  readonly hint?: string;
+};
 
 /**
- * Checks that no replica is too old for this release.
+ * Checks the version of a peer or of stored data.
  *
- * @returns An `UPGRADE_UNSUPPORTED` error that names the replicas that are too old, or null if there are none.
+ * @param version - Undefined if the source states no version, which only unsupported versions omit.
+ * @returns An `UPGRADE_UNSUPPORTED` error, or null if the version is supported.
  */
-export const unsupportedUpgradeError = (replicas: readonly ReplicaVersion[]): AppError | null => {
-  const tooOld = replicas.filter(({ version }) => isUnsupportedVersion(version));
-  if (tooOld.length === 0) return null;
-  const versions = tooOld.map(({ name, version }) => `replica ${name} last ran Quorate ${version}`).join(', ');
+export const checkVersion = (version: string | undefined, { subject, hint }: VersionSource): AppError | null => {
+  if (version !== undefined && !isUnsupportedVersion(version)) return null;
+  const found = version === undefined ? 'an older version of Quorate' : `Quorate ${version}`;
   return new AppError('UPGRADE_UNSUPPORTED', {
-    message: `${versions}; upgrade every replica to ${OLDEST_SUPPORTED_VERSION} first`,
+    message: `${subject} ${found}, but this release supports only Quorate ${OLDEST_SUPPORTED_SERIES} and newer`,
+    ...(hint === undefined ? {} : { hint }),
+    data: { isFinal: true },
   });
+};
+
+/** Like `checkVersion`, but throws the error. */
+export const requireSupportedVersion = (version: string | undefined, source: VersionSource): void => {
+  const error = checkVersion(version, source);
+  if (error !== null) throw error;
+};
+
+/** The fields that the identity file of a replica or a node has in every version. */
+const AnyIdentitySchema = z.object({ clusterId: z.string(), quorateVersion: z.string().optional() });
+
+/**
+ * Checks the version that wrote the identity file of a replica or a node. An invalid file passes, because the code that
+ * uses the file reports it with the right remedy.
+ *
+ * @param text - The content of the file.
+ */
+export const checkIdentityVersion = (text: string, source: VersionSource): AppError | null => {
+  try {
+    return checkVersion(AnyIdentitySchema.parse(JSON.parse(text)).quorateVersion, source);
+  } catch {
+    return null;
+  }
 };

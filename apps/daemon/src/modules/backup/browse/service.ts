@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { stat } from '@quorate/kit/isolated-fs';
 import type { ServiceContext } from '../../../platform/context';
+import { withVersionCheck } from '../snapshots/supported-version';
 import type { WithBackupStores } from '../stores';
 import { type BrowseDeps, createBrowseService } from './browse';
 import { type FindSnapshot, type ReadableSide, withSide } from './sides';
@@ -29,7 +30,7 @@ export const createBackupBrowser = (context: BrowseContext) => {
   // A file is checked every time it is opened, even if it was verified before, because records are restored from it and
   // disks can corrupt data.
   const snapshotPool = createSnapshotPool(
-    { open: snapshots.open, clock, logger: context.logger.child({ component: 'backup-browser' }) },
+    { open: withVersionCheck(snapshots.open), clock, logger: context.logger.child({ component: 'backup-browser' }) },
     { idleMs: IDLE_TIMEOUT_MS, max: MAX_OPEN_SNAPSHOTS },
   );
   closer.push('backup browser', snapshotPool.close);

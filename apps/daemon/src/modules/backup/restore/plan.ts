@@ -3,6 +3,7 @@
  * the checks on the backup, the cluster and each replica.
  */
 
+import { requireSupportedManifest } from '../snapshots/supported-version';
 import { basename, dirname, join } from 'node:path';
 import type { RestoreCheck, RestorePlan } from '@quorate/core/api/restore';
 import { type Manifest, ManifestSchema } from '@quorate/core/backup/manifest';
@@ -58,7 +59,7 @@ export type PlannedClusterRestore = {
 /**
  * Builds the plan for restoring the named backup from this replica's copy.
  *
- * @throws AppError `NOT_FOUND` if this replica has no copy.
+ * @throws AppError `NOT_FOUND` if this replica has no copy, or `UPGRADE_UNSUPPORTED` if the backup is too old.
  */
 export const planRestore = async (
   deps: PlanDeps,
@@ -66,6 +67,7 @@ export const planRestore = async (
   signal: AbortSignal,
 ): Promise<PlannedClusterRestore> => {
   const file = deps.getSnapshotPath(name);
+  await requireSupportedManifest(file);
   const [inspection, manifest, verification, local, storageVersion] = await Promise.all([
     deps.inspect(file, signal),
     readManifest(file),

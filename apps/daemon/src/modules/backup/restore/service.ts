@@ -3,7 +3,9 @@
  * (before etcd starts and after it serves the restored data) and at shutdown.
  */
 
-import { join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
+import { requireSupportedSnapshot } from '../snapshots/supported-version';
+import { readManifest } from './plan';
 import { RestorePlanSchema, RestoreStartedOutputSchema } from '@quorate/core/api/restore';
 import { isUp } from '@quorate/core/cluster/member';
 import { errorChain } from '@quorate/core/errors/app-error';
@@ -124,6 +126,9 @@ export const startRestoreService = (context: RestoreModuleContext, options: Rest
     fetch: ({ replicaUrl, operationId }, signal) =>
       client().stream({ url: replicaUrl, path: `/v1/replica/restore/${operationId}/file`, signal }),
     createMember: async (member, signal) => {
+      // The plan has checked the version in the manifest. Without a manifest, the coordinator checks the data.
+      if (dirname(member.file) === resolve(options.snapshotDir()) && (await readManifest(member.file)) === null)
+        await requireSupportedSnapshot(snapshots.open, member.file, signal);
       const etcdutl = { binary: await findEtcdutl(options.binary, searchPath), path: searchPath };
       const restore = () => restoreStoredSnapshot({ ...snapshots, etcdutl }, member, signal);
       // Verify the data before this replica reports that it is prepared. After the commit, unusable data would stop all

@@ -37,6 +37,7 @@ import { createIdleDetector, createScheduledBackupPass } from './periodic';
 import { type BackupPolicyStore, createBackupPolicyStore } from './policy-store';
 import { cleanUpRemovedReplicas } from './sync-catalog';
 import { type BackupRequest, createSnapshotCreator, createTakeDeps } from './take-snapshot';
+import { requireSupportedSnapshot } from './supported-version';
 import { createTransfers } from './transfers';
 import { verifyLocalSnapshot } from './verify-snapshot';
 
@@ -163,7 +164,11 @@ const createBackupsApi = (context: SnapshotContext, enqueue: EnqueueOne) => {
     },
     requireMounted: context.backupPolicy.requireMounted,
     replica,
-    inspect: (file, signal) => inspectStoredSnapshot(file, context.snapshots.keys, signal),
+    inspect: async (file, signal) => {
+      const stored = await inspectStoredSnapshot(file, context.snapshots.keys, signal);
+      if (stored.problem === null) await requireSupportedSnapshot(context.snapshots.open, file, signal);
+      return stored;
+    },
     replicas: () => getBackupReplicas(context),
     fetch: fetchFromReplica(context),
     onImported: (name, signal) =>

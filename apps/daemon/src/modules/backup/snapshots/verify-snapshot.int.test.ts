@@ -70,7 +70,7 @@ const take = () =>
       clock: systemClock,
       clusterKey: () => clusterKey,
       of: () => CLUSTER,
-      quorateVersion: '0.0.0',
+      quorateVersion: '0.5.0',
     },
     { dir: directory, origin: 'on-demand', bytesPerSecond: 0, signal },
   );
@@ -97,6 +97,26 @@ beforeEach(async () => {
 afterAll(async () => {
   await etcd?.stop();
   await rm(directory, { recursive: true, force: true });
+});
+
+describe('a backup of an unsupported version', () => {
+  const unsupported = { code: 'UPGRADE_UNSUPPORTED', message: expect.stringContaining('Quorate 0.4.0') };
+
+  it('is rejected because of its manifest', async () => {
+    await writeFile(`${file}.json`, JSON.stringify({ versions: { quorate: '0.4.0' } }));
+    await expect(verify()).rejects.toMatchObject(unsupported);
+    expect((await readFile(file)).equals(originalBytes)).toBe(true);
+  });
+
+  it('is rejected because of its replica records if it has no manifest', async () => {
+    const key = '/quorate/v1/replicas/1a';
+    await put(key, { v: 1, quorateVersion: '0.4.0' });
+    const old = join(directory, (await take()).name);
+    await etcd.client.txn({ compares: [], then: [{ kind: 'delete', key }] });
+    await rm(`${old}.json`);
+    await expect(verify(old)).rejects.toMatchObject(unsupported);
+    await rm(old);
+  });
 });
 
 describe('an intact snapshot', () => {

@@ -35,6 +35,7 @@ import {
 } from './snapshot-checks';
 import { isSignedBy, readManifestFile } from './snapshot-dir';
 import type { BackupsStore } from './store';
+import { requireSupportedManifest, withVersionCheck } from './supported-version';
 
 type Check = Verification['checks'][number];
 export type CheckResult = Check & { readonly tookMs: number };
@@ -61,13 +62,14 @@ type VerifyHooks = {
 /**
  * Runs all checks on a snapshot file and returns their results.
  * @throws AppError `NOT_FOUND`, `CLUSTER_KEY_MISSING`, `NO_SPACE`, `ETCD_NOT_FOUND`, `ETCD_START_FAILED`,
- *   `FILE_PERMISSION_DENIED` or `TIMEOUT`; or the signal's reason.
+ *   `FILE_PERMISSION_DENIED`, `UPGRADE_UNSUPPORTED` or `TIMEOUT`; or the signal's reason.
  */
 export const verifySnapshot = async (
   deps: VerifyDeps,
   file: string,
   options: VerifyHooks & { readonly signal: AbortSignal },
 ): Promise<Verification> => {
+  await requireSupportedManifest(file);
   const run = startRun(deps, options);
   options.onProgress?.({ percent: 0, words: 'reading and test-restoring the backup' });
   // Start the restore while the file is checked. Each task uses one CPU core, and almost all files are intact.
@@ -100,7 +102,7 @@ export const verifySnapshot = async (
 /** Starts restoring the file. `close` cancels the restore or closes the opened snapshot. */
 const startRestore = ({ open }: VerifyDeps, file: string, signal: AbortSignal) => {
   const closing = new AbortController();
-  const opened = open(file, AbortSignal.any([signal, closing.signal]));
+  const opened = withVersionCheck(open)(file, AbortSignal.any([signal, closing.signal]));
   opened.catch(() => undefined);
   return {
     opened,

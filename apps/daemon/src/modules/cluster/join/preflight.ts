@@ -87,7 +87,7 @@ export const runPreflight = async (
       evaluateFreeSpace({ places: await measureSpace(disks.all), dbSizeBytes: response.dbSizeBytes }),
       evaluateDial({ id: 'dial-peer', side: 'joiner', dials }),
     ];
-    // A cluster that is too old rejects this host too, but cannot know which upgrade path to recommend.
+    // A cluster that is too old rejects this host too, but does not know that it cannot be upgraded.
     const clusterChecks = response.checks.map((check) =>
       check.id === 'versions' && isUnsupportedVersion(response.versions.quorate)
         ? evaluateVersions({ joiner: joiner.versions, cluster: response.versions })

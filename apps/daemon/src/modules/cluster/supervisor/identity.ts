@@ -3,6 +3,7 @@
 import { join } from 'node:path';
 import { MemberNameSchema } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
+import { QUORATE_VERSION } from '@quorate/core/version';
 import { DATA_CORRUPT_REASON } from '@quorate/etcd/start-failure';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
@@ -26,8 +27,6 @@ export const IdentitySchema = z.object({
   hasServed: z.boolean(),
   /** The etcd version that last served this data, or null if it is unknown. */
   servedBy: z.string().nullable().default(null),
-  /** The Quorate version that last served this data. Releases before 0.4.0 do not write this field. */
-  quorateVersion: z.string().optional(),
 });
 export type Identity = z.infer<typeof IdentitySchema>;
 
@@ -53,6 +52,11 @@ export const readIdentity = async (dataDir: string): Promise<Identity | null> =>
   }
 };
 
-/** Writes the identity file atomically, readable only by its owner. */
-export const writeIdentity = (dataDir: string, identity: z.input<typeof IdentitySchema>): Promise<void> =>
-  writeFileAtomic(identityFile(dataDir), `${JSON.stringify(identity, null, 2)}\n`, { mode: 0o600 });
+/**
+ * Writes the identity file atomically, readable only by its owner. The file also records this Quorate version, which
+ * `requireSupportedData` checks.
+ */
+export const writeIdentity = (dataDir: string, identity: z.input<typeof IdentitySchema>): Promise<void> => {
+  const text = JSON.stringify({ ...identity, quorateVersion: QUORATE_VERSION }, null, 2);
+  return writeFileAtomic(identityFile(dataDir), `${text}\n`, { mode: 0o600 });
+};

@@ -87,7 +87,6 @@ export const prepareMember = async (
     joinId: existing?.joinId ?? null,
     hasServed: existing?.hasServed ?? false,
     servedBy: existing?.servedBy ?? null,
-    quorateVersion: existing?.quorateVersion,
   };
   if (existing !== null && existing.clusterId !== ca.clusterId)
     throw new AppError('CA_DIVERGED', {

@@ -1,15 +1,9 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { findBundledNode, inheritRuntime, updateStartScripts } from './bundled-runtime';
-
-const START_SCRIPT_0_3_2 = `#!/bin/sh
-lib=/usr/lib/quorate-upgrades/current
-[ -e $lib/NAME.mjs ] || lib=/usr/lib/quorate
-PATH=/usr/lib/quorate-runtime/bin:$PATH exec node $lib/NAME.mjs "$@"
-`;
+import { findBundledNode, inheritRuntime } from './bundled-runtime';
 
 let root: string;
 let binDir: string;
@@ -26,7 +20,6 @@ const writeFakeNode = (file: string, version: string): void => writeScript(file,
 
 const createRelease = (name: string, nodeVersion?: string): string => {
   const dir = join(root, 'quorate-upgrades', name);
-  writeScript(join(dir, 'launch.sh'), readDeployFile('launch.sh'));
   writeScript(join(dir, 'quorated.mjs'), '');
   if (nodeVersion !== undefined) writeFakeNode(join(dir, 'runtime/node'), nodeVersion);
   return dir;
@@ -45,38 +38,19 @@ beforeEach(() => {
   binDir = join(root, 'bin');
   writeFakeNode(join(root, 'quorate-runtime/bin/node'), 'v20');
   for (const name of ['quorated', 'quorate'])
-    writeScript(join(binDir, name), START_SCRIPT_0_3_2.replaceAll('NAME', name));
+    writeScript(join(binDir, name), readDeployFile('launch.sh').replaceAll('NAME', name));
 });
 afterEach(() => rmSync(root, { recursive: true, force: true }));
 
-it('switches Node.js together with the release, in both directions', async () => {
+it('switches Node.js together with the release, in both directions', () => {
   const plain = createRelease('plain');
   const bundled = createRelease('bundled', 'v24');
-  await updateStartScripts(bundled, binDir);
   expect([plain, bundled, plain].map(startRelease)).toEqual(['v20', 'v24', 'v20']);
-});
-
-it('restores the start scripts of 0.3.2 in a rollback', async () => {
-  const bundled = createRelease('bundled', 'v24');
-  const restore = await updateStartScripts(bundled, binDir);
-  await restore();
-  expect(startRelease(bundled)).toBe('v20');
-});
-
-it('does not rewrite current start scripts, because the install unit may not write them', async () => {
-  const bundled = createRelease('bundled', 'v24');
-  await updateStartScripts(bundled, binDir);
-  const inode = statSync(join(binDir, 'quorated')).ino;
-  const restore = await updateStartScripts(bundled, binDir);
-  expect(statSync(join(binDir, 'quorated')).ino).toBe(inode);
-  await restore();
-  expect(startRelease(bundled)).toBe('v24');
 });
 
 it('keeps the bundled Node.js when the next release has none', async () => {
   const bundled = createRelease('bundled', 'v24');
   const plain = createRelease('plain');
-  await updateStartScripts(bundled, binDir);
   await inheritRuntime(bundled, plain);
   rmSync(bundled, { recursive: true });
   expect(startRelease(plain)).toBe('v24');
@@ -88,9 +62,8 @@ it('inherits nothing from a release without a bundled Node.js', async () => {
   expect(findBundledNode(next)).toBeNull();
 });
 
-it('uses the Node.js of a quorate-runtime package that is installed later', async () => {
+it('uses the Node.js of a quorate-runtime package that is installed later', () => {
   const bundled = createRelease('bundled', 'v24');
-  await updateStartScripts(bundled, binDir);
   expect(startRelease(bundled)).toBe('v24');
   writeFakeNode(join(root, 'quorate-runtime/bin/node'), 'v26');
   writeScript(join(root, 'postinst'), readDeployFile('debian/quorate-runtime.postinst'));

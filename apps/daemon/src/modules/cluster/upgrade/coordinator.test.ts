@@ -29,16 +29,17 @@ const clusterWith = (running: readonly string[], onDisk: string) => {
 };
 
 describe('an upgrade plan', () => {
-  it('accepts replicas that run 0.3.2', async () => {
-    const plan = await clusterWith(['0.4.0', '0.3.2', '0.3.2'], '0.4.0').plan(options, signal);
+  it('accepts replicas that run different supported versions', async () => {
+    const plan = await clusterWith(['0.6.0', '0.5.0', '0.5.0'], '0.6.0').plan(options, signal);
     expect(plan.confirm).not.toBeNull();
   });
 
   it.each([
-    ['0.3.1', '0.4.0', 'replica n2 last ran Quorate 0.3.1; upgrade every replica to 0.3.2 first'],
-    ['0.3.2', '0.2.4', 'a downgrade to Quorate 0.2.4 is not supported'],
-  ])('is rejected if a replica runs %s and %s is installed', async (running, onDisk, message) => {
-    const upgrades = clusterWith(['0.4.0', '0.3.2', running], onDisk);
+    ['0.4.0', '0.6.0', 'replica n2 runs Quorate 0.4.0'],
+    ['0.5.0', '0.4.0', 'the hosts have installed Quorate 0.4.0'],
+  ])('is rejected if a replica runs %s and %s is installed', async (running, onDisk, problem) => {
+    const message = `${problem}, but this release supports only Quorate 0.5 and newer`;
+    const upgrades = clusterWith(['0.6.0', '0.5.0', running], onDisk);
     const plan = await upgrades.plan(options, signal);
     expect(plan.confirm).toBeNull();
     expect(plan.gates).toContainEqual({ gate: 'programs', outcome: 'red', detail: message });

@@ -15,11 +15,9 @@ import {
   type UpgradeView,
 } from '@quorate/core/cluster/upgrade';
 import { planRounds } from '@quorate/core/cluster/upgrade-rounds';
-import { AppError } from '@quorate/core/errors/app-error';
+import type { AppError } from '@quorate/core/errors/app-error';
 import {
-  isUnsupportedVersion,
-  OLDEST_SUPPORTED_VERSION,
-  unsupportedUpgradeError,
+  checkVersion,
 } from '@quorate/core/versions/oldest-supported';
 import type { Clock } from '@quorate/kit/clock';
 
@@ -112,7 +110,7 @@ const checkVersionsReported = (
   return {
     gate: 'programs',
     outcome: 'red',
-    detail: `${unreported.join(', ')} did not report the installed versions; a replica must be online and run a Quorate version that supports rolling upgrades`,
+    detail: `${unreported.join(', ')} did not report the installed versions; every replica must be online`,
   };
 };
 
@@ -159,13 +157,11 @@ const checkStandbys = ({ members }: Pick<UpgradeView, 'members'>, rounds: readon
  * @returns An `UPGRADE_UNSUPPORTED` error, or null if all versions are supported.
  */
 export const checkSupportedVersions = (plan: Pick<UpgradePlan, 'replicas' | 'rounds'>): AppError | null => {
-  const downgrade = plan.rounds.find(({ program, version }) => program === 'quorate' && isUnsupportedVersion(version));
-  if (downgrade !== undefined)
-    return new AppError('UPGRADE_UNSUPPORTED', {
-      message: `a downgrade to Quorate ${downgrade.version} is not supported`,
-      hint: `Install Quorate ${OLDEST_SUPPORTED_VERSION} or newer on each host.`,
-    });
-  return unsupportedUpgradeError(
-    plan.replicas.flatMap(({ name, programs }) => (programs ? [{ name, version: programs.quorate.running }] : [])),
+  const targets = plan.rounds
+    .filter(({ program }) => program === 'quorate')
+    .map(({ version }) => checkVersion(version, { subject: 'the hosts have installed' }));
+  const running = plan.replicas.map(
+    ({ name, programs }) => programs && checkVersion(programs.quorate.running, { subject: `replica ${name} runs` }),
   );
+  return [...targets, ...running].find((error) => error !== null) ?? null;
 };

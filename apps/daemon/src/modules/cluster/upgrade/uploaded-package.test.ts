@@ -109,6 +109,14 @@ it('distributes an upload to other replicas, verifies its checksum, and deletes 
   ]);
 });
 
+it('rejects a release that is too old', async () => {
+  const { first } = createReplicas();
+  await expect(first.add({ archive: archive('0.4.0'), sha256: undefined, by }, signal)).rejects.toMatchObject({
+    code: 'UPGRADE_UNSUPPORTED',
+  });
+  expect(await first.find(signal)).toBeNull();
+});
+
 it('replaces an earlier upload', async () => {
   const { first } = createReplicas();
   await first.add({ archive: archive('1.2.3'), sha256: undefined, by }, signal);

@@ -11,6 +11,7 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promis
 import { join } from 'node:path';
 import { PACKAGE_MAX_BYTES, type UploadedPackage } from '@quorate/core/cluster/programs';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { requireSupportedVersion } from '@quorate/core/versions/oldest-supported';
 import { readBytesIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import { exec } from '@quorate/kit/exec';
@@ -149,7 +150,7 @@ const REQUIRED_FILES = [
 /**
  * Unpacks an archive or a Debian package, and runs its daemon with `--version` to verify that it works on this host.
  * The release is then in the subdirectory `quorate` of `parent`.
- * @throws AppError `INVALID_INPUT` if the file is not a usable release.
+ * @throws AppError `INVALID_INPUT` if the file is not a usable release, or `UPGRADE_UNSUPPORTED` if it is too old.
  */
 export const unpackRelease = async (
   file: string,
@@ -182,6 +183,7 @@ export const unpackRelease = async (
   const version = /^\d+\.\d+\.\d+\S*$/m.exec(stdout)?.[0];
   if (version === undefined)
     throw invalidPackageError(`the packaged quorated does not run on this host: ${stderr.trim().split('\n')[0]}`);
+  requireSupportedVersion(version, { subject: 'the package contains', hint: 'Use the package of a newer release.' });
   return { parent, version };
 };
 

@@ -6,6 +6,7 @@ import type { Duplex } from 'node:stream';
 import { createLinks } from '@quorate/agent/client/links';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import { MAX_REVOKED_SERIALS, type NodeGeneration, nodeCalls, nodeRequests } from '@quorate/core/compute/node-wire';
+import { QUORATE_VERSION } from '@quorate/core/version';
 import { AppError } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { lazy } from '@quorate/kit/lazy';
@@ -78,7 +79,8 @@ const createClusterInfoSender = (context: NodesContext, deps: NodesServiceDeps) 
  */
 const reportGeneration = async (context: NodesContext): Promise<NodeGeneration> => {
   const isInCharge = context.gate.isOpen() && context.observer.feed.get().quorum.hasQuorum;
-  return { generation: context.generation, undoneGeneration: isInCharge ? await getUndoneGeneration(context) : null };
+  const undoneGeneration = isInCharge ? await getUndoneGeneration(context) : null;
+  return { generation: context.generation, undoneGeneration, quorateVersion: QUORATE_VERSION };
 };
 
 /** Creates the node service. Other services use `links` and `all`, and the replica listener uses `endpoints`. */

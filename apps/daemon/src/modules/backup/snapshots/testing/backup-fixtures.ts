@@ -12,7 +12,7 @@ export const makeManifest = (overrides: Partial<Manifest> & Pick<Manifest, 'name
   revision: '42',
   keys: { jobs: 3 },
   cluster: { clusterId: 'c1', generation: 1, caFingerprint: 'ff', replica: 'n1', memberId: 'a1' },
-  versions: { quorate: '0.1.0', etcd: '3.5.16' },
+  versions: { quorate: '0.5.0', etcd: '3.5.16' },
   durationMs: 12,
   signature: null,
   ...overrides,

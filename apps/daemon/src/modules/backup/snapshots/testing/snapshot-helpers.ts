@@ -24,7 +24,7 @@ export const createTestTakeDeps = (etcd: TestEtcd): TakeDeps => ({
   clock: systemClock,
   clusterKey: () => TEST_KEY,
   of: () => ({ clusterId: 'c1', generation: 2, caFingerprint: 'ff', replica: 'n1' }),
-  quorateVersion: '0.0.0-test',
+  quorateVersion: '0.5.0',
 });
 
 export type EtcdutlStatus = {

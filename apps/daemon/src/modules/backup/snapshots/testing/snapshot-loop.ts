@@ -29,7 +29,7 @@ const deps = {
   clusterKey: () => parseClusterKey(key, 'stdin').key,
   encoding,
   of: () => ({ clusterId: 'c1', generation: 1, caFingerprint: 'ff', replica: 'n1' }),
-  quorateVersion: '0.0.0-test',
+  quorateVersion: '0.5.0',
 };
 const signal = new AbortController().signal;
 await removeLeftovers(dir, { replica: 'n1', nowMs: Date.now() });
