@@ -24,7 +24,6 @@ import { parseClusterCa } from '@quorate/pki/ca';
 import { identifyPeer, parseChain } from '@quorate/pki/chain';
 import { createCsr } from '@quorate/pki/csr';
 import { generateKey } from '@quorate/pki/keys';
-import { leafKeyType } from '@quorate/pki/leaf';
 import { fetchPinnedCa, pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 import { z } from 'zod';
 import type { AgentContext } from './context';
@@ -120,7 +119,7 @@ const joinAt = async (
   // The key is saved before it is used, so that a join whose response was lost is retried with the same key.
   const pendingFile = join(dir, 'joining.key');
   const loadOrCreatePendingKey = async (): Promise<string> => {
-    const keyPem = (await readFileIfExists(pendingFile)) ?? (await generateKey(leafKeyType(caCertPem))).keyPem;
+    const keyPem = (await readFileIfExists(pendingFile)) ?? (await generateKey()).keyPem;
     await writeFileAtomic(pendingFile, keyPem);
     return keyPem;
   };

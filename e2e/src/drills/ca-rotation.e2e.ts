@@ -1,10 +1,8 @@
 /**
- * Rotates the CA and the cluster key of a cluster that started with RSA keys. The CA is rotated under constant writes,
- * and one replica is killed at the worst moment: with the new CA on disk but certificates from the old CA. No
- * acknowledged write may be lost. Afterwards the old CA must be gone and all keys must be elliptic curve keys.
+ * Rotates the CA and the cluster key. The CA is rotated under constant writes, and one replica is killed at the worst
+ * moment: with the new CA on disk but certificates from the old CA. No acknowledged write may be lost. Afterwards the
+ * old CA must be gone.
  */
-import { execFileSync } from 'node:child_process';
-import { createPublicKey } from 'node:crypto';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { CaRotationOutputSchema, type CaRotationStatus } from '@quorate/core/api/ca-rotation';
@@ -26,28 +24,6 @@ const getRotation = async (replica: Replica): Promise<CaRotationStatus | null> =
   CaRotationOutputSchema.parse(await replica.query('ca.rotation')).rotation;
 const caFile = (replica: Replica, name: string): string => path.join(replica.dataDir, 'ca', name);
 
-/** Creates a cluster key and an RSA CA like the one that Quorate 0.1.0 created for a new cluster. */
-const installRsaCa = async (replica: Replica): Promise<void> => {
-  replica.ensureConfig();
-  expectSuccess('quorated ca init', await replica.quorated(['ca', 'init', '--config', replica.configFile]));
-  const files = ['-keyout', caFile(replica, 'cluster-ca.key'), '-out', caFile(replica, 'cluster-ca.crt')];
-  const extensions = ['basicConstraints=critical,CA:TRUE,pathlen:0', 'keyUsage=critical,keyCertSign,cRLSign'].flatMap(
-    (extension) => ['-addext', extension],
-  );
-  const subject = '/CN=Quorate cluster CA/O=quorate-00000000000106ca';
-  execFileSync(
-    'openssl',
-    ['req', '-x509', '-newkey', 'rsa:3072', '-nodes', '-days', '3650', '-subj', subject, ...extensions, ...files],
-    { stdio: 'pipe' },
-  );
-};
-
-/** Returns the key types of a replica's peer, replica and server certificates. */
-const keyTypes = (replica: Replica) =>
-  ['peer', 'replica', 'server'].map(
-    (kind) => createPublicKey(readFileSync(path.join(replica.dataDir, 'pki', `${kind}.key`))).asymmetricKeyType,
-  );
-
 describe('CA rotation on three replicas', () => {
   // Registered first so that it runs last, because the replicas write to this directory until they stop.
   afterAll(() => rmSync(dir, { recursive: true, force: true }));
@@ -67,9 +43,7 @@ describe('CA rotation on three replicas', () => {
     timeout: 240_000,
   }, async () => {
     const cluster = getCluster();
-    await installRsaCa(cluster.replica(0));
     await cluster.bootstrap();
-    expect(cluster.replicas.flatMap(keyTypes)).toEqual(Array(9).fill('rsa'));
     const victim = cluster.replica(2);
     await victim.stop();
     victim.start(dieAt(FAILPOINT));
@@ -131,7 +105,6 @@ describe('CA rotation on three replicas', () => {
       readFileSync(caFile(replica, 'cluster-ca.key'), 'utf8'),
     );
     expect(others).toEqual([item, item]);
-    expect(cluster.replicas.flatMap(keyTypes)).toEqual(Array(9).fill('ec'));
   });
 
   it('rotates the cluster key without a restart, and every voter stores both keys', { timeout: 60_000 }, async () => {

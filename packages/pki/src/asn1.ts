@@ -1,18 +1,14 @@
 /**
- * ASN.1 helpers for elliptic-curve certificates, which node-forge does not support, and for certificate signing
- * requests and revocation lists. The X.509 and PKCS#10 structures come from the `@peculiar/asn1-*` packages. Keys and
- * signatures are handled by Node.js, as everywhere in this package.
+ * ASN.1 helpers for certificates, certificate signing requests and revocation lists. The X.509 and PKCS#10 structures
+ * come from the `@peculiar/asn1-*` packages. Keys and signatures are handled by Node.js, as everywhere in this package.
  */
 import { createPublicKey, sign, verify } from 'node:crypto';
 import type { AlgorithmIdentifier, Name, SubjectPublicKeyInfo } from '@peculiar/asn1-x509';
 import { AppError } from '@quorate/core/errors/app-error';
-import { getKeyType, type KeyType } from './keys';
+import { isP256Key } from './keys';
 
-/** ecdsa-with-SHA256 (RFC 5758) has no parameters, and sha256WithRSAEncryption (RFC 4055) has NULL parameters. */
-const SIGNATURE_ALGORITHMS = {
-  ec: { algorithm: '1.2.840.10045.4.3.2' },
-  rsa: { algorithm: '1.2.840.113549.1.1.11', parameters: null },
-} as const satisfies Record<KeyType, Partial<AlgorithmIdentifier>>;
+/** The object identifier of ecdsa-with-SHA256 (RFC 5758). */
+const ECDSA_WITH_SHA256 = '1.2.840.10045.4.3.2';
 
 /** Loads the ASN.1 packages on first use, so that an idle daemon does not keep them in memory. */
 export const loadAsn1 = async () => {
@@ -34,12 +30,11 @@ export type Asn1 = Awaited<ReturnType<typeof loadAsn1>>;
 /**
  * Returns the SHA-256 signature algorithm for a public or private key in PEM format.
  *
- * @throws AppError `CERT_INVALID` if the key is neither RSA nor P-256.
+ * @throws AppError `CERT_INVALID` if the key is not a P-256 key.
  */
 export const getSignatureAlgorithm = (asn1: Asn1, keyPem: string): AlgorithmIdentifier => {
-  const type = getKeyType(keyPem);
-  if (type === null) throw new AppError('CERT_INVALID', { message: 'the key must be an RSA or ECDSA P-256 key' });
-  return new asn1.AlgorithmIdentifier(SIGNATURE_ALGORITHMS[type]);
+  if (!isP256Key(keyPem)) throw new AppError('CERT_INVALID', { message: 'the key must be an ECDSA P-256 key' });
+  return new asn1.AlgorithmIdentifier({ algorithm: ECDSA_WITH_SHA256 });
 };
 
 /** Encodes an ASN.1 structure as DER and signs it with SHA-256. */

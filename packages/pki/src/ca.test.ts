@@ -49,7 +49,7 @@ describe('parseClusterCa', () => {
       memberName: 'n1',
       hosts: [],
     });
-    const key = await generateKey('ec');
+    const key = await generateKey();
     const foreign = await buildCertificate({
       subject: [{ name: 'commonName', value: 'Some CA' }],
       publicKeyPem: key.publicKeyPem,
@@ -72,7 +72,7 @@ describe('parseClusterCa', () => {
       ['not a self-signed CA', { certPem: leaf.certPem, keyPem: null }],
       ['does not match', { certPem: ca.certPem, keyPem: leaf.keyPem }],
       ['does not match', { certPem: ca.certPem, keyPem: 'x' }],
-      ['must be an RSA or ECDSA P-256 key', { certPem: otherCurve, keyPem: null }],
+      ['must be an ECDSA P-256 key', { certPem: otherCurve, keyPem: null }],
       ['does not contain a Quorate cluster ID', { certPem: foreign, keyPem: null }],
     ];
     for (const [message, pems] of invalidInputs)

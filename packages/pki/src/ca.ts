@@ -4,7 +4,7 @@ import { createPrivateKey, randomBytes, X509Certificate } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
 import { buildCertificate } from './certificate-builder';
 import { fingerprintOfDer } from './fingerprint';
-import { generateKey, getKeyType, type KeyPair } from './keys';
+import { generateKey, isP256Key } from './keys';
 import { CA_COMMON_NAME, formatOrganization, getCertificateClusterId, ROOT_UNIT } from './names';
 import type { ClusterCa } from './types';
 
@@ -19,38 +19,24 @@ const TEN_YEARS_MS = 3_652 * 24 * 3_600_000;
 export const createClusterCa = async (deps: {
   readonly now: () => number;
   readonly clusterId?: string;
-}): Promise<ClusterCa> =>
-  selfSignCa({
-    clusterId: deps.clusterId ?? randomBytes(8).toString('hex'),
-    key: await generateKey('ec'),
-    nowMs: deps.now(),
-    isRoot: true,
-  });
-
-type SelfSignOptions = {
-  readonly clusterId: string;
-  readonly key: KeyPair;
-  readonly nowMs: number;
-  readonly isRoot?: boolean;
-};
-
-/** Creates a self-signed cluster CA certificate for an existing key. */
-export const selfSignCa = async ({ clusterId, key, nowMs, isRoot = false }: SelfSignOptions): Promise<ClusterCa> => {
+}): Promise<ClusterCa> => {
+  const clusterId = deps.clusterId ?? randomBytes(8).toString('hex');
+  const key = await generateKey();
   const certPem = await buildCertificate({
     subject: [
       { name: 'commonName', value: CA_COMMON_NAME },
       { name: 'organizationName', value: formatOrganization(clusterId) },
-      ...(isRoot ? [{ name: 'organizationalUnitName' as const, value: ROOT_UNIT }] : []),
+      { name: 'organizationalUnitName', value: ROOT_UNIT },
     ],
     publicKeyPem: key.publicKeyPem,
     issuerCertPem: null,
     issuerKeyPem: key.keyPem,
-    nowMs,
+    nowMs: deps.now(),
     validForMs: TEN_YEARS_MS,
     // The clock of the first replica could be ahead by any amount. Without backdating, no other host could join until
     // that time.
     backdateMs: TEN_YEARS_MS,
-    use: { kind: 'ca', isRoot },
+    use: { kind: 'ca', isRoot: true },
   });
   return parseClusterCa({ certPem, keyPem: key.keyPem });
 };
@@ -64,8 +50,8 @@ export const parseClusterCa = (pems: { readonly certPem: string; readonly keyPem
   const certificate = parseCertificate(pems.certPem);
   if (!certificate.ca || !certificate.checkIssued(certificate) || !certificate.verify(certificate.publicKey))
     throw new AppError('CERT_INVALID', { message: 'the certificate is not a self-signed CA' });
-  if (getKeyType(pems.certPem) === null)
-    throw new AppError('CERT_INVALID', { message: 'the CA key must be an RSA or ECDSA P-256 key' });
+  if (!isP256Key(pems.certPem))
+    throw new AppError('CERT_INVALID', { message: 'the CA key must be an ECDSA P-256 key' });
   const clusterId = getCertificateClusterId(certificate);
   if (clusterId === null)
     throw new AppError('CERT_INVALID', {

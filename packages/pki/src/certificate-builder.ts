@@ -1,14 +1,11 @@
-// Builds and signs the X.509 certificates for all CAs and leaves. This file encodes RSA certificates itself, and
-// delegates to `ec-certificate.ts` if an elliptic-curve key is involved.
+// Builds and signs the X.509 certificates for all CAs and leaves. `ec-certificate.ts` encodes them.
 
-import { randomBytes, sign, X509Certificate } from 'node:crypto';
+import { randomBytes, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { BACKDATE_MS } from '@quorate/core/cluster/certificate-lifetime';
 import { withoutBrackets } from '@quorate/core/config/address';
 import { AppError } from '@quorate/core/errors/app-error';
-import type Forge from 'node-forge';
 import { encodeEcCertificate } from './ec-certificate';
-import { getKeyType } from './keys';
 import type { CertificateContent, CertificateUse } from './types';
 
 const DNS_NAME = /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?)*$/i;
@@ -39,8 +36,6 @@ export type CertificateSpec = {
 /**
  * Builds an X.509 v3 certificate, signed with SHA-256, and returns it as PEM. It expires no later than its issuer.
  *
- * node-forge encodes the certificate if both keys are RSA, because it supports nothing else (docs/decisions/0010).
- *
  * @throws AppError `INVALID_INPUT` if a host is neither a DNS name nor an IP address.
  */
 export const buildCertificate = async (spec: CertificateSpec): Promise<string> => {
@@ -57,8 +52,7 @@ export const buildCertificate = async (spec: CertificateSpec): Promise<string> =
     ),
     use: spec.use.kind === 'ca' ? spec.use : { ...spec.use, hosts: [...new Set(spec.use.hosts.map(canonicalHost))] },
   };
-  const isRsaOnly = [spec.publicKeyPem, spec.issuerKeyPem].every((pem) => getKeyType(pem) === 'rsa');
-  const certificate = isRsaOnly ? await encodeRsaCertificate(content) : await encodeEcCertificate(content);
+  const certificate = await encodeEcCertificate(content);
   // Parsing the result verifies it, and normalizes the line endings and line width of the PEM.
   return new X509Certificate(certificate).toString();
 };
@@ -90,61 +84,4 @@ const randomSerial = (): string => {
   const bytes = randomBytes(16);
   bytes[0] = ((bytes[0] ?? 0) & 0x3f) | 0x40;
   return bytes.toString('hex');
-};
-
-/**
- * A stub key that makes node-forge prepare the bytes to sign without signing them. Its RSA implementation would block
- * the process for about 100 ms per signature.
- */
-const STUB_KEY = { sign: () => '' } as unknown as Forge.pki.rsa.PrivateKey;
-
-/** Encodes a certificate whose subject and issuer both have RSA keys, using node-forge. Returns PEM. */
-const encodeRsaCertificate = async (content: CertificateContent): Promise<string> => {
-  // node-forge is large, and clusters with elliptic-curve keys never need it.
-  const { default: forge } = await import('node-forge');
-  const certificate = forge.pki.createCertificate();
-  const issuer = content.issuerCertPem === null ? certificate : forge.pki.certificateFromPem(content.issuerCertPem);
-  certificate.publicKey = forge.pki.publicKeyFromPem(content.publicKeyPem);
-  certificate.serialNumber = content.serialNumber;
-  certificate.validity.notBefore = content.notBefore;
-  certificate.validity.notAfter = content.notAfter;
-  certificate.setSubject(
-    content.subject.map((attribute) => ({
-      ...attribute,
-      valueTagClass: forge.asn1.Type.UTF8 as unknown as Forge.asn1.Class,
-    })),
-  );
-  certificate.setIssuer(issuer.subject.attributes);
-  const issuerKeyId = issuer.generateSubjectKeyIdentifier().getBytes();
-  certificate.setExtensions([
-    ...buildUsageExtensions(content.use),
-    { name: 'subjectKeyIdentifier' },
-    { name: 'authorityKeyIdentifier', keyIdentifier: issuerKeyId },
-  ]);
-  certificate.sign(STUB_KEY, forge.md.sha256.create());
-  // node-forge represents bytes as binary strings.
-  const signed = Buffer.from(forge.asn1.toDer(certificate.tbsCertificate).getBytes(), 'binary');
-  certificate.signature = sign('sha256', signed, content.issuerKeyPem).toString('binary');
-  return forge.pki.certificateToPem(certificate);
-};
-
-const buildUsageExtensions = (use: CertificateContent['use']): Record<string, unknown>[] => {
-  if (use.kind === 'ca')
-    return [
-      { name: 'basicConstraints', critical: true, cA: true, pathLenConstraint: use.isRoot ? 1 : 0 },
-      { name: 'keyUsage', critical: true, keyCertSign: true, cRLSign: true },
-    ];
-  return [
-    { name: 'basicConstraints', critical: true, cA: false },
-    { name: 'keyUsage', critical: true, digitalSignature: true, keyEncipherment: true },
-    { name: 'extKeyUsage', serverAuth: use.server, clientAuth: use.client },
-    ...(use.hosts.length === 0
-      ? []
-      : [
-          {
-            name: 'subjectAltName',
-            altNames: use.hosts.map((host) => (isIP(host) === 0 ? { type: 2, value: host } : { type: 7, ip: host })),
-          },
-        ]),
-  ];
 };

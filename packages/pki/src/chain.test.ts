@@ -14,7 +14,7 @@ beforeAll(async () => {
   [ca, other, key] = await Promise.all([
     createClusterCa({ now: Date.now }),
     createClusterCa({ now: Date.now }),
-    generateKey('ec'),
+    generateKey(),
   ]);
 });
 const issueTestLeaf = async (kind: CertKind, issuer = ca, extra: object = {}) =>

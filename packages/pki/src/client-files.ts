@@ -53,7 +53,7 @@ export const clientPkiFiles = (dir: string): ClientPkiFiles => ({
 });
 
 const createSet = async (files: ClientPkiFiles, hosts: readonly string[], nowMs: number): Promise<void> => {
-  const [caKey, serverKey, clientKey] = await Promise.all([generateKey('ec'), generateKey('ec'), generateKey('ec')]);
+  const [caKey, serverKey, clientKey] = await Promise.all([generateKey(), generateKey(), generateKey()]);
   const sign = (
     commonName: string,
     publicKeyPem: string,

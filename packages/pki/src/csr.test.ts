@@ -12,9 +12,9 @@ const PEM_FOOTER = '-----END CERTIFICATE REQUEST-----';
 const toPem = (der: Buffer) => `${PEM_HEADER}\n${der.toString('base64')}\n${PEM_FOOTER}\n`;
 const toDer = (pem: string) => Buffer.from(pem.replaceAll(/-----[^-]+-----|\s/g, ''), 'base64');
 
-describe.each(['ec', 'rsa'] as const)('a certificate signing request for an %s key', (type) => {
+describe('a certificate signing request', () => {
   it('contains the public key and a valid signature', async () => {
-    const key = await generateKey(type);
+    const key = await generateKey();
     const csr = await createCsr(key.keyPem, 'n2');
     expect(await openssl(['req', '-verify', '-noout', '-subject', '-in', '@csr'], { csr })).toMatch(
       /verify OK[\s\S]*CN = n2|CN = n2[\s\S]*verify OK/,
@@ -26,14 +26,14 @@ describe.each(['ec', 'rsa'] as const)('a certificate signing request for an %s k
   });
 
   it('can be read if OpenSSL created it', async () => {
-    const key = await generateKey(type);
+    const key = await generateKey();
     const csr = await openssl(['req', '-new', '-key', '@key', '-subj', '/CN=n3'], { key: key.keyPem });
     expect((await readCsr(csr)).publicKeyPem).toBe(key.publicKeyPem);
   });
 
   it('is rejected if it was signed with another key', async () => {
-    const signer = await generateKey(type);
-    const other = await generateKey(type);
+    const signer = await generateKey();
+    const other = await generateKey();
     const [csr, publicKey, foreign] = [
       await createCsr(signer.keyPem, 'n1'),
       signer.publicKeyPem,
@@ -47,17 +47,16 @@ describe.each(['ec', 'rsa'] as const)('a certificate signing request for an %s k
 });
 
 describe('readCsr', () => {
-  it('rejects RSA keys that are too small or have an unusual exponent, and curves other than P-256', async () => {
+  it('rejects RSA keys and curves other than P-256', async () => {
     const keys = [
-      generateKeyPairSync('rsa', { modulusLength: 1_024 }),
-      generateKeyPairSync('rsa', { modulusLength: 2_048, publicExponent: 3 }),
+      generateKeyPairSync('rsa', { modulusLength: 2_048 }),
       generateKeyPairSync('ec', { namedCurve: 'P-384' }),
     ];
     for (const { privateKey } of keys) {
       const csr = await openssl(['req', '-new', '-key', '@key', '-subj', '/CN=n3'], {
         key: privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(),
       });
-      await expect(readCsr(csr)).rejects.toEqual(invalidInput('the key must be ECDSA P-256, or RSA'));
+      await expect(readCsr(csr)).rejects.toEqual(invalidInput('the key must be ECDSA P-256'));
     }
   });
 

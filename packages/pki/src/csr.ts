@@ -13,7 +13,7 @@ import {
   verifySignature,
 } from './asn1';
 import { publicKeySha256 } from './chain';
-import { isAllowedLeafKey, toPublicKeyPem } from './keys';
+import { isP256Key, toPublicKeyPem } from './keys';
 
 /** Parser limits for untrusted input. A request from Quorate is five levels deep and has about 30 nodes. */
 const PARSER_LIMITS = { maxDepth: 16, maxNodes: 256 };
@@ -50,9 +50,9 @@ export const createCsr = async (keyPem: string, memberName: string): Promise<str
 export const readCsr = async (csrPem: string): Promise<CsrContent> => {
   const asn1 = await loadAsn1();
   const { csr, publicKeyPem } = parseCsr(asn1, csrPem);
-  // Check the key first, because a huge key or exponent would make signature verification expensive.
-  if (!isAllowedLeafKey(publicKeyPem))
-    throw invalidCsrError('the key must be ECDSA P-256, or RSA with 2048 to 4096 bits');
+  // Check the key first, because a huge RSA key would make signature verification expensive.
+  if (!isP256Key(publicKeyPem))
+    throw invalidCsrError('the key must be ECDSA P-256');
   const { certificationRequestInfoRaw: content, signatureAlgorithm: algorithm, signature } = csr;
   if (content === undefined || !verifySignature(asn1, { content, algorithm, signature }, publicKeyPem))
     throw invalidCsrError('the signature does not match the public key');

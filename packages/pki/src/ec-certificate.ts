@@ -12,7 +12,7 @@ import {
 } from './asn1';
 import type { CertificateContent } from './types';
 
-/** Encodes and signs a certificate whose subject or issuer has an elliptic-curve key. Returns DER. */
+/** Encodes and signs a certificate. Returns DER. */
 export const encodeEcCertificate = async (content: CertificateContent): Promise<Buffer> => {
   const asn1 = await loadAsn1();
   const { AsnConvert } = asn1;
@@ -55,7 +55,7 @@ export const encodeEcCertificate = async (content: CertificateContent): Promise<
   );
 };
 
-/** Computes a key identifier with method 1 of RFC 5280, 4.2.1.2, as node-forge and OpenSSL do. */
+/** Computes a key identifier with method 1 of RFC 5280, 4.2.1.2, as OpenSSL does. */
 const computeKeyIdentifier = ({ subjectPublicKey }: { readonly subjectPublicKey: ArrayBuffer }): ArrayBuffer =>
   toArrayBuffer(createHash('sha1').update(Buffer.from(subjectPublicKey)).digest());
 

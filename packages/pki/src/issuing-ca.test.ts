@@ -5,9 +5,8 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { createClusterCa, selfSignCa } from './ca';
+import { createClusterCa } from './ca';
 import { identifyPeer, parseChain } from './chain';
-import { generateKey } from './keys';
 import { ensureLeaves } from './leaf-files';
 import type { ClusterCa } from './types';
 
@@ -69,11 +68,4 @@ describe('with a root CA', () => {
       ...mixed.map((presented) => identify(presented)),
     ]).toEqual(Array(6).fill(null));
   });
-});
-
-it('a legacy CA, which may not sign CAs, directly signs leaves that are valid for one year', async () => {
-  const legacyCa = await selfSignCa({ clusterId: '0123456789abcdef', key: await generateKey('ec'), nowMs: START_MS });
-  expect(await ensureLeavesOnDay(legacyCa, 0)).toMatchObject({ issued: 3, expiryDays: [365] });
-  expect(await ensureLeavesOnDay(legacyCa, 240)).toMatchObject({ issued: 0 });
-  expect(await ensureLeavesOnDay(legacyCa, 250)).toMatchObject({ issued: 3 });
 });

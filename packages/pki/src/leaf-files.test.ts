@@ -5,10 +5,8 @@ import { join } from 'node:path';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createClusterCa } from './ca';
 import { identifyPeer, parseChain } from './chain';
-import { getKeyType } from './keys';
 import { issueLeaf } from './leaf';
 import { type EnsureLeavesOptions, ensureLeaves, leafExpiry, leafFiles } from './leaf-files';
-import { createRsaCa } from './testing/rsa-ca';
 import type { ClusterCa } from './types';
 
 const DAY = 24 * 3_600_000;
@@ -102,33 +100,6 @@ describe('ensureLeaves', () => {
     expect((await ensure()).issued).toEqual(['peer']);
     await rm(files.peer.keyFile);
     expect((await ensure()).issued).toEqual(['peer']);
-  });
-
-  it('replaces a key of a different type than the CA only with replaceKeys and the CA key', async () => {
-    const rsaCa = await createRsaCa(ca.clusterId);
-    const files = await ensure({ ca: rsaCa });
-    const readKeyType = async () => getKeyType(await readFile(files.peer.keyFile, 'utf8'));
-    expect(await readKeyType()).toBe('rsa');
-    expect((await ensure()).issued).toEqual(['peer', 'replica', 'server']);
-    expect((await ensure()).issued).toEqual([]);
-    expect((await ensure({ ca: caWithoutKey(), replaceKeys: true })).issued).toEqual([]);
-    expect(await readKeyType()).toBe('rsa');
-    expect((await ensure({ replaceKeys: true })).issued).toEqual(['peer', 'replica', 'server']);
-    expect(await readKeyType()).toBe('ec');
-    expect((await ensure({ replaceKeys: true })).issued).toEqual([]);
-  });
-
-  it('keeps the RSA keys of a cluster with an RSA CA', async () => {
-    const rsaCa = await createRsaCa(ca.clusterId);
-    const files = await ensure({ ca: rsaCa, replaceKeys: true });
-    const key = await readFile(files.peer.keyFile, 'utf8');
-    expect((await ensure({ ca: rsaCa, replaceKeys: true })).issued).toEqual([]);
-    expect((await ensure({ ca: rsaCa, replaceKeys: true, generation: 2 })).issued).toEqual([
-      'peer',
-      'replica',
-      'server',
-    ]);
-    expect(await readFile(files.peer.keyFile, 'utf8')).toBe(key);
   });
 
   it('keeps stale but usable leaves if the CA key is missing', async () => {

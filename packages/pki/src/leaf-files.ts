@@ -6,7 +6,7 @@
  * so that a client that knows only the CA fingerprint can verify the chain.
  *
  * etcd and Node.js pick up the files again for new handshakes, so a renewed certificate keeps its key. If both files
- * changed, connections would fail between the two writes. Keys are replaced only before etcd and the listeners start.
+ * changed, connections would fail between the two writes.
  */
 import { X509Certificate } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
@@ -18,8 +18,8 @@ import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { matchesPrivateKey } from './ca';
 import { canonicalHost } from './certificate-builder';
 import { identifyPeer, parseChain } from './chain';
-import { generateKey, getKeyType, isAllowedLeafKey, type KeyPair, toPublicKeyPem } from './keys';
-import { createIssuer, getSubjectAltHosts, type Issuer, leafKeyType } from './leaf';
+import { generateKey, isP256Key, type KeyPair, toPublicKeyPem } from './keys';
+import { createIssuer, getSubjectAltHosts, type Issuer } from './leaf';
 import type { CertKind, ClusterCa, LeafSubject } from './types';
 
 const KINDS = ['peer', 'replica', 'server'] as const satisfies readonly CertKind[];
@@ -35,11 +35,6 @@ export type EnsureLeavesOptions = {
   readonly memberName: string;
   /** The DNS names and IP addresses of this replica. */
   readonly hosts: readonly string[];
-  /**
-   * Replaces keys whose type differs from the CA's, as after a rotation from RSA to P-256. Set this only while no
-   * process reads the files. Default: false.
-   */
-  readonly replaceKeys?: boolean;
   /** The age at which certificates from an issuing CA are reissued with a new issuing CA. Default: one month. */
   readonly rotateEveryMs?: number;
   /** Returns the time in Unix milliseconds. Default: `Date.now`. */
@@ -80,7 +75,7 @@ export const ensureLeaves = async (
     const verdict = evaluateLeaf(existing, { ...options, kind }, nowMs);
     if (verdict.state === 'fresh' || (verdict.state === 'stale' && options.ca.keyPem === null)) continue;
     if (options.ca.keyPem === null) throw unusableLeafError(files[kind].certFile, verdict.reason);
-    const key = reusableKey(existing.keyPem, options) ?? (await generateKey(leafKeyType(options.ca.certPem)));
+    const key = reusableKey(existing.keyPem) ?? (await generateKey());
     issue ??= await createIssuer(options.ca, { memberName: options.memberName, nowMs });
     const certPem = await issue({ ...options, kind, nowMs }, key.publicKeyPem);
     await writePair(files[kind], { kind, certPem, keyPem: key.keyPem, caCertPem: options.ca.certPem });
@@ -119,7 +114,7 @@ const writePair = async (
 
 const evaluateLeaf = (
   pair: Pair,
-  options: LeafSubject & Pick<EnsureLeavesOptions, 'ca' | 'replaceKeys' | 'rotateEveryMs'>,
+  options: LeafSubject & Pick<EnsureLeavesOptions, 'ca' | 'rotateEveryMs'>,
   nowMs: number,
 ): Verdict => {
   const chain = parseChain(pair.certPem ?? '');
@@ -140,8 +135,6 @@ const evaluateLeaf = (
     };
   if (!getSubjectAltHosts(options).every((host) => coversHost(certificate, host)))
     return { state: 'stale', reason: 'does not include all addresses of this replica' };
-  if (reusableKey(pair.keyPem, options) === null)
-    return { state: 'stale', reason: 'has a different key type than the CA' };
   if (nowMs > renewsAtMs({ from: certificate.validFrom, to: certificate.validTo }, options.rotateEveryMs))
     return { state: 'stale', reason: 'expires soon' };
   return { state: 'fresh' };
@@ -165,14 +158,8 @@ const toCertificate = (pem: string | null): X509Certificate | null => {
 };
 
 /** Returns the existing key if it can be used for the new certificate, or null if a new key is needed. */
-const reusableKey = (
-  keyPem: string | null,
-  { ca, replaceKeys = false }: Pick<EnsureLeavesOptions, 'ca' | 'replaceKeys'>,
-): KeyPair | null => {
-  if (keyPem === null || !isAllowedLeafKey(keyPem) || (replaceKeys && getKeyType(keyPem) !== leafKeyType(ca.certPem)))
-    return null;
-  return { keyPem, publicKeyPem: toPublicKeyPem(keyPem) };
-};
+const reusableKey = (keyPem: string | null): KeyPair | null =>
+  keyPem !== null && isP256Key(keyPem) ? { keyPem, publicKeyPem: toPublicKeyPem(keyPem) } : null;
 
 const unusableLeafError = (file: string, reason: string): AppError =>
   new AppError('CERT_INVALID', {

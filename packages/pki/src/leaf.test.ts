@@ -1,42 +1,32 @@
 import { X509Certificate } from 'node:crypto';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { createClusterCa } from './ca';
-import { generateKey, type KeyPair, type KeyType } from './keys';
-import { createLeaf, issueLeaf, leafKeyType } from './leaf';
+import { generateKey, type KeyPair } from './keys';
+import { createLeaf, issueLeaf } from './leaf';
 import { openssl } from './testing/openssl';
-import { createRsaCa } from './testing/rsa-ca';
 import type { CertKind, ClusterCa } from './types';
 
-let cas: Readonly<Record<KeyType, ClusterCa>>;
-let keys: Readonly<Record<KeyType, KeyPair>>;
+let ca: ClusterCa;
+let key: KeyPair;
 beforeAll(async () => {
-  cas = { ec: await createClusterCa({ now: Date.now }), rsa: await createRsaCa() };
-  keys = { ec: await generateKey('ec'), rsa: await generateKey('rsa') };
+  ca = await createClusterCa({ now: Date.now });
+  key = await generateKey();
 });
 
-/** The key types of new clusters, of legacy clusters, and the two mixed cases during a rotation from RSA to P-256. */
-const KEY_TYPE_PAIRS = [
-  { caType: 'ec', leafType: 'ec' },
-  { caType: 'rsa', leafType: 'rsa' },
-  { caType: 'ec', leafType: 'rsa' },
-  { caType: 'rsa', leafType: 'ec' },
-] as const;
-
-describe.each(KEY_TYPE_PAIRS)('issueLeaf with an $caType CA and an $leafType leaf key', ({ caType, leafType }) => {
-  const ca = () => cas[caType];
+describe('a leaf from issueLeaf', () => {
   const issue = (kind: CertKind, extra: object = {}) => {
     const hosts = ['127.0.22.1', 'N1.example.org', '[2001:db8::1]', '::ffff:10.1.2.3'];
     return issueLeaf(
-      ca(),
-      { kind, clusterId: ca().clusterId, generation: 3, memberName: 'n1', hosts, ...extra },
-      keys[leafType].publicKeyPem,
+      ca,
+      { kind, clusterId: ca.clusterId, generation: 3, memberName: 'n1', hosts, ...extra },
+      key.publicKeyPem,
     );
   };
 
   it('issues leaves that OpenSSL accepts only for their intended purposes', async () => {
     const verify = async (kind: CertKind, purpose: string) =>
       openssl(['verify', '-x509_strict', '-purpose', purpose, '-CAfile', '@ca', '@leaf'], {
-        ca: ca().certPem,
+        ca: ca.certPem,
         leaf: await issue(kind),
       });
     for (const [kind, purpose] of [
@@ -54,10 +44,10 @@ describe.each(KEY_TYPE_PAIRS)('issueLeaf with an $caType CA and an $leafType lea
     const subject = async (kind: CertKind) =>
       openssl(['x509', '-noout', '-subject', '-in', '@leaf'], { leaf: await issue(kind) });
     expect(await subject('peer')).toContain(
-      `CN = quorate-${ca().clusterId}-g3, O = quorate-${ca().clusterId}, OU = peer-g3, UID = n1`,
+      `CN = quorate-${ca.clusterId}-g3, O = quorate-${ca.clusterId}, OU = peer-g3, UID = n1`,
     );
-    expect(await subject('replica')).toContain(`CN = n1, O = quorate-${ca().clusterId}, OU = replica-g3`);
-    expect(await subject('server')).toContain(`CN = n1, O = quorate-${ca().clusterId}, OU = server-g3`);
+    expect(await subject('replica')).toContain(`CN = n1, O = quorate-${ca.clusterId}, OU = replica-g3`);
+    expect(await subject('server')).toContain(`CN = n1, O = quorate-${ca.clusterId}, OU = server-g3`);
   });
 
   it('encodes hosts as DNS names or IP addresses, and adds loopback to peer certificates', async () => {
@@ -78,7 +68,7 @@ describe.each(KEY_TYPE_PAIRS)('issueLeaf with an $caType CA and an $leafType lea
     expect(Date.parse(leaf.validFrom)).toBe(Math.floor(nowMs / 1_000) * 1_000 - 30 * 24 * 3_600_000);
     expect(Date.parse(leaf.validTo)).toBe(Math.floor(nowMs / 1_000) * 1_000 + 3_600_000);
     const longLived = new X509Certificate(await issue('peer', { validForMs: 100 * 365 * 24 * 3_600_000 }));
-    expect(longLived.validTo).toBe(new X509Certificate(ca().certPem).validTo);
+    expect(longLived.validTo).toBe(new X509Certificate(ca.certPem).validTo);
   });
 
   it('has a unique positive 127-bit serial number and the key ID of its CA', async () => {
@@ -92,7 +82,7 @@ describe.each(KEY_TYPE_PAIRS)('issueLeaf with an $caType CA and an $leafType lea
       { leaf: await issue('server') },
     );
     const caKeyId = await openssl(['x509', '-noout', '-ext', 'subjectKeyIdentifier', '-in', '@ca'], {
-      ca: ca().certPem,
+      ca: ca.certPem,
     });
     const hex = /([0-9A-F]{2}:){19}[0-9A-F]{2}/;
     expect(keyIds).toContain(hex.exec(caKeyId)?.[0]);
@@ -101,9 +91,8 @@ describe.each(KEY_TYPE_PAIRS)('issueLeaf with an $caType CA and an $leafType lea
 
 describe('issueLeaf', () => {
   it('rejects a missing CA key, another cluster ID and invalid hosts', async () => {
-    const ca = cas.ec;
     const subject = { kind: 'server', clusterId: ca.clusterId, generation: 1, memberName: 'n1', hosts: [] } as const;
-    const { publicKeyPem } = keys.ec;
+    const { publicKeyPem } = key;
     await expect(issueLeaf({ ...ca, keyPem: null }, subject, publicKeyPem)).rejects.toMatchObject({
       code: 'CA_KEY_MISSING',
     });
@@ -120,23 +109,23 @@ describe('issueLeaf', () => {
     const nowMs = Date.parse('2030-01-01T00:00:00Z');
     const request = {
       kind: 'peer',
-      clusterId: cas.ec.clusterId,
+      clusterId: ca.clusterId,
       generation: 1,
       memberName: 'n1',
       hosts: [],
       nowMs,
     } as const;
     expect(
-      new Date(new X509Certificate(await issueLeaf(cas.ec, request, keys.ec.publicKeyPem)).validTo).toISOString(),
+      new Date(new X509Certificate(await issueLeaf(ca, request, key.publicKeyPem)).validTo).toISOString(),
     ).toBe('2031-01-01T00:00:00.000Z');
   });
 });
 
 describe('createLeaf', () => {
-  it.each(['ec', 'rsa'] as const)('creates a matching key of the same type as the CA (%s)', async (type) => {
-    const leaf = await createLeaf(cas[type], {
+  it('creates a matching key', async () => {
+    const leaf = await createLeaf(ca, {
       kind: 'replica',
-      clusterId: cas[type].clusterId,
+      clusterId: ca.clusterId,
       generation: 1,
       memberName: 'n1',
       hosts: [],
@@ -146,6 +135,5 @@ describe('createLeaf', () => {
       openssl(['pkey', '-pubout', '-in', '@key'], { key: leaf.keyPem }),
     ]);
     expect(publicKeys[0]).toBe(publicKeys[1]);
-    expect(leafKeyType(leaf.certPem)).toBe(type);
   });
 });

@@ -1,16 +1,14 @@
 // Issues leaf certificates for replicas and nodes. `names.ts` describes their subjects.
 
-import { X509Certificate } from 'node:crypto';
 import { ISSUER_LIFE_MS } from '@quorate/core/cluster/certificate-lifetime';
 import { AppError } from '@quorate/core/errors/app-error';
 import { buildCertificate, type CertificateSpec } from './certificate-builder';
 import { publicKeySha256 } from './chain';
-import { generateKey, getKeyType, type KeyType } from './keys';
+import { generateKey } from './keys';
 import {
   formatOrganization,
   formatOrganizationalUnit,
   ISSUER_COMMON_NAME,
-  isRootCa,
   NODE_COMMON_NAME,
   nodeSerial,
   peerCommonName,
@@ -53,23 +51,22 @@ export const issueLeaf = async (ca: ClusterCa, request: LeafRequest, publicKeyPe
   });
 };
 
-/** Issues a leaf like `issueLeaf`, and returns it followed by its issuing CA, if there is one. */
+/** Issues a leaf like `issueLeaf`, and returns it followed by its issuing CA. */
 export type Issuer = (request: LeafRequest, publicKeyPem: string) => Promise<string>;
 
 /**
  * Creates the issuer for one renewal of a replica's certificates.
  *
- * Under a root CA, this creates an issuing CA that is valid for three months and whose key is never stored (see
- * docs/decisions/0012). A legacy CA signs the leaves directly. If the CA has no key, the issuer throws
- * `CA_KEY_MISSING`.
+ * This creates an issuing CA that is valid for three months and whose key is never stored (see docs/decisions/0012). If
+ * the CA has no key, the issuer throws `CA_KEY_MISSING`.
  */
 export const createIssuer = async (
   ca: ClusterCa,
   { memberName, nowMs }: { readonly memberName: string; readonly nowMs: number },
 ): Promise<Issuer> => {
-  if (ca.keyPem === null || !isRootCa(new X509Certificate(ca.certPem)))
+  if (ca.keyPem === null)
     return (request, publicKeyPem) => issueLeaf(ca, request, publicKeyPem);
-  const { keyPem, publicKeyPem } = await generateKey('ec');
+  const { keyPem, publicKeyPem } = await generateKey();
   const certPem = await buildCertificate({
     subject: [
       { name: 'commonName', value: ISSUER_COMMON_NAME },
@@ -87,15 +84,9 @@ export const createIssuer = async (
     `${await issueLeaf({ ...ca, certPem, keyPem }, { ...request, nowMs }, leafKeyPem)}${certPem}`;
 };
 
-/**
- * Returns the key type for the leaves of a CA, which is the CA's own type. A cluster that was created with RSA
- * therefore keeps using RSA, which its older replicas also support.
- */
-export const leafKeyType = (caCertPem: string): KeyType => getKeyType(caCertPem) ?? 'ec';
-
 /** Generates a key and issues a leaf certificate for it. Throws the same errors as `issueLeaf`. */
 export const createLeaf = async (ca: ClusterCa, request: LeafRequest): Promise<KeyAndCert> => {
-  const key = await generateKey(leafKeyType(ca.certPem));
+  const key = await generateKey();
   return { certPem: await issueLeaf(ca, request, key.publicKeyPem), keyPem: key.keyPem };
 };
 

@@ -34,7 +34,7 @@ export const peerCommonName = (clusterId: string, generation: number): string =>
 export const getCertificateClusterId = (certificate: X509Certificate): string | null =>
   ORGANIZATION_PATTERN.exec(parseSubject(certificate).O ?? '')?.[1] ?? null;
 
-/** Returns true if this CA may sign issuing CAs. A CA created before 0.2.5 may not, and signs leaves directly. */
+/** Returns true if this CA is a cluster's root CA, which may sign issuing CAs. */
 export const isRootCa = (ca: X509Certificate): boolean => parseSubject(ca).OU === ROOT_UNIT;
 
 /** Parses the kind and generation from the OU of a leaf. Returns null if the OU has another format. */

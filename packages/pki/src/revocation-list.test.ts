@@ -3,8 +3,7 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { createClusterCa, selfSignCa } from './ca';
-import { generateKey } from './keys';
+import { createClusterCa } from './ca';
 import { ensureLeaves } from './leaf-files';
 import {
   loadRevocationList,
@@ -29,15 +28,12 @@ beforeEach(async () => {
 });
 afterEach(() => rm(dir, { recursive: true, force: true }));
 
-const createCa = async (type: 'ec' | 'rsa'): Promise<ClusterCa> =>
-  type === 'ec'
-    ? createClusterCa({ now: Date.now })
-    : selfSignCa({ clusterId: '0123456789abcdef', key: await generateKey('rsa'), nowMs: Date.now() });
+const createCa = (): Promise<ClusterCa> => createClusterCa({ now: Date.now });
 
 describe('the certificate revocation list', () => {
-  it.each(['ec', 'rsa'] as const)('is signed by an %s CA and accepted only if that CA is trusted', async (type) => {
-    const ca = await createCa(type);
-    const other = await createCa('ec');
+  it('is accepted only if the CA that signed it is trusted', async () => {
+    const ca = await createCa();
+    const other = await createCa();
     const der = await signRevocationList(ca, dir, { ended: revoked, nowMs: AT_MS });
     expect(await parseRevocationList(der, other.certPem + ca.certPem)).toEqual(revoked);
     await expect(parseRevocationList(der, other.certPem)).rejects.toMatchObject({ code: 'CERT_INVALID' });
@@ -45,7 +41,7 @@ describe('the certificate revocation list', () => {
   });
 
   it('can be verified and read by OpenSSL', async () => {
-    const ca = await createCa('ec');
+    const ca = await createCa();
     await writeFile(join(dir, 'ca.crt'), ca.certPem);
     await writeFile(join(dir, 'list.crl'), await signRevocationList(ca, dir, { ended: revoked, nowMs: AT_MS }));
     const args = [
@@ -66,7 +62,7 @@ describe('the certificate revocation list', () => {
   });
 
   it('keeps the saved entries if the CRL file cannot be written', async () => {
-    const ca = await createCa('ec');
+    const ca = await createCa();
     await saveRevocationList(ca, dir, { ended: revoked, nowMs: AT_MS });
     await rm(revocationFile(dir));
     await mkdir(revocationFile(dir));
@@ -76,7 +72,7 @@ describe('the certificate revocation list', () => {
   });
 
   it('is created even without the CA key, and is repaired if a file is corrupt', async () => {
-    const ca = await createCa('ec');
+    const ca = await createCa();
     await ensureLeaves({ dir, ca, clusterId: ca.clusterId, generation: 1, memberName: 'n1', hosts: ['127.0.0.1'] });
     expect(new Set(await readLocalSerials(dir)).size).toBe(3);
     const learner = { ...ca, keyPem: null };

@@ -19,7 +19,6 @@ import { silentLogger as logger } from '@quorate/kit/logger';
 import { runLoop } from '@quorate/kit/loop';
 import { createCsr } from '@quorate/pki/csr';
 import { generateKey } from '@quorate/pki/keys';
-import { leafKeyType } from '@quorate/pki/leaf';
 import { fetchPinnedCa, pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 import type { AgentContext } from '../context';
 import { createDialer, type Membership } from '../dialer';
@@ -59,7 +58,7 @@ export const createSimulator = async (invitationText: string, signal: AbortSigna
       capabilities: X86_CAPABILITIES,
       addresses: [address],
     };
-    const { keyPem } = await generateKey(leafKeyType(caCertPem));
+    const { keyPem } = await generateKey();
     const body = { token, name, csrPem: await createCsr(keyPem, name), facts };
     const request = { url, method: 'POST', path: NODE_JOIN_PATH, body, schema: NodeCertificateSchema, signal } as const;
     const { certPem } = await client.call(request);

@@ -165,7 +165,7 @@ const checkJoin = async (input: JoinCheckInput): Promise<readonly JoinCheck[]> =
   const host = toJoinHost(config, paths, resolved);
   const session = await openSession({ clock: systemClock }, { ...ticket, timeoutMs }, signal);
   try {
-    const joiner = describeJoiner(host, state, await loadJoinKey(paths.dataDir, session.caCertPem));
+    const joiner = describeJoiner(host, state, await loadJoinKey(paths.dataDir));
     return (
       await runPreflight(
         { clock: systemClock },

@@ -7,7 +7,7 @@ import type { OpenSnapshot } from '@quorate/etcd/snapshot-api';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
-import { parseJson } from './snapshot-dir';
+import { tryParseJson } from '@quorate/core/text/json';
 
 // These schemas have only the field that manifests and replica records have in every version.
 const AnyManifestSchema = z.object({ versions: z.object({ quorate: z.string() }) });
@@ -24,7 +24,7 @@ const requireSupportedBackup = (file: string, version: string): void =>
  * @throws AppError `UPGRADE_UNSUPPORTED`.
  */
 export const requireSupportedManifest = async (file: string): Promise<void> => {
-  const manifest = AnyManifestSchema.safeParse(parseJson((await readFileIfExists(manifestFileName(file))) ?? ''));
+  const manifest = AnyManifestSchema.safeParse(tryParseJson((await readFileIfExists(manifestFileName(file))) ?? ''));
   if (manifest.success) requireSupportedBackup(file, manifest.data.versions.quorate);
 };
 
@@ -39,7 +39,7 @@ export const withVersionCheck =
     const opened = await open(file, signal);
     try {
       for (const { value } of (await opened.client.range({ prefix: keys.replicas }, { signal })).kvs) {
-        const record = AnyReplicaRecordSchema.safeParse(parseJson(new TextDecoder().decode(value)));
+        const record = AnyReplicaRecordSchema.safeParse(tryParseJson(new TextDecoder().decode(value)));
         if (record.success) requireSupportedBackup(file, record.data.quorateVersion);
       }
       return opened;

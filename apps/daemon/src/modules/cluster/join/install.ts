@@ -68,7 +68,7 @@ export const installJoinResponse = async (deps: InstallDeps, state: JoinerState)
   if (state.phase === 'installed' || state.phase === 'started') return state;
   const cleared = state.phase === 'cleared' ? state : await setOldDataAside(deps, state);
   await writeFileAtomic(await ensureParentDirectory(deps.paths.caCertFile), response.caCertPem);
-  const keyPem = await loadJoinKey(deps.paths.dataDir, response.caCertPem);
+  const keyPem = await loadJoinKey(deps.paths.dataDir);
   const files = leafFiles(deps.paths.pkiDir);
   const leaves = {
     peer: response.certificates.peerPem,

@@ -1,11 +1,7 @@
 import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { createClusterCa } from '@quorate/pki/ca';
 import { publicKeySha256 } from '@quorate/pki/chain';
-import { getKeyType } from '@quorate/pki/keys';
-import { createRsaCa } from '@quorate/pki/testing/rsa-ca';
-import type { ClusterCa } from '@quorate/pki/types';
-import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
   joinDir,
   loadJoinKey,
@@ -16,11 +12,7 @@ import {
 } from './joiner-state';
 import { makeDataDir, removeDataDir } from './testing/installing-host';
 
-let ca: ClusterCa;
 let dataDir: string;
-beforeAll(async () => {
-  ca = await createClusterCa({ now: Date.now });
-});
 beforeEach(async () => {
   dataDir = await makeDataDir();
 });
@@ -49,7 +41,7 @@ describe('join state file', () => {
 
   it('is accessible only to its owner', async () => {
     await writeJoinerState(dataDir, newJoinerState('n1', true));
-    await loadJoinKey(dataDir, ca.certPem);
+    await loadJoinKey(dataDir);
     expect((await stat(joinDir(dataDir))).mode & 0o777).toBe(0o700);
     for (const file of await readdir(joinDir(dataDir)))
       expect((await stat(join(joinDir(dataDir), file))).mode & 0o777).toBe(0o600);
@@ -70,7 +62,7 @@ describe('join state file', () => {
 
   it('is removed together with the key, and removal is idempotent', async () => {
     await writeJoinerState(dataDir, newJoinerState('n1', true));
-    await loadJoinKey(dataDir, ca.certPem);
+    await loadJoinKey(dataDir);
     await removeJoinerState(dataDir);
     await removeJoinerState(dataDir);
     expect(await readdir(dataDir)).toEqual([]);
@@ -78,15 +70,9 @@ describe('join state file', () => {
 });
 
 describe('loadJoinKey', () => {
-  it('generates a key of the same type as the CA key, because older replicas support only that type', async () => {
-    expect(getKeyType(await loadJoinKey(dataDir, ca.certPem))).toBe('ec');
-    await removeJoinerState(dataDir);
-    expect(getKeyType(await loadJoinKey(dataDir, (await createRsaCa()).certPem))).toBe('rsa');
-  });
-
   it('generates the key once and reuses it', async () => {
-    const first = await loadJoinKey(dataDir, ca.certPem);
-    expect(await loadJoinKey(dataDir, ca.certPem)).toBe(first);
+    const first = await loadJoinKey(dataDir);
+    expect(await loadJoinKey(dataDir)).toBe(first);
     expect(await readFile(join(joinDir(dataDir), 'join.key'), 'utf8')).toBe(first);
     expect(publicKeySha256(first)).toMatch(/^[0-9a-f]{64}$/);
   });

@@ -11,7 +11,6 @@ import { CommitResponseSchema } from '@quorate/core/join/wire';
 import { readFileIfExists, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { randomHex } from '@quorate/kit/ids';
 import { generateKey } from '@quorate/pki/keys';
-import { leafKeyType } from '@quorate/pki/leaf';
 import { z } from 'zod';
 
 /**
@@ -88,11 +87,11 @@ export const removeJoinerState = async (dataDir: string): Promise<void> => {
   await syncDirectory(dataDir);
 };
 
-/** Returns the joining host's private key as PKCS#8 PEM. The first call of a join generates a key of the CA's type. */
-export const loadJoinKey = async (dataDir: string, caCertPem: string): Promise<string> => {
+/** Returns the joining host's private key as PKCS#8 PEM. The first call of a join generates the key. */
+export const loadJoinKey = async (dataDir: string): Promise<string> => {
   const existingKey = await readFileIfExists(keyFile(dataDir));
   if (existingKey !== null) return existingKey;
-  const { keyPem } = await generateKey(leafKeyType(caCertPem));
+  const { keyPem } = await generateKey();
   await mkdir(joinDir(dataDir), { recursive: true, mode: 0o700 });
   await writeFileAtomic(keyFile(dataDir), keyPem);
   return keyPem;

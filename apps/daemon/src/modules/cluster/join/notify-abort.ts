@@ -68,7 +68,7 @@ const connect = async (
     const session = await openSession(deps, { ...notice.ticket, timeoutMs: 0 }, signal);
     return { client: session.client, urls: [...new Set([session.url, ...urls])] };
   }
-  const key = await loadJoinKey(notice.dataDir, response.caCertPem);
+  const key = await loadJoinKey(notice.dataDir);
   const client = createReplicaClient({
     ...pinnedTlsOptions(response.caCertPem),
     cert: response.certificates.replicaPem,

@@ -156,7 +156,7 @@ const runChecks = async (
   const host = deps.describeHost(validated);
   const session = await openSession(deps, { ...validated.ticket, timeoutMs: CONNECT_TIMEOUT_MS }, signal);
   try {
-    const joiner = describeJoiner(host, validated.state, await loadJoinKey(deps.dataDir, session.caCertPem));
+    const joiner = describeJoiner(host, validated.state, await loadJoinKey(deps.dataDir));
     const input = { session, ticket: validated.ticket, joiner, host, isDaemonRunning: true };
     return (await runPreflight(deps, input, signal)).checks;
   } finally {

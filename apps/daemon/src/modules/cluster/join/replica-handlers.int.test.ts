@@ -34,8 +34,8 @@ beforeAll(async () => {
   [replica, fullCa, key, otherKey] = await Promise.all([
     startAdmittingReplica('127.0.24.71'),
     createClusterCa({ now: Date.now }),
-    generateKey('ec'),
-    generateKey('ec'),
+    generateKey(),
+    generateKey(),
   ]);
 });
 afterAll(() => replica?.server.stop());

@@ -118,7 +118,7 @@ const admitOnce = async (
   };
   const initialSession = await openSession(deps, { ...ticket, timeoutMs: request.timeoutMs }, signal);
   initialSession.client.close();
-  const keyPem = await loadJoinKey(host.paths.dataDir, initialSession.caCertPem);
+  const keyPem = await loadJoinKey(host.paths.dataDir);
   const joiner = describeJoiner(host, state, keyPem);
   const response = await requestAdmission(
     deps,

@@ -96,7 +96,7 @@ export const prepareMember = async (
   const { urls } = settings;
   const hosts = leafHosts([urls.peer, urls.replica, urls.public, ...urls.virtual, settings.listedPeerUrl ?? null]);
   const subject = { clusterId: ca.clusterId, generation: identity.generation, memberName: settings.name, hosts };
-  const leaves = await ensureLeaves({ dir: pkiDir, ca, ...subject, replaceKeys: true });
+  const leaves = await ensureLeaves({ dir: pkiDir, ca, ...subject });
   const revocations = await loadRevocationList(ca, pkiDir);
   // The client sends `localhost` as the TLS server name, because Node.js warns about IP addresses as server names.
   const client = await ensureClientPki({ dir: pkiDir, hosts: [...leafHosts([urls.client]), 'localhost'] });

@@ -65,7 +65,7 @@ export const makeCommitResponse = async (): Promise<{
   readonly keyPem: string;
   readonly publicKeySha256: string;
 }> => {
-  const [ca, key] = await Promise.all([createClusterCa({ now: Date.now }), generateKey('ec')]);
+  const [ca, key] = await Promise.all([createClusterCa({ now: Date.now }), generateKey()]);
   const subject = { clusterId: ca.clusterId, generation: 3, memberName: 'n1', hosts: ['127.0.24.200'] };
   const leaf = (kind: 'peer' | 'replica' | 'server') => issueLeaf(ca, { ...subject, kind }, key.publicKeyPem);
   const commitResponse: CommitResponse = {
