@@ -11,7 +11,7 @@ import { SetupProblem } from './problem.mjs';
 
 /**
  * The release that packages contain. It is a 3.6 release because etcd upgrades one minor version at a time, and
- * Quorate 0.3.2 shipped etcd 3.5. `sha256` is the digest of the Linux archive for each architecture. When you change
+ * `sha256` is the digest of the Linux archive for each architecture. When you change
  * the version, take the digests from the file SHA256SUMS at https://github.com/etcd-io/etcd/releases.
  */
 export const pinnedEtcd = {

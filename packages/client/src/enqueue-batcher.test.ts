@@ -106,14 +106,6 @@ describe('sharing requests', () => {
 });
 
 describe('failed requests', () => {
-  it('sends the jobs separately to a 0.3.2 replica, which has no batch procedure', async () => {
-    const { enqueue, requests, replica } = setUp();
-    replica.respond = (request) => (request.path === BATCH ? errorResponse('NOT_FOUND', 404) : accept(request));
-    expect(await settle([enqueue(1, { idempotencyKey: 'one' }), enqueue(2)])).toEqual(['id-1', 'id-2']);
-    expect(requests.map(({ path }) => path)).toEqual([BATCH, SINGLE, SINGLE]);
-    expect(requests.map(keyOf)[1]).toBe('one');
-  });
-
   it.each(['INVALID_INPUT', 'INPUT_TOO_DEEP', 'PAYLOAD_TOO_LARGE'])(
     'fails only the job that caused %s',
     async (code) => {

@@ -36,15 +36,11 @@ export const BUFFER_LIMITS = { jobs: 100_000, chars: 64 * 1024 * 1024 } as const
 const OVERLOAD_WAIT_MS = 60_000;
 /** A lone call sends its key in an HTTP header. Checking every key makes the result independent of the batching. */
 const KEY_PATTERN = /^[!-~]{1,128}$/;
-/**
- * A batch that is rejected with one of these codes is sent again job by job. Either one job is at fault, or the replica
- * runs 0.3.2 and does not know the batch procedure.
- */
+/** A batch that is rejected with one of these codes is sent again job by job, because one job may be at fault. */
 const RETRY_SEPARATELY: ReadonlySet<string> = new Set([
   'INVALID_INPUT',
   'INPUT_TOO_DEEP',
   'PAYLOAD_TOO_LARGE',
-  'NOT_FOUND',
 ]);
 
 type PendingCall = EnqueueOptions & {

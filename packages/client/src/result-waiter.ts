@@ -125,7 +125,7 @@ const requestOutcomes = async (
     if (signal.aborted) return [];
     const error = toAppError(thrown);
     const delayMs = isRetryableCode(error.code) ? RETRY_DELAY_MS : getOverloadDelayMs(error);
-    if (delayMs === null) return input.ids.map((id) => [id, error.code === 'NOT_FOUND' ? tooOldError(error) : error]);
+    if (delayMs === null) return input.ids.map((id) => [id, error.code === 'NOT_FOUND' ? missingProcedureError(error) : error]);
     await deps.ports.sleep(delayMs, signal);
     return [];
   }
@@ -155,9 +155,9 @@ const timeoutError = (id: string, timeoutMs: number): AppError =>
   });
 
 /** `NOT_FOUND` for a whole request refers to the procedure. Callers must not conclude that their job was deleted. */
-const tooOldError = (cause: AppError): AppError =>
+const missingProcedureError = (cause: AppError): AppError =>
   new AppError('UNSUPPORTED', {
-    message: 'the replica does not support waiting for job results',
-    hint: 'Upgrade the cluster to version 0.4.0 or later.',
+    message: 'the endpoint does not support waiting for job results',
+    hint: 'Check that the URL belongs to a Quorate replica, and that no proxy blocks the request.',
     cause,
   });

@@ -25,7 +25,7 @@ const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
 ]);
 /**
  * A replica stores no result for these mutations, so it may reject a second attempt because the first attempt
- * succeeded. A 0.3.2 replica rejects `jobs.enqueueBatch` without looking for a result.
+ * succeeded.
  */
 const WITHOUT_STORED_RESULT: ReadonlySet<string> = new Set([
   'host.join',

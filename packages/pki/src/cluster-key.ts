@@ -6,7 +6,7 @@
  * The file contains the line `quorate-cluster-key-v1.<base64url of the key>.<key ID>`. The ID also detects corruption.
  * After a key rotation, further lines hold former keys, which are used only to decrypt older data.
  *
- * In a cluster that was created by an older version without a key, a voter first stores a new key under a pending name,
+ * If the cluster has no key yet, a voter without a key file first stores a new key under a pending name,
  * until a record in etcd decides which voter's key the cluster uses. A crash in between therefore never leaves a voter
  * with a key that the cluster did not choose.
  */

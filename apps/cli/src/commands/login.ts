@@ -119,7 +119,7 @@ const loginWithPassword = async (
         hint: `Run "quorate account password --user ${user.userName}" with the same endpoint, then sign in again.`,
       });
     }
-    // A 0.3.2 replica rejects this field, so it is sent only for users who rely on project roles.
+    // Only a user who relies on project roles needs a token that follows those roles.
     const inheritsProjectRoles = user.role === 'member' || Object.keys(user.projectRoles).length > 0 || undefined;
     const input = {
       name: `quorate login on ${hostname()}`.slice(0, 80),

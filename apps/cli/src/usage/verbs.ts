@@ -40,7 +40,7 @@ export const getImpact = (command: Command): Impact | undefined =>
   isLeaf(command) ? IMPACT_BY_VERB.get(command.name()) : 'read-only';
 
 type Synonyms = {
-  /** What users type: the verbs of kubectl, virsh, qm, incus and docker, and those of earlier releases. */
+  /** What users type: the verbs of kubectl, virsh, qm, incus and docker, and other common verbs. */
   readonly typed: readonly string[];
   /** The most that a user who types one of these words can intend. */
   readonly impact: Impact;

@@ -16,10 +16,7 @@ const MAX_SEARCH_LENGTH = 128;
 /** Returns the search text from `?search=`, or an empty string. */
 export const useSearch = (): string => (useSearchParams().get('search') ?? '').trim().slice(0, MAX_SEARCH_LENGTH);
 
-/**
- * Returns the `search` property for an API request. An empty search is omitted, because older replicas reject the
- * property.
- */
+/** Returns the `search` property for an API request. An empty search is omitted. */
 export const searchInput = (search: string): { readonly search?: string } => (search === '' ? {} : { search });
 
 /** The search input. `placeholder` should name the fields that are searched. */

@@ -85,7 +85,7 @@ export const useProject = (): string | null => useContext(ProjectScope);
 /** Returns query options that limit a list to the current project, and that cache each project's result separately. */
 export const useProjectOptions = () => {
   const current = useProject();
-  // A cluster with only one project needs no header, which a 0.3.2 replica would reject after a failover.
+  // A cluster with only one project needs no header.
   const hasOtherProjects = (useProjects().data?.projects.length ?? 0) > 1;
   const project = current === null || (current === 'default' && !hasOtherProjects) ? undefined : current;
   return { trpc: { context: { project } }, queryKeyHashFn: (key: QueryKey) => hashKey([...key, project]) };

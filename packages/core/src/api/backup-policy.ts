@@ -46,7 +46,7 @@ export const BackupPolicySchema = z.object({
     z.object({
       replica: z.string(),
       /**
-       * The backup directory. Null if the replica has none (an older version), in which case it neither creates nor
+       * The backup directory. Null if the replica has none, in which case it neither creates nor
        * stores backups.
        */
       dir: z.string().nullable(),

@@ -10,8 +10,7 @@ const quorum = {
   toleranceNow: 0,
   summary: 'does not survive another failure',
 };
-/** The response of an older daemon, which has neither `links` nor `lastEventId`. */
-const legacyStatus = {
+const minimalStatus = {
   clusterId: '37ba7c1fb061fc6d',
   caFingerprint: `sha256:${'ab'.repeat(32)}`,
   generation: 1,
@@ -27,19 +26,19 @@ const legacyStatus = {
 };
 
 describe('ClusterStatusSchema', () => {
-  it('accepts the response of an older daemon during a rolling upgrade', () => {
-    expect(ClusterStatusSchema.parse(legacyStatus)).toMatchObject({ links: [], lastEventId: null });
+  it('fills in the defaults of optional fields', () => {
+    expect(ClusterStatusSchema.parse(minimalStatus)).toMatchObject({ links: [], lastEventId: null });
   });
 
-  it('keeps the fields that a current daemon sends', () => {
-    expect(ClusterStatusSchema.parse({ ...legacyStatus, lastEventId: '12', links: [] })).toMatchObject({
+  it('keeps the fields that a daemon sends', () => {
+    expect(ClusterStatusSchema.parse({ ...minimalStatus, lastEventId: '12', links: [] })).toMatchObject({
       links: [],
       lastEventId: '12',
     });
   });
 
-  it('rejects a response without a field that all versions send', () => {
-    const { members: _members, ...rest } = legacyStatus;
+  it('rejects a response without a required field', () => {
+    const { members: _members, ...rest } = minimalStatus;
     expect(ClusterStatusSchema.safeParse(rest).success).toBe(false);
   });
 });

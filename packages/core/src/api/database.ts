@@ -38,10 +38,7 @@ export const DatabaseUsageSchema = z.object({
   families: z.array(KeyFamilySchema),
   /** False if only some of the records have been counted so far. Counting continues in the background. */
   isComplete: z.boolean(),
-  /**
-   * The time since counting started. A large database is not recounted for each request. Replicas of version 0.3.0 or
-   * older omit this field.
-   */
+  /** The time since counting started. A large database is not recounted for each request. */
   countedAgoMs: z.number().nonnegative().optional(),
 });
 export type DatabaseUsage = z.infer<typeof DatabaseUsageSchema>;
@@ -59,7 +56,7 @@ export const PeerDefragmentStepSchema = z.object({
 });
 export type PeerDefragmentStep = z.infer<typeof PeerDefragmentStepSchema>;
 
-/** The state of a defragmentation as replicas exchange it, with the field names of 0.3.2. */
+/** The state of a defragmentation as replicas exchange it. */
 export const PeerDefragmentStateSchema = z.object({
   /** `none` means that no reachable replica has run a defragmentation since it started. */
   phase: z.enum(['none', 'running', 'done', 'failed']),

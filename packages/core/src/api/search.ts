@@ -10,7 +10,7 @@ export const SearchSchema = z
 /** The optional input of a list endpoint that is searchable but not paginated. */
 export const SearchInputSchema = z.strictObject({ search: SearchSchema }).optional();
 
-/** The number of matching results on all pages. Replicas older than 0.2.5 omit this field. */
+/** The number of matching results on all pages. */
 export const TotalSchema = z.number().int().nonnegative().optional();
 
 type Texts = readonly (string | null | undefined)[];

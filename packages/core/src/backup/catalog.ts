@@ -52,11 +52,11 @@ export const BackupStateSchema = z.object({
     copies: z.boolean(),
     targetAgeMs: z.number(),
   }),
-  /** The rules in the replica's configuration, which apply while no cluster policy is set. Older versions omit it. */
+  /** The rules in the replica's configuration, which apply while no cluster policy is set. */
   fileRules: BackupRulesTextSchema.optional(),
   /**
    * The keys that the replica's configuration sets explicitly, mapped to where they are set. These keys override the
-   * cluster policy. Older versions omit this field.
+   * cluster policy.
    */
   said: z.record(z.string(), z.string()).optional(),
   /** The lower retention that a restored policy requests and that no user has confirmed yet, or null if none. */
@@ -82,11 +82,6 @@ export type BackupState = z.output<typeof BackupStateSchema>;
 /** The stored cluster-wide backup policy. */
 export const BackupPolicyRecordSchema = z.object({
   v: z.literal(1),
-  /**
-   * True if a replica's configuration overrides the policy. Absent if an older version wrote the record; such a policy
-   * overrides the configuration files until the policy is set again.
-   */
-  isBelowFiles: z.boolean().optional(),
   place: BackupDestinationSchema.optional(),
   rules: BackupRulesTextSchema.refine(
     (rules) => BackupRulesSchema.safeParse(rules).success,

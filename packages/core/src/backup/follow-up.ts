@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 
-/** A failed attempt. `hint` says how to fix the failure; version 0.3.2 did not store it. */
+/** A failed attempt. `hint` says how to fix the failure. */
 export const StoredFailureSchema = z.object({
   atMs: z.number(),
   code: z.string(),

@@ -24,10 +24,7 @@ export const formatBucketLocation = ({ endpoint, bucket, prefix }: BucketAddress
   return `${SCHEME}${path}@${new URL(endpoint).host}${lineage === '' ? '' : `#${lineage}`}`;
 };
 
-/** Returns the location name that versions before 0.2.1 used, which contains only the bucket name. */
-export const formatLegacyBucketLocation = ({ bucket }: Pick<BucketAddress, 'bucket'>): string => `${SCHEME}${bucket}`;
-
-/** Returns the key prefix of a lineage. For compatibility, the first lineage uses the cluster's folder itself. */
+/** Returns the key prefix of a lineage. The first lineage uses the cluster's folder itself. */
 export const getLineageFolder = (
   { prefix }: Pick<BucketAddress, 'prefix'>,
   { clusterId, lineage }: { readonly clusterId: string; readonly lineage: string },

@@ -1,7 +1,7 @@
 /**
  * Formats and parses snapshot file names: `quorate-<UTC time>-<first 8 hex digits of the SHA-256>.db`. The checksum
- * prevents two replicas from using one name for different files. Imported snapshots and snapshots from before version
- * 0.2.1 have no checksum. Sorting the names as text sorts them by time.
+ * prevents two replicas from using one name for different files. Imported snapshots may have no checksum.
+ * Sorting the names as text sorts them by time.
  */
 
 const PATTERN = /^quorate-(\d{4})(\d{2})(\d{2})T(\d{2})(\d{2})(\d{2})Z(?:-([0-9a-f]{8}))?\.db$/;

@@ -6,7 +6,7 @@ export const REDACTED = '[redacted]';
 
 /**
  * The secret payload fields of a job or schedule. They are matched by path when a single field is shown, because the
- * job kind is then unknown. Versions before 0.2.1 stored them unencrypted.
+ * job kind is then unknown.
  */
 const PAYLOAD_SECRETS = /^(job\.)?payload\.(url|headers|env)\b/;
 

@@ -235,7 +235,7 @@ const findPrerequisite = (
 export const sortByRestartOrder = <M extends Pick<UpgradingMember, 'isLeader' | 'name'>>(members: readonly M[]): M[] =>
   [...members].sort((a, b) => Number(a.isLeader) - Number(b.isLeader) || (a.name < b.name ? -1 : 1));
 
-/** Describes the versions that all replicas run after the last round, such as "Quorate 0.4.0 and etcd 3.6.17". */
+/** Describes the versions that all replicas run after the last round, such as "Quorate 0.5.0 and etcd 3.6.17". */
 export const describeUpgradeTarget = (rounds: readonly UpgradeRound[]): string =>
   UPGRADE_PROGRAMS.flatMap((program) => rounds.findLast((round) => round.program === program) ?? [])
     .map(describeRound)

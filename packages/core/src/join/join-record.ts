@@ -31,7 +31,7 @@ export const JoinRecordSchema = z.object({
   standby: z.boolean().optional(),
   /** The serial numbers of the certificates issued to the joiner, which are revoked if the join is rolled back. */
   certificates: z.array(z.string()).optional(),
-  /** The results of the cluster's checks in the last `prepare` request. Absent in records written by older replicas. */
+  /** The results of the cluster's checks in the last `prepare` request. */
   checks: z.array(JoinCheckSchema).optional(),
 });
 export type JoinRecord = z.infer<typeof JoinRecordSchema>;

@@ -108,12 +108,9 @@ export const JoinProgressSchema = z.object({
   etaSeconds: z.number().nonnegative().nullable(),
   /** The reason why the join makes no progress, or null while it does. */
   stallReason: z.string().nullable(),
-  /** The public ID of the join token. Absent if the responding replica runs an older version. */
+  /** The public ID of the join token. */
   tokenId: z.string().optional(),
-  /**
-   * The results of the cluster's preflight checks. Absent if the admitting replica runs an older version. The joining
-   * host prints its own results.
-   */
+  /** The results of the cluster's preflight checks. The joining host prints its own results. */
   checks: z.array(JoinCheckSchema).optional(),
   /** When the join started, in ISO 8601 (UTC). */
   startedAt: z.string(),

@@ -117,10 +117,7 @@ export const CommitResponseSchema = z.object({
   /** The value for etcd's --initial-cluster flag, including the joiner. */
   initialCluster: z.string(),
   replicaUrls: z.array(z.string()),
-  /**
-   * The members that the responding replica knows, so that the new replica knows its peers from the start. Empty if the
-   * responding replica runs an older version.
-   */
+  /** The members that the responding replica knows, so that the new replica knows its peers from the start. */
   members: z.array(KnownMemberSchema).default([]),
 });
 export type CommitResponse = z.infer<typeof CommitResponseSchema>;

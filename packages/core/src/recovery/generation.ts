@@ -12,7 +12,7 @@ export const GenerationMarkSchema = z.object({
   generation: z.number().int().positive(),
   /**
    * When the generation started, by the clock of the host that started it. All its replicas have the same value. Null
-   * if the time is unknown or an older version started the generation.
+   * if the time is unknown.
    */
   sinceMs: z.number().int().nullable(),
 });
@@ -28,7 +28,7 @@ export const isSameGeneration = (a: GenerationMark, b: GenerationMark): boolean 
 export const GenerationResponseSchema = z.object({
   clusterId: z.string(),
   generation: z.number().int().positive(),
-  /** Whether the responder's etcd responds. Absent in responses from older versions. */
+  /** Whether the responder's etcd responds. */
   isEtcdRunning: z.boolean().optional(),
   /** See `GenerationMark`. */
   sinceMs: z.number().int().nullable().default(null),

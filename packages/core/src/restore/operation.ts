@@ -44,7 +44,7 @@ export const RestoreOperationSchema = z.object({
   coordinator: MemberNameSchema,
   /** The name of the user who requested the operation. */
   by: z.string().max(200),
-  /** The requester's audit details. Null in records written by older versions. */
+  /** The requester's audit details, or null if they are unknown. */
   asker: RestoreRequesterSchema.nullable().default(null),
   beganAtMs: z.number(),
   source: RestoreSourceSchema.nullable(),

@@ -166,8 +166,8 @@ const runAudited = async (
 };
 
 /**
- * Adds the project to the input that is audited and that identifies a retry. The default project is omitted, so that a
- * 0.3.2 replica computes the same hash for the same request.
+ * Adds the project to the input that is audited and that identifies a retry. The default project is omitted, because a
+ * request means the same with and without it.
  */
 const withProject = (rawInput: unknown, project: string | null | undefined): unknown =>
   (project ?? DEFAULT_PROJECT) === DEFAULT_PROJECT || typeof (rawInput ?? {}) !== 'object'

@@ -42,8 +42,7 @@ export const verifyPasskey = async (
     ({ credentialId, rpId }) => credentialId === proof.credentialId && rpId === ticket.rpId,
   );
   const assertion = passkey && (await (await import('./webauthn')).verifyAssertion(proof, ticket, passkey.publicKey));
-  // A password reset deletes all passkeys, but a replica with an older version does not know about them. Therefore
-  // passkeys are also rejected while the password is temporary.
+  // A password reset deletes all passkeys. As a second defense, none is accepted while the password is temporary.
   if (!credentials || credentials.mustChangePassword || !passkey || !assertion)
     throw rejection(
       'this passkey is not registered for any account in this cluster',

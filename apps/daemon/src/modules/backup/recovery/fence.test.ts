@@ -123,7 +123,7 @@ describe('checking the generations of the other replicas', () => {
     });
   });
 
-  it('reports whether all other etcd members run, and assumes so for older versions that do not say', async () => {
+  it('reports whether all other etcd members run, and assumes so for members that do not say', async () => {
     const response = (isEtcdRunning: boolean) => ({ clusterId: CLUSTER, generation: 1, isEtcdRunning });
     expect(await check({ [N1_URL]: response(true), [N2_URL]: 1 })).toEqual({
       areRunning: true,
@@ -228,7 +228,7 @@ describe('a newer generation that started while the old one still had quorum', (
     });
   });
 
-  it("fences only a replica without quorum if an older version does not report the generation's age", async () => {
+  it("fences only a replica without quorum if the generation's age is unknown", async () => {
     const fromOldVersion = newerGeneration({ sinceMs: null, ageMs: null });
     const { quorumHistory } = fakeHistory((atMs) => atMs >= NOW);
     expect(await check({ [N2_URL]: fromOldVersion }, { quorumHistory })).toMatchObject({

@@ -86,7 +86,7 @@ describe('buildRestoreCompletion', () => {
     expect(audit).toMatchObject({ ...endedBy, action: 'restore.abort', result: 'done', code: null });
   });
 
-  it('builds a valid audit entry even if an earlier version did not record the requester', () => {
+  it('builds a valid audit entry even if the requester is unknown', () => {
     for (const outcome of ['restored', 'undone', 'aborted'] as const) {
       const { audit } = buildRestoreCompletion(record({ asker: null, by: 'bob' }), { ...details, outcome });
       expect(AuditEntrySchema.parse({ v: 1, seq: 1, prevHash: '', hash: '', ...audit }).actor).toMatchObject({

@@ -37,7 +37,7 @@ export const OutcomeRecordSchema = z.object({
   outcome: z.enum(['asked', 'decided', 'aborted', 'returned', 'restored', 'undone']).default('restored'),
   /** The backup's name, or an empty string for an undo. */
   snapshot: z.string(),
-  /** The coordinating replica, or an empty string in a record from an earlier version. */
+  /** The coordinating replica, or an empty string if it is unknown. */
   coordinator: z.string().default(''),
   by: z.string(),
   asker: RestoreRequesterSchema.nullable().default(null),

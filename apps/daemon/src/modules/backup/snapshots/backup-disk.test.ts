@@ -15,7 +15,7 @@ const isOnRoot = (path: string) => statSync(path).dev === statSync('/').dev;
 describe.runIf(existsSync(OTHER_DISK) && isOnRoot(ON_ROOT) && !isOnRoot(OTHER_DISK))('checkBackupDisk', () => {
   let base: string;
   let paths: { dir: string; dataDir: string };
-  const unmounted = () => ({ isOnOwnDisk: true, mountPoint: join(base, 'mnt') });
+  const unmounted = () => ({ mountPoint: join(base, 'mnt') });
   beforeEach(async () => {
     base = await realpath(await mkdtemp(join(ON_ROOT, 'quorate-disk-')));
     paths = { dir: join(base, 'mnt', 'backups'), dataDir: join(base, 'data') };
@@ -24,10 +24,9 @@ describe.runIf(existsSync(OTHER_DISK) && isOnRoot(ON_ROOT) && !isOnRoot(OTHER_DI
 
   it('remembers the mount point of a separate disk, but not of the system disk or the data disk', async () => {
     const dir = join(OTHER_DISK, 'backups');
-    expect(await checkBackupDisk({ ...paths, dir }, null)).toEqual({ isOnOwnDisk: true, mountPoint: OTHER_DISK });
-    expect(await checkBackupDisk(paths, null)).toEqual({ isOnOwnDisk: false, mountPoint: null });
+    expect(await checkBackupDisk({ ...paths, dir }, null)).toEqual({ mountPoint: OTHER_DISK });
+    expect(await checkBackupDisk(paths, null)).toEqual({ mountPoint: null });
     expect(await checkBackupDisk({ dir, dataDir: join(OTHER_DISK, 'data') }, null)).toEqual({
-      isOnOwnDisk: true,
       mountPoint: null,
     });
   });
@@ -44,13 +43,12 @@ describe.runIf(existsSync(OTHER_DISK) && isOnRoot(ON_ROOT) && !isOnRoot(OTHER_DI
     await mkdir(paths.dir, { recursive: true });
     await writeFile(join(paths.dir, 'quorate-20260101T000000Z.db'), '');
     await expect(checkBackupDisk(paths, unmounted())).rejects.toThrow('is not mounted');
-    await expect(checkBackupDisk(paths, { isOnOwnDisk: true })).rejects.toThrow('is not mounted');
   });
 
   it('rejects a missing mount below another separate file system', async () => {
     const mountPoint = join(OTHER_DISK, 'nested');
     await expect(
-      checkBackupDisk({ ...paths, dir: join(mountPoint, 'backups') }, { isOnOwnDisk: true, mountPoint }),
+      checkBackupDisk({ ...paths, dir: join(mountPoint, 'backups') }, { mountPoint }),
     ).rejects.toThrow('is not mounted');
   });
 
@@ -86,7 +84,7 @@ describe.runIf(existsSync(OTHER_DISK) && isOnRoot(ON_ROOT) && !isOnRoot(OTHER_DI
   it('accepts the system disk once an administrator confirms it', async () => {
     await mkdir(paths.dir, { recursive: true });
     await writeFile(join(paths.dir, '.accept-this-disk'), '');
-    expect(await checkBackupDisk(paths, unmounted())).toEqual({ isOnOwnDisk: false, mountPoint: null });
+    expect(await checkBackupDisk(paths, unmounted())).toEqual({ mountPoint: null });
     expect(await readdir(paths.dir)).toEqual([]);
   });
 });

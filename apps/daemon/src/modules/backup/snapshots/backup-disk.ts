@@ -14,9 +14,7 @@ const ACCEPT_FILE = '.accept-this-disk';
 
 /** What the replica remembers about the disk of its backup directory. */
 export type KnownDisk = {
-  /** Whether the directory was on another file system than the root file system. */
-  readonly isOnOwnDisk: boolean;
-  /** The mount point that must be present. Null: none has to be checked. Undefined: version 0.3.2 did not record it. */
+  /** The mount point that must be present. Null: none has to be checked. Undefined: not determined yet. */
   readonly mountPoint?: string | null | undefined;
 };
 
@@ -44,14 +42,11 @@ export const checkBackupDisk = async (
   knownDisk: KnownDisk | null,
 ): Promise<KnownDisk> => {
   const mountPoint = await findMountPoint(dir);
-  if (
-    knownDisk !== null &&
-    hasLostMount(knownDisk, mountPoint, isInside(dir, dataDir)) &&
-    !(await consumeAcceptFile(dir))
-  ) {
-    const disk = knownDisk.mountPoint ?? dir;
+  const disk = knownDisk?.mountPoint ?? null;
+  // When a disk is unmounted, its directory falls back to a file system that is mounted further up.
+  if (disk !== null && isInside(disk, mountPoint) && !(await consumeAcceptFile(dir))) {
     throw new AppError('BACKUP_DIR_UNUSABLE', {
-      message: `the backup disk for ${dir} is not mounted${knownDisk.mountPoint == null ? '' : ` at ${disk}`}`,
+      message: `the backup disk for ${dir} is not mounted at ${disk}`,
       hint:
         `Mount the disk ("mount ${disk}"). Backups will then resume automatically. To use another directory, run "quorate backup policy set --dir DIR". ` +
         `If you removed the disk permanently, run "mkdir -p ${dir} && touch ${join(dir, ACCEPT_FILE)}".`,
@@ -60,18 +55,12 @@ export const checkBackupDisk = async (
   }
   // The mount point is recorded in the data directory, so the data disk is mounted whenever this check runs.
   const needsCheck = mountPoint !== sep && mountPoint !== (await findMountPoint(dataDir));
-  return { isOnOwnDisk: mountPoint !== sep, mountPoint: needsCheck ? mountPoint : null };
+  return { mountPoint: needsCheck ? mountPoint : null };
 };
 
 /** Whether `dir` is the mount point of the known disk or is located below it. */
 export const isBelowMountPoint = (dir: string, { mountPoint }: KnownDisk): boolean =>
   mountPoint != null && (dir === mountPoint || isInside(dir, mountPoint));
-
-/** When a disk is unmounted, its directory falls back to a file system that is mounted further up. */
-const hasLostMount = (knownDisk: KnownDisk, current: string, isInDataDir: boolean): boolean => {
-  if (knownDisk.mountPoint === undefined) return knownDisk.isOnOwnDisk && current === sep && !isInDataDir;
-  return knownDisk.mountPoint !== null && isInside(knownDisk.mountPoint, current);
-};
 
 const isInside = (path: string, parent: string): boolean => path !== parent && path.startsWith(join(parent, sep));
 

@@ -100,7 +100,6 @@ const setPolicy = async (
     const record = {
       ...before,
       v: 1,
-      isBelowFiles: true,
       place: destination,
       rules: toRulesText(rules),
       setBy: actor.name,

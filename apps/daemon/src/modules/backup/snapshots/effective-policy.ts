@@ -33,8 +33,7 @@ const BackupMemorySchema = z.object({
   clusterId: z.string(),
   /** The directory that contains this replica's snapshots. */
   dir: z.string(),
-  /** This field and the next describe the disk of `dir`: see `KnownDisk`. */
-  isOnOwnDisk: z.boolean(),
+  /** The mount point of `dir`: see `KnownDisk`. */
   mountPoint: z.string().nullable().optional(),
   generation: z.number(),
   edit: z.string().nullable(),
@@ -109,7 +108,7 @@ export const createEffectivePolicy = (deps: PolicyDeps) => {
     const { retention: wanted } = toPlanningPolicy(config, config.dir);
     const { clusterId, generation } = deps.cluster();
     const effective = guardRetention(memory, { generation, edit, retention: wanted });
-    memory = { v: 1, clusterId, dir: config.dir, isOnOwnDisk: false, ...memory, ...effective };
+    memory = { v: 1, clusterId, dir: config.dir, ...memory, ...effective };
     return {
       config: { ...config, ...toRetentionKeys(effective.retention) },
       edit,
@@ -121,7 +120,7 @@ export const createEffectivePolicy = (deps: PolicyDeps) => {
     resolved.get()?.config ?? (memory === null || isExplicit('dir') ? file : { ...file, dir: memory.dir });
   const rememberDir = async (dir: string, disk: KnownDisk): Promise<void> => {
     if (memory === null) return;
-    if (memory.dir === dir && memory.isOnOwnDisk === disk.isOnOwnDisk && memory.mountPoint === disk.mountPoint) return;
+    if (memory.dir === dir && memory.mountPoint === disk.mountPoint) return;
     memory = { ...memory, dir, ...disk };
     await remember();
   };
@@ -207,7 +206,7 @@ const isExplicitKey = (explicitKeys: ExplicitKeys, key: string): boolean =>
 const mergeWithConfig = ({ file, said: explicitKeys }: PolicyDeps, { record }: FoundBackupPolicy): BackupConfig => {
   if (record === null) return file;
   const rules = Object.entries(parsePolicyRules(record)).filter(
-    ([key]) => record.isBelowFiles !== true || !isExplicitKey(explicitKeys, key),
+    ([key]) => !isExplicitKey(explicitKeys, key),
   );
   const destinationEntries = Object.entries(record.place ?? {}).filter(([key]) => !isExplicitKey(explicitKeys, key));
   return { ...file, ...Object.fromEntries([...rules, ...destinationEntries]) };

@@ -7,7 +7,6 @@ import { type ContinuousStatus, getSegmentFolder, toContinuousStatus } from '@qu
 import { INITIAL_FOLLOW_UP_STATE } from '@quorate/core/backup/follow-up';
 import {
   formatBucketLocation,
-  formatLegacyBucketLocation,
   getLineageFolder,
 } from '@quorate/core/backup/off-site-location';
 import { toPlanningPolicy } from '@quorate/core/backup/planning-policy';
@@ -290,7 +289,6 @@ const getBucketLocations = async (
   return {
     current,
     former: former.map(toLocation),
-    earlier: formatLegacyBucketLocation(s3),
     isContested: contested?.place === current.place,
   };
 };

@@ -122,7 +122,7 @@ const createReplica = async (name: string, depOverrides: Partial<OffSiteDeps> = 
       listClusterSnapshots({ store, getLineage: () => CLUSTER, replicas: () => replicas }, readSignal),
     replicas: () => replicas,
     open: () => open(),
-    places: async () => ({ current: OWN, former: [], earlier: `s3:${BUCKET}`, isContested: false }),
+    places: async () => ({ current: OWN, former: [], isContested: false }),
     owner: {
       marks: createSuspensionStore(etcd.client),
       runsSinceMs: 1_000,
@@ -329,7 +329,7 @@ describe('another cluster with the same identity', () => {
     await before.runPass();
     for (const name of old)
       for (const replica of ['n1', LOCATION]) await before.store.removeRecord({ replica, name }, { signal });
-    const places = async () => ({ current: LATER, former: [OWN], earlier: `s3:${BUCKET}`, isContested: false });
+    const places = async () => ({ current: LATER, former: [OWN], isContested: false });
     const after = await createReplica('n1', { places });
     for (const hour of [11, 12, 13, 14]) {
       await after.addSnapshot(hour, makeSnapshotBytes(1_000 + hour));

@@ -25,8 +25,6 @@ import type { BackupsStore } from './store';
 export type OffSiteLocations = {
   readonly current: BucketLocation;
   readonly former: readonly BucketLocation[];
-  /** The name that older versions used for the `current` location. */
-  readonly earlier: string;
   /** True if another cluster writes to the `current` location. This cluster then makes no changes there. */
   readonly isContested: boolean;
 };
@@ -161,7 +159,6 @@ const executePlan = async (
     await renewOwnership({ ...deps.owner, objects, current, replica: deps.replica, clock: deps.clock }, signal);
     await removeCopies(bucket, requestedDeletions, signal);
     if (isSyncDue) await syncBucket(bucket, signal);
-    if (isSyncDue) await deleteLegacyRecords(deps, places.earlier, signal);
     const alreadyUploaded = new Set(
       isSyncDue ? (await deps.store.listByReplica(current.place, signal)).map(({ name }) => name) : [],
     );
@@ -190,17 +187,4 @@ const executePlan = async (
   } finally {
     objects.close();
   }
-};
-
-/**
- * Deletes the records under the legacy location name once no replica uses it. The sync lists them under the new name.
- */
-const deleteLegacyRecords = async (
-  { store }: OffSiteDeps,
-  legacyLocation: string,
-  signal: AbortSignal,
-): Promise<void> => {
-  if ((await store.states(signal)).some(({ offSite }) => offSite?.place === legacyLocation)) return;
-  for (const { name } of await store.listByReplica(legacyLocation, signal))
-    await store.removeRecord({ replica: legacyLocation, name }, { signal });
 };

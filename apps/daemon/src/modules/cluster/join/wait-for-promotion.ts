@@ -99,7 +99,7 @@ const createProgressReporter = (deps: Pick<FollowDeps, 'failpoint' | 'report'>) 
 
 /**
  * Fetches the CA key and the cluster key after the promotion. Retries until a replica returns the CA key, and prefers a
- * replica that returns both keys. `clusterKey` is null if no responding replica has it, as in older versions.
+ * replica that returns both keys. `clusterKey` is null if no responding replica has it.
  */
 export const fetchCaKey = async (deps: FollowDeps, signal: AbortSignal): Promise<CaKeyResponse> => {
   for (;;) {

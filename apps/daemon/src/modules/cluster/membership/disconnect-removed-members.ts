@@ -120,7 +120,7 @@ const findUnknownConnections = async (
       signal,
       timeoutMs: REQUEST_TIMEOUT_MS,
     } as const;
-    // A member that is down, or older than 0.4.0, accounts for no connection.
+    // A member that is down accounts for no connection.
     return (
       (
         await client()

@@ -25,8 +25,7 @@ export type ReconcileClusterKeyDeps = {
  * Reconciles a voter's cluster key with the record in etcd, which is authoritative. The first voter creates the record
  * and all other voters compare their key with it. A voter without a key fetches the key that the record names.
  *
- * A cluster that was created by an older version has no record. In that case a voter without a key proposes a new key,
- * and the first proposal wins.
+ * If there is no record yet, a voter without a key proposes a new key, and the first proposal wins.
  *
  * @returns The key, which is saved on disk, or null if it could not be fetched. The caller should then retry.
  * @throws AppError `CLUSTER_KEY_DIVERGED` if the key file does not contain the recorded key, because other replicas

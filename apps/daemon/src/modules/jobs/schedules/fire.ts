@@ -91,7 +91,7 @@ const runStep = async (
     return skipTick(record.problem);
   const job = await prepareJob(deps, record, signal);
   if (job instanceof AppError) return skipTick({ code: job.code, message: job.message, atMs: deps.clock.now() });
-  // Writing the job back also encrypts secrets that an older version stored in plaintext.
+  // Writing the job back encrypts its secrets with the current cluster key.
   const advanced = {
     ...record,
     job: { ...record.job, ...job.storedPayload },
