@@ -325,7 +325,7 @@ const upgrades: readonly Step[] = [
     after: 'voters 3',
   }),
   run(0, ['quorate upgrade upload', 'quorate upgrade start'], {
-    before: 'cp next/quorate-90.0.0.tar.gz quorate_0.5.0_linux_amd64.tar.gz',
+    before: 'cp next/quorate-90.0.0.tar.gz quorate_0.6.0_linux_amd64.tar.gz',
     after: 'quorated --version | grep 90.0.0',
   }),
   run(0, ['quorate upgrade start --yes', 'quorate upgrade pause', 'quorate upgrade status', 'quorate upgrade resume'], {

@@ -5,7 +5,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { buildCertificate } from './certificate-builder';
 import { fingerprintOfDer } from './fingerprint';
 import { generateKey, isP256Key } from './keys';
-import { CA_COMMON_NAME, formatOrganization, getCertificateClusterId, ROOT_UNIT } from './names';
+import { CA_COMMON_NAME, formatOrganization, getCertificateClusterId, isRootCa, ROOT_UNIT } from './names';
 import type { ClusterCa } from './types';
 
 const TEN_YEARS_MS = 3_652 * 24 * 3_600_000;
@@ -57,6 +57,8 @@ export const parseClusterCa = (pems: { readonly certPem: string; readonly keyPem
     throw new AppError('CERT_INVALID', {
       message: 'the CA certificate does not contain a Quorate cluster ID (O=quorate-<16 hex digits>)',
     });
+  if (!isRootCa(certificate))
+    throw new AppError('CERT_INVALID', { message: `the CA certificate is not a root CA (OU=${ROOT_UNIT})` });
   if (pems.keyPem !== null && !matchesPrivateKey(certificate, pems.keyPem))
     throw new AppError('CERT_INVALID', { message: 'the private key does not match the CA certificate' });
   return Object.freeze({

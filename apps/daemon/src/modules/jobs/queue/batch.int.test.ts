@@ -6,7 +6,6 @@ import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-e
 import { systemClock } from '@quorate/kit/clock';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { fromTrpcError } from '../../../platform/rpc/trpc-error';
-import { keys } from '../../../platform/store/keys';
 import { readQueues } from '../store/read-store';
 import { type ApiReplica, countCommits, startApiReplica } from '../testing/api-replica';
 
@@ -161,7 +160,7 @@ describe('a large batch', () => {
     expect([await countJobs(), replica.state.metrics]).toEqual([1_001, { enqueued: 1_001 }]);
   });
 
-  it('needs one commit per 50 jobs that have their own idempotency keys', async () => {
+  it('needs at most one commit per 50 jobs that have their own idempotency keys', async () => {
     const replica = await start();
     await send(replica, [job(0)], 'first');
     const jobs = manyJobs(1_000, (n) => ({ idempotencyKey: `key-${n}` }));
