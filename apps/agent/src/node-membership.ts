@@ -139,7 +139,13 @@ const joinAt = async (
     };
   };
   try {
-    const cluster = await client.call({ url, method: 'GET', path: NODE_GENERATION_PATH, schema: VersionSchema, signal });
+    const cluster = await client.call({
+      url,
+      method: 'GET',
+      path: NODE_GENERATION_PATH,
+      schema: VersionSchema,
+      signal,
+    });
     requireSupportedVersion(cluster.quorateVersion, { subject: `the replica at ${url} runs` });
     // The key of a removed node is revoked, so that node retries with a new key.
     const { keyPem, certPem } = await requestCertificate(

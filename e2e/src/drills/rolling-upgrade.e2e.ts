@@ -81,11 +81,14 @@ describe.runIf(hasQemu())('a rolling upgrade', () => {
     const { acknowledged, failed } = await writes.stop();
     expect(failed).toEqual([]);
     expect(acknowledged).toBeGreaterThan(0);
-    expect(responses).toEqual([expect.stringContaining(`${GATE.name} requires Quorate ${NEXT_VERSION} on every replica`)]);
+    expect(responses).toEqual([
+      expect.stringContaining(`${GATE.name} requires Quorate ${NEXT_VERSION} on every replica`),
+    ]);
   });
 
   it('enables the gated feature on every replica', async () => {
-    for (const replica of getCluster().replicas) await expect.poll(() => tryGatedFeature(replica), POLL).toBe('accepted');
+    for (const replica of getCluster().replicas)
+      await expect.poll(() => tryGatedFeature(replica), POLL).toBe('accepted');
   });
 
   it('leaves each VM running in its original process, which the new daemon controls', async () => {

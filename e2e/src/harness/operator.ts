@@ -84,8 +84,7 @@ export const createOperator = (firstReplica: Replica): Operator => {
   };
   const get = async (via: Replica, urlPath: string) =>
     expectStatus(`GET ${urlPath} on ${via.name}`, await via.call({ path: urlPath, token: adminToken() }), 200);
-  const members = async (via: Replica) =>
-    MemberListSchema.parse(await get(via, '/v1/cluster/members'));
+  const members = async (via: Replica) => MemberListSchema.parse(await get(via, '/v1/cluster/members'));
   const waitVoters: Operator['waitVoters'] = (via, names, timeoutMs = 20_000) =>
     waitFor(async () => assertVoters(await members(via), names), {
       timeoutMs,

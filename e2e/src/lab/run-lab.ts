@@ -16,7 +16,15 @@ import { bringUp } from './bring-up';
 import { buildDashboard } from './build-dashboard';
 import { LabError } from './lab-error';
 import { DEFAULT_REPLICAS, evenCountWarning, type LabOptions, MAX_REPLICAS } from './lab-options';
-import { countReplicas, type LabState, lockLab, readLabState, requireSupportedLabData, unlockLab, writeLabState } from './lab-state';
+import {
+  countReplicas,
+  type LabState,
+  lockLab,
+  readLabState,
+  requireSupportedLabData,
+  unlockLab,
+  writeLabState,
+} from './lab-state';
 import {
   buildLinux,
   checkOverlaySupport,

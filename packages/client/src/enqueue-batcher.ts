@@ -37,11 +37,7 @@ const OVERLOAD_WAIT_MS = 60_000;
 /** A lone call sends its key in an HTTP header. Checking every key makes the result independent of the batching. */
 const KEY_PATTERN = /^[!-~]{1,128}$/;
 /** A batch that is rejected with one of these codes is sent again job by job, because one job may be at fault. */
-const RETRY_SEPARATELY: ReadonlySet<string> = new Set([
-  'INVALID_INPUT',
-  'INPUT_TOO_DEEP',
-  'PAYLOAD_TOO_LARGE',
-]);
+const RETRY_SEPARATELY: ReadonlySet<string> = new Set(['INVALID_INPUT', 'INPUT_TOO_DEEP', 'PAYLOAD_TOO_LARGE']);
 
 type PendingCall = EnqueueOptions & {
   /** The job as JSON. Later changes to the caller's object do not affect it. */

@@ -125,7 +125,8 @@ const requestOutcomes = async (
     if (signal.aborted) return [];
     const error = toAppError(thrown);
     const delayMs = isRetryableCode(error.code) ? RETRY_DELAY_MS : getOverloadDelayMs(error);
-    if (delayMs === null) return input.ids.map((id) => [id, error.code === 'NOT_FOUND' ? missingProcedureError(error) : error]);
+    if (delayMs === null)
+      return input.ids.map((id) => [id, error.code === 'NOT_FOUND' ? missingProcedureError(error) : error]);
     await deps.ports.sleep(delayMs, signal);
     return [];
   }

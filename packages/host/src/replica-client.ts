@@ -220,7 +220,8 @@ async function* streamFrom(
 const sendGet = (
   href: string,
   options: TlsOptions & { readonly agent: Agent; readonly signal: AbortSignal },
-): Promise<IncomingMessage> => sendHttp({ url: href, headers: { ...COMMON_HEADERS, accept: 'application/octet-stream' }, options });
+): Promise<IncomingMessage> =>
+  sendHttp({ url: href, headers: { ...COMMON_HEADERS, accept: 'application/octet-stream' }, options });
 
 /** Reads an error response as JSON. Returns undefined if it is not JSON or is too large to be a problem document. */
 const readProblem = async (response: IncomingMessage): Promise<unknown> => {

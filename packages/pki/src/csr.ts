@@ -51,8 +51,7 @@ export const readCsr = async (csrPem: string): Promise<CsrContent> => {
   const asn1 = await loadAsn1();
   const { csr, publicKeyPem } = parseCsr(asn1, csrPem);
   // Check the key first, because a huge RSA key would make signature verification expensive.
-  if (!isP256Key(publicKeyPem))
-    throw invalidCsrError('the key must be ECDSA P-256');
+  if (!isP256Key(publicKeyPem)) throw invalidCsrError('the key must be ECDSA P-256');
   const { certificationRequestInfoRaw: content, signatureAlgorithm: algorithm, signature } = csr;
   if (content === undefined || !verifySignature(asn1, { content, algorithm, signature }, publicKeyPem))
     throw invalidCsrError('the signature does not match the public key');

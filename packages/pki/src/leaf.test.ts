@@ -115,9 +115,9 @@ describe('issueLeaf', () => {
       hosts: [],
       nowMs,
     } as const;
-    expect(
-      new Date(new X509Certificate(await issueLeaf(ca, request, key.publicKeyPem)).validTo).toISOString(),
-    ).toBe('2031-01-01T00:00:00.000Z');
+    expect(new Date(new X509Certificate(await issueLeaf(ca, request, key.publicKeyPem)).validTo).toISOString()).toBe(
+      '2031-01-01T00:00:00.000Z',
+    );
   });
 });
 

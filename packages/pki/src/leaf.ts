@@ -64,8 +64,7 @@ export const createIssuer = async (
   ca: ClusterCa,
   { memberName, nowMs }: { readonly memberName: string; readonly nowMs: number },
 ): Promise<Issuer> => {
-  if (ca.keyPem === null)
-    return (request, publicKeyPem) => issueLeaf(ca, request, publicKeyPem);
+  if (ca.keyPem === null) return (request, publicKeyPem) => issueLeaf(ca, request, publicKeyPem);
   const { keyPem, publicKeyPem } = await generateKey();
   const certPem = await buildCertificate({
     subject: [

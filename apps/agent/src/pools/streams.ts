@@ -97,9 +97,7 @@ export const registerVolumeStreams = (
     const respond = (error: Pick<AppError, 'code' | 'message'> | null): void => {
       input.resume();
       if (!output.destroyed)
-        output.end(
-          `${JSON.stringify({ error: error && { code: error.code, message: error.message } })}\n`,
-        );
+        output.end(`${JSON.stringify({ error: error && { code: error.code, message: error.message } })}\n`);
     };
     writeVolume(deps, { ...request, content: input.iterator({ destroyOnReturn: false }) }, signal).then(
       () => respond(null),

@@ -122,7 +122,8 @@ export const enforceAccessRules = (fastify: FastifyInstance, check: AccessCheckD
   fastify.addHook('preParsing', async (request) => {
     const { accessRule } = request.routeOptions.config;
     if (accessRule === undefined || REPLICA_RULES[accessRule] === null) return;
-    const isNode = accessRule === 'node' && hasNodeSubject(check.readClientCertificate(request.raw.socket as TLSSocket));
+    const isNode =
+      accessRule === 'node' && hasNodeSubject(check.readClientCertificate(request.raw.socket as TLSSocket));
     if (!isNode) authenticatePeer(request, check);
     requireSupportedPeer(request);
   });

@@ -303,7 +303,10 @@ describe('replica listener', () => {
 
   it.each(['0.4.0', null])('rejects replicas and nodes that state the version %s', async (version) => {
     const { port } = await serve();
-    const nodeRoutes = [['POST', NODE_JOIN_PATH, {}], ['GET', NODE_LINK_PATH, undefined]] as const;
+    const nodeRoutes = [
+      ['POST', NODE_JOIN_PATH, {}],
+      ['GET', NODE_LINK_PATH, undefined],
+    ] as const;
     for (const [method, path, body] of [...PEER_ROUTES, ...nodeRoutes]) {
       const response = await call({ port, method, path, body, as: replica, version });
       expect([path, ...statusAndCode(response)]).toEqual([path, 409, 'UPGRADE_UNSUPPORTED']);

@@ -65,7 +65,8 @@ import {
   createClientCertificateReader,
   enforceAccessRules,
   type PeerCheck,
-  type ReadClientCertificate,requireSupportedPeer
+  type ReadClientCertificate,
+  requireSupportedPeer,
 } from './replica-access';
 import { addLifecycleRoutes, type LifecyclePorts } from './replica-lifecycle-routes';
 import { addUpgradeRoutes } from './replica-tunnel';

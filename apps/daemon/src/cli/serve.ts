@@ -74,7 +74,8 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
       const failure = toFilePermissionError(error) ?? toAppError(error);
       // If another daemon holds the lock, the error file belongs to that daemon, which has not failed. The data
       // directory of an unsupported version must stay unchanged.
-      if (failure.code !== 'DATA_DIR_LOCKED' && failure.code !== 'UPGRADE_UNSUPPORTED') await writeLastError(paths.dataDir, failure);
+      if (failure.code !== 'DATA_DIR_LOCKED' && failure.code !== 'UPGRADE_UNSUPPORTED')
+        await writeLastError(paths.dataDir, failure);
       const next = await decideRestart({
         config,
         paths,

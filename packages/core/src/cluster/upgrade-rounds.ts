@@ -40,7 +40,10 @@ export const planRounds = (
   return { rounds: [...quorate.rounds, ...etcd.rounds], missing: [...quorate.missing, ...etcd.missing] };
 };
 
-const planQuorateRound = (hosts: readonly HostVersions[], { isDowngrade, gates }: Required<RoundOptions>): RoundPlan => {
+const planQuorateRound = (
+  hosts: readonly HostVersions[],
+  { isDowngrade, gates }: Required<RoundOptions>,
+): RoundPlan => {
   const changed = hosts.filter(({ quorate }) => quorate.isNew);
   if (changed.length === 0) return NO_ROUNDS;
   const versions = sortedDistinct(hosts.map(({ quorate }) => quorate.onDisk ?? quorate.running));

@@ -30,7 +30,7 @@ export const clusterErrors = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 78,
-    remedy: 
+    remedy:
       'Quorate cannot be upgraded from a version before 0.5.0. Keep using the older release for this data, or create a new cluster.',
   },
   ETCD_START_FAILED: {

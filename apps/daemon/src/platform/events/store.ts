@@ -7,12 +7,7 @@ import { withBoundedRanges } from '../store/bounded-ranges';
 import { confirmedRead } from '../store/confirmed-read';
 import { keys } from '../store/keys';
 import { watchRecent } from '../store/recent-watch';
-import {
-  createRecords,
-  createSharedLease,
-  createTextPrefilter,
-  type RecordsEtcd,
-} from '../store/records';
+import { createRecords, createSharedLease, createTextPrefilter, type RecordsEtcd } from '../store/records';
 import type { Span } from '../store/search-index';
 import type { CommitOptions } from '../store/txn';
 
@@ -81,9 +76,7 @@ export const createEventsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
       const { kvs, more, revision } = await confirmedRead(etcd, () =>
         bounded.range({ prefix: keys.events, limit, ...bounds }, signal ? { signal } : {}),
       );
-      const events = kvs
-        .filter(createTextPrefilter(options.searchTexts ?? []))
-        .flatMap(decodeOrSkip);
+      const events = kvs.filter(createTextPrefilter(options.searchTexts ?? [])).flatMap(decodeOrSkip);
       // Advance to the end of a fully read span, because all of its events may have expired.
       const last = ((more ? undefined : within?.last) ?? kvs.at(-1)?.key)?.slice(keys.events.length);
       return {

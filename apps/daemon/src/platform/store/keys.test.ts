@@ -23,9 +23,7 @@ describe('keys', () => {
     const kinds = all.map((key) => getRecordKind(keyToPath(key)));
     // A prefix such as "access/" covers several kinds.
     const isFamily = (kind: string) =>
-      kind === '' ||
-      (kind.endsWith('/') &&
-        filterKinds(() => true).some((storedKind) => storedKind.startsWith(kind)));
+      kind === '' || (kind.endsWith('/') && filterKinds(() => true).some((storedKind) => storedKind.startsWith(kind)));
     expect(kinds.filter((kind) => !isFamily(kind) && !isStoredKind(kind))).toEqual([]);
   });
 

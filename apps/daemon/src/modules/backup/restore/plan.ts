@@ -3,7 +3,6 @@
  * the checks on the backup, the cluster and each replica.
  */
 
-import { requireSupportedManifest } from '../snapshots/supported-version';
 import { basename, dirname, join } from 'node:path';
 import type { RestoreCheck, RestorePlan } from '@quorate/core/api/restore';
 import { type Manifest, ManifestSchema } from '@quorate/core/backup/manifest';
@@ -18,6 +17,7 @@ import { formatTime } from '@quorate/core/text/format';
 import { isStorageVersionTooNew } from '@quorate/etcd/snapshot-version';
 import type { StoredSnapshot } from '@quorate/etcd/stored-snapshot';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
+import { requireSupportedManifest } from '../snapshots/supported-version';
 import { checkReplicaReadiness } from './replica-readiness';
 import type { RestoreStore } from './store';
 

@@ -4,8 +4,6 @@
  */
 
 import { dirname, join, resolve } from 'node:path';
-import { requireSupportedSnapshot } from '../snapshots/supported-version';
-import { readManifest } from './plan';
 import { RestorePlanSchema, RestoreStartedOutputSchema } from '@quorate/core/api/restore';
 import { isUp } from '@quorate/core/cluster/member';
 import { errorChain } from '@quorate/core/errors/app-error';
@@ -25,11 +23,13 @@ import { runLoop } from '@quorate/kit/loop';
 import { readFormerCas } from '@quorate/pki/ca-trust';
 import type { ServiceContext } from '../../../platform/context';
 import type { UpgradeService } from '../../cluster/upgrade/service';
+import { requireSupportedSnapshot } from '../snapshots/supported-version';
 import type { WithBackupStores } from '../stores';
 import { type BootDeps, resumeRestoreAtBoot } from './boot';
 import { finalizeRestoredData, finishRestore } from './finish';
 import { type Journal, openJournal } from './journal';
 import { createOutcomeRegister } from './outcome-register';
+import { readManifest } from './plan';
 import type { RestoreServiceDeps } from './restore-context';
 import { createRestoreService, type RestoreService } from './restore-service';
 import { isPendingOutcome } from './store';

@@ -47,9 +47,9 @@ describe.runIf(existsSync(OTHER_DISK) && isOnRoot(ON_ROOT) && !isOnRoot(OTHER_DI
 
   it('rejects a missing mount below another separate file system', async () => {
     const mountPoint = join(OTHER_DISK, 'nested');
-    await expect(
-      checkBackupDisk({ ...paths, dir: join(mountPoint, 'backups') }, { mountPoint }),
-    ).rejects.toThrow('is not mounted');
+    await expect(checkBackupDisk({ ...paths, dir: join(mountPoint, 'backups') }, { mountPoint })).rejects.toThrow(
+      'is not mounted',
+    );
   });
 
   it('rejects a new directory on the same missing disk until an administrator confirms it', async () => {

@@ -205,9 +205,7 @@ const isExplicitKey = (explicitKeys: ExplicitKeys, key: string): boolean =>
 /** Applies the cluster policy to the configuration, except for the keys that the configuration overrides. */
 const mergeWithConfig = ({ file, said: explicitKeys }: PolicyDeps, { record }: FoundBackupPolicy): BackupConfig => {
   if (record === null) return file;
-  const rules = Object.entries(parsePolicyRules(record)).filter(
-    ([key]) => !isExplicitKey(explicitKeys, key),
-  );
+  const rules = Object.entries(parsePolicyRules(record)).filter(([key]) => !isExplicitKey(explicitKeys, key));
   const destinationEntries = Object.entries(record.place ?? {}).filter(([key]) => !isExplicitKey(explicitKeys, key));
   return { ...file, ...Object.fromEntries([...rules, ...destinationEntries]) };
 };

@@ -5,10 +5,7 @@
 
 import { type ContinuousStatus, getSegmentFolder, toContinuousStatus } from '@quorate/core/backup/continuous';
 import { INITIAL_FOLLOW_UP_STATE } from '@quorate/core/backup/follow-up';
-import {
-  formatBucketLocation,
-  getLineageFolder,
-} from '@quorate/core/backup/off-site-location';
+import { formatBucketLocation, getLineageFolder } from '@quorate/core/backup/off-site-location';
 import { toPlanningPolicy } from '@quorate/core/backup/planning-policy';
 import type { BackupConfig } from '@quorate/core/config/backup-schema';
 import type { S3Config } from '@quorate/core/config/off-site-schema';

@@ -35,9 +35,9 @@ import { backupVerifyKind } from './jobs/backup-verify';
 import { createLocalBackupState, type LocalBackupState } from './local-state';
 import { createIdleDetector, createScheduledBackupPass } from './periodic';
 import { type BackupPolicyStore, createBackupPolicyStore } from './policy-store';
+import { requireSupportedSnapshot } from './supported-version';
 import { cleanUpRemovedReplicas } from './sync-catalog';
 import { type BackupRequest, createSnapshotCreator, createTakeDeps } from './take-snapshot';
-import { requireSupportedSnapshot } from './supported-version';
 import { createTransfers } from './transfers';
 import { verifyLocalSnapshot } from './verify-snapshot';
 

@@ -16,9 +16,7 @@ import {
 } from '@quorate/core/cluster/upgrade';
 import { planRounds } from '@quorate/core/cluster/upgrade-rounds';
 import type { AppError } from '@quorate/core/errors/app-error';
-import {
-  checkVersion,
-} from '@quorate/core/versions/oldest-supported';
+import { checkVersion } from '@quorate/core/versions/oldest-supported';
 import type { Clock } from '@quorate/kit/clock';
 
 const STABLE_TIMEOUT_MS = 5_000;

@@ -252,9 +252,7 @@ const planDecision = async (
     };
   }
   const met = waiting.awaits.filter((dependency) => states.get(dependency) === 'succeeded');
-  return met.length === 0
-    ? null
-    : { id, isCanceled: false, write: meetDependencies(waiting, met, nowMs) };
+  return met.length === 0 ? null : { id, isCanceled: false, write: meetDependencies(waiting, met, nowMs) };
 };
 
 const hasFailed = (state: DependencyState | undefined): boolean =>

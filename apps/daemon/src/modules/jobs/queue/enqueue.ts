@@ -176,10 +176,7 @@ const createCallTaker = ({ clock, random }: Pick<WriterDeps, 'clock' | 'random'>
     };
     let callCount = 0;
     for (const call of waiting) {
-      if (
-        callCount > 0 &&
-        (call.guard !== null || call.bytes > budget.bytes || estimateOps(call.jobs) > budget.ops)
-      )
+      if (callCount > 0 && (call.guard !== null || call.bytes > budget.bytes || estimateOps(call.jobs) > budget.ops))
         break;
       call.ids = call.jobs.map((job, index) => addToDraft(job, call.texts[index] ?? ''));
       budget.bytes -= call.bytes;
@@ -303,9 +300,7 @@ const putDraft = ({ page, record, texts }: PageDraft): Extract<Op, { kind: 'put'
 const putUnclaimed = (draft: PageDraft): Partial<LaneWrite> => {
   const { page, queueId, record, count } = draft;
   if (draft.texts === null)
-    return isReady(record)
-      ? putReady(idInPage(page, 0), record)
-      : putWaiting(idInPage(page, 0), record, 'scheduled');
+    return isReady(record) ? putReady(idInPage(page, 0), record) : putWaiting(idInPage(page, 0), record, 'scheduled');
   const open = putOpen(page, { v: 1, kind: record.kind, timeoutMs: record.timeoutMs, slots: [[0, count]] });
   return { ops: [putDraft(draft), open], counts: [{ queueId, phase: 'queued', by: count }] };
 };

@@ -75,18 +75,15 @@ describe('the writes for a job with dependencies', () => {
   });
 
   it('keep the job scheduled, with unchanged counts, if its run time is in the future', () => {
-    const { puts, deletes, counts } = summarize(
-      meetDependencies(makeWaitingJob({ runAtMs: 500 }), [A, B], 100),
-    );
+    const { puts, deletes, counts } = summarize(meetDependencies(makeWaitingJob({ runAtMs: 500 }), [A, B], 100));
     expect(Object.keys(puts)).toEqual([keys.jobs.waiting(ID), keys.jobs.due(500, ID)]);
     expect(puts[keys.jobs.waiting(ID)]).not.toHaveProperty('awaits');
     expect(deletes).toEqual(edgeKeys(A, B));
     expect(counts).toEqual([]);
-    expect(
-      Object.keys(
-        summarize(meetDependencies(makeWaitingJob({ runAtMs: 50 }), [A, B], 100)).puts,
-      ),
-    ).toEqual([keys.jobs.own(ID), keys.jobs.open(ID)]);
+    expect(Object.keys(summarize(meetDependencies(makeWaitingJob({ runAtMs: 50 }), [A, B], 100)).puts)).toEqual([
+      keys.jobs.own(ID),
+      keys.jobs.open(ID),
+    ]);
   });
 
   it('cancel the job with an error, delete its edges and release its unique key', () => {

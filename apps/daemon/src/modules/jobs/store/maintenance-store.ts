@@ -99,10 +99,7 @@ export const releaseDue = async (
   return nowMs;
 };
 
-const dueStep = (
-  { key, id }: { key: string; id: string },
-  kv: KeyValue | null,
-): Partial<LaneWrite> => {
+const dueStep = ({ key, id }: { key: string; id: string }, kv: KeyValue | null): Partial<LaneWrite> => {
   const record = readOrNull(kv, decodeJob);
   if (kv !== null && record === null)
     return { ops: [deleteOp(key), deleteOp(kv.key), ...putQuarantined(id, kv.value).ops] };

@@ -83,10 +83,8 @@ export const startMaintenance = (workerDeps: WorkerDeps, session: WorkerSession)
   let cancelRequestCount = 0;
   const unsubscribe = queueCache.listen(() => {
     const latest = queueCache.roster();
-    const isGone = (id: string): boolean =>
-      !latest.external.has(id) && !latest.workers.includes(id);
-    if (latest !== roster && [...roster.workers, ...roster.external.keys()].some(isGone))
-      recoveryLoop.wake();
+    const isGone = (id: string): boolean => !latest.external.has(id) && !latest.workers.includes(id);
+    if (latest !== roster && [...roster.workers, ...roster.external.keys()].some(isGone)) recoveryLoop.wake();
     if (isPrimary() && !wasPrimary) for (const loop of [dueLoop, cancelLoop, sweepLoop]) loop.wake();
     if (queueCache.cancelRequests().size > cancelRequestCount) cancelLoop.wake();
     roster = latest;
@@ -187,10 +185,7 @@ const createDueReleaser = ({ etcd, clock, withLane, isPrimary }: MaintenanceDeps
     runOnce: async (signal: AbortSignal): Promise<void> => {
       nextAtMs = null;
       if (!isPrimary()) return;
-      do
-        nextAtMs = await withLane((lane) =>
-          releaseDue({ etcd: near, lane }, { nowMs: clock.now(), signal }),
-        );
+      do nextAtMs = await withLane((lane) => releaseDue({ etcd: near, lane }, { nowMs: clock.now(), signal }));
       while (nextAtMs !== null && nextAtMs <= clock.now() && !signal.aborted);
     },
     watchEarlierJobs: async function* (signal: AbortSignal): AsyncGenerator<void> {

@@ -86,9 +86,7 @@ const findCandidates = (
   for (const offer of offers) {
     const { entry } = offer;
     if (offer.isBusy || capacityOfKind(entry.kind) <= 0) continue;
-    const isAssigned =
-      !isShared ||
-      getPageCounter(entry.id) % assignment.workerCount === assignment.workerIndex;
+    const isAssigned = !isShared || getPageCounter(entry.id) % assignment.workerCount === assignment.workerIndex;
     const isEarly = !isAssigned && nowMs - offer.sinceMs < HEAD_START_MS;
     hasDeferred ||= isEarly;
     if (isEarly || (!isAssigned && otherEntries >= ENTRIES_MAX)) continue;
@@ -122,7 +120,12 @@ const takeWithinLimits = (
     const kindCapacity = byKind.get(entry.kind) ?? capacityOfKind(entry.kind);
     const count = Math.min(remaining, queueCapacity, kindCapacity, countSlots(entry.slots));
     if (count <= 0) continue;
-    if (isAssigned !== candidates[0]?.isAssigned || picked.length >= ENTRIES_MAX || used.add(queueId).size > CLASSES_MAX) break;
+    if (
+      isAssigned !== candidates[0]?.isAssigned ||
+      picked.length >= ENTRIES_MAX ||
+      used.add(queueId).size > CLASSES_MAX
+    )
+      break;
     picked.push({ offer, entry, queueId, queue, count });
     byQueue.set(queue, queueCapacity - count);
     byKind.set(entry.kind, kindCapacity - count);
