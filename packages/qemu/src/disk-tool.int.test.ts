@@ -18,7 +18,7 @@ beforeEach(() => {
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
 describe.skipIf(installedQemu === null)('creating an empty disk', () => {
-  it('accepts a base that is copied later, as a 0.3.2 replica requests', async () => {
+  it('accepts a base that is copied later', async () => {
     await tool.create({ path, format: 'qcow2', sizeBytes: 2 * MIB, base: { name: 'base', format: 'raw' } }, signal);
     writeFileSync(join(dir, 'base'), Buffer.alloc(MIB, 7));
     const output = execFileSync('qemu-io', ['-f', 'qcow2', '-c', 'read -P 7 0 512', path], { encoding: 'utf8' });

@@ -6,7 +6,7 @@
  * implement that API, which `process.binding` exposes. No other file may depend on them.
  *
  * A native module could send the message, but the descriptor of a socket that Node.js created is available only through
- * its private handle. See docs/decisions/0019-pass-descriptors-without-a-native-module.md.
+ * its private handle. See docs/decisions/0018-pass-descriptors-without-a-native-module.md.
  */
 import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';

@@ -48,7 +48,7 @@ export const ClusterInfoSchema = z.object({
   trustPem: PemSchema,
   /** The certificate of the CA that currently signs. */
   caPem: PemSchema,
-  /** The serial numbers of the revoked certificates of removed members. Replicas before 0.4.0 send none. */
+  /** The serial numbers of the revoked certificates of removed members. */
   endedSerials: z.array(z.string().max(64)).max(MAX_REVOKED_SERIALS).default([]),
 });
 export type ClusterInfo = z.infer<typeof ClusterInfoSchema>;

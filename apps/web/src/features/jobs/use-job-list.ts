@@ -116,7 +116,7 @@ export const useJobList = (): JobList => {
   };
 };
 
-/** A 0.3.2 replica lists a job twice if the job changes its phase between two pages. */
+/** Keeps the first row of each job, because the pages are separate responses and rows are keyed by the job's ID. */
 const deduplicateJobs = (jobs: readonly Job[]): readonly Job[] => {
   const seen = new Set<string>();
   return jobs.filter(({ id }) => !seen.has(id) && seen.add(id));

@@ -32,7 +32,6 @@ export type VmsContext = Pick<
   | 'gate'
   | 'generation'
   | 'logger'
-  | 'observer'
   | 'signal'
   | 'untilServing'
 >;

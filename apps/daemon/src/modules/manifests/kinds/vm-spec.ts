@@ -94,7 +94,7 @@ const resolveCloudInit = async ({ name, spec: { cloudInit }, current }: Target<'
 
 /**
  * Implements `KindHandler.listLostSecrets`. The password and the SSH keys are known only from their digests, so they
- * are not reported for a VM without digests, such as a VM that version 0.3.2 created.
+ * are not reported for a VM without digests, such as a clone.
  */
 export const listLostSecrets = async ({ name, spec }: Described<'VM'>, context: PlanContext): Promise<FieldPath[]> => {
   const record = createVmsStore(context.resources).cache.get(name)?.value;

@@ -106,7 +106,6 @@ export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOpt
     events: { toPut, record: () => undefined },
     failpoint: () => undefined,
     logger: silentLogger,
-    observer: { feed: { get: () => ({ members: [] }) } },
     clusterKey: () => null,
     untilServing: async () => undefined,
   };
