@@ -1,8 +1,9 @@
 // Enforces the dependency rules of ARCHITECTURE.md: which files may import which, and which may start processes.
 import { isBuiltin } from 'node:module';
+import { dirname } from 'node:path';
 import { findCycles } from './cycles.mjs';
 import { parseSource, resolveImport } from './imports.mjs';
-import { isGenerated, locate } from './layers.mjs';
+import { hasOrderedFolders, isGenerated, locate } from './layers.mjs';
 import { checkDriverImport, findPoolTypeComparisons, readPoolTypes } from './pool-type-rules.mjs';
 
 const KEYS_FILE = 'apps/daemon/src/platform/store/keys.ts';
@@ -57,7 +58,34 @@ export function checkImports(sources) {
       problems.push(`${path}:${lineAt(text, offset)} ${message}`);
   }
   for (const cycle of findCycles(edges)) problems.push(`import cycle: ${cycle.join(' -> ')}`);
-  return problems;
+  return [...problems, ...findFolderCycles(edges)];
+}
+
+/** Reports folders with the same parent that import each other, directly or through other folders. Tests do not count. */
+function findFolderCycles(fileEdges) {
+  const edges = new Map();
+  const examples = new Map();
+  for (const [path, targets] of fileEdges) {
+    if (locate(path).isTest || isGenerated(path)) continue;
+    for (const target of targets) {
+      const [from, to] = findSiblingFolders(path, target) ?? [];
+      if (from === undefined || !hasOrderedFolders(dirname(from))) continue;
+      edges.set(from, [...new Set([...(edges.get(from) ?? []), to])]);
+      examples.set(`${from} ${to}`, `${path} imports ${target}`);
+    }
+  }
+  return findCycles(edges).map((cycle) => {
+    const imports = cycle.slice(1).map((folder, index) => examples.get(`${cycle[index]} ${folder}`));
+    return `folders import each other: ${cycle.join(' -> ')} (${imports.join(', and ')})`;
+  });
+}
+
+/** Returns the two folders at which the paths of two files separate, or undefined if one file is not in such a folder. */
+function findSiblingFolders(...paths) {
+  const [first, second] = paths.map((path) => dirname(path).split('/'));
+  const depth = first.findIndex((name, index) => name !== second[index]);
+  if (depth === -1 || depth >= second.length) return undefined;
+  return [first, second].map((names) => names.slice(0, depth + 1).join('/'));
 }
 
 /** Returns the rule that an import of one of the project's own files breaks, if any. */

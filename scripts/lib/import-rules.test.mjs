@@ -83,6 +83,20 @@ describe('the import check', () => {
     expect(problems).toEqual([`import cycle: ${a} -> ${b} -> ${c} -> ${a}`]);
   });
 
+  it('finds folders that import each other, also through a subfolder, but ignores tests', () => {
+    const dir = `${DAEMON}/modules/compute`;
+    const files = {
+      [`${dir}/pools/deps.ts`]: 'export const deps = 1;',
+      [`${dir}/vms/record.ts`]: 'export const record = 1;',
+      [`${dir}/vms/ha/failover.ts`]: "import { deps } from '../../pools/deps';\nimport { record } from '../record';",
+    };
+    const importsVms = "import { record } from '../vms/record';";
+    expect(check({ ...files, [`${dir}/pools/scan.test.ts`]: importsVms })).toEqual([]);
+    expect(check({ ...files, [`${dir}/pools/scan.ts`]: importsVms })).toEqual([
+      expect.stringContaining(`folders import each other: ${dir}/pools -> ${dir}/vms -> ${dir}/pools`),
+    ]);
+  });
+
   it('ignores imports in comments and strings', () => {
     const statement = "import { leaf } from '@quorate/pki/leaf'";
     expect(check({ 'packages/kit/src/x.ts': `// ${statement};\nconst hint = "${statement}";` })).toEqual([]);

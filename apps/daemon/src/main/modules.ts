@@ -14,7 +14,7 @@ import { createClusterReplicaApi, openClusterModule, startClusterModule } from '
 import type { EtcdSupervisor } from '../modules/cluster/supervisor/etcd-supervisor';
 import type { RunLog } from '../modules/cluster/supervisor/run-log';
 import { startComputeModule } from '../modules/compute/module';
-import { imagesUsingFile } from '../modules/compute/pools/store';
+import { imagesUsingFile } from '../modules/compute/definitions/pool';
 import { openDataModule, startDataModule } from '../modules/data/module';
 import { startJobsModule } from '../modules/jobs/module';
 import { startManifestsModule } from '../modules/manifests/module';

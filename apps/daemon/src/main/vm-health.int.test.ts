@@ -12,7 +12,7 @@ import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import type { VmRecord } from '../modules/compute/vms/store';
+import type { VmRecord } from '../modules/compute/definitions/vm';
 import { keys, keysForKind, keysForResource, keysForStatus } from '../platform/store/keys';
 import { createApiHelpers } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica, runEtcdctl } from './testing/local-replica';

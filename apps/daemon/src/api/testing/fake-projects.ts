@@ -1,7 +1,7 @@
 import { type CreateProjectInput, type Project, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/api/projects';
 import { NO_USAGE } from '@quorate/core/compute/project-limits';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
-import { projectNotFoundError } from '../../modules/compute/projects/store';
+import { projectNotFoundError } from '../../modules/compute/definitions/project';
 import type { ApiServices } from '../../platform/rpc/services';
 
 /** Creates an in-memory service for projects. It starts with only the project `default`. */

@@ -6,7 +6,7 @@ import { createAddressIndex, planNics } from '@quorate/core/compute/network';
 import { mergePlacementRules } from '@quorate/core/compute/placement-rules';
 import { getSlot } from '@quorate/core/compute/vm';
 import { pickVmSettings } from '@quorate/core/compute/vm-settings';
-import { toNicRequests } from '../../modules/compute/vms/edit-nics';
+import { toNicRequests } from '../../modules/compute/vms/lifecycle/edit-nics';
 
 type GetNetwork = (name: string) => Promise<Network>;
 

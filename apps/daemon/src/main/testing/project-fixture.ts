@@ -8,7 +8,7 @@ import { VmSchema } from '@quorate/core/api/vms';
 import { PROJECT_HEADER, toFullName } from '@quorate/core/resources/names';
 import { expect } from 'vitest';
 import { type RestOperation, restOperations } from '../../api/rest/operations';
-import { vmBackupCodec } from '../../modules/compute/backups/store';
+import { vmBackupCodec } from '../../modules/compute/definitions/vm-backup';
 import { createBackupRecord } from '../../modules/compute/backups/testing/backup-record';
 import { keysForKind } from '../../platform/store/keys';
 import { createApiHelpers } from './api-helpers';

@@ -1,18 +1,18 @@
 import type { RecordDecoders } from '../../platform/store/record-decoders';
-import { vmBackupPolicyCodec } from './backup-policies/store';
-import { repositoryCodec, vmBackupCodec } from './backups/store';
-import { catalogCodec } from './catalogs/store';
-import { loadBalancerCodec } from './load-balancers/store';
+import { vmBackupPolicyCodec } from './definitions/vm-backup-policy';
+import { repositoryCodec, vmBackupCodec } from './definitions/vm-backup';
+import { catalogCodec } from './definitions/catalog';
+import { loadBalancerCodec } from './definitions/load-balancer';
 import { vnisCodec } from './networks/assignments';
-import { networkRulesCodec } from './networks/rules-store';
-import { networkCodec } from './networks/store';
-import { nodeCodec } from './nodes/store';
-import { imageCodec, poolCodec } from './pools/store';
+import { networkRulesCodec } from './definitions/network-rules';
+import { networkCodec } from './definitions/network';
+import { nodeCodec } from './definitions/node';
+import { imageCodec, poolCodec } from './definitions/pool';
 import { projectDeletionCodec } from './projects/deletions';
-import { projectCodec } from './projects/store';
-import { securityGroupCodec } from './security-groups/store';
-import { sshKeysCodec } from './ssh-keys/store';
-import { vmCodec } from './vms/store';
+import { projectCodec } from './definitions/project';
+import { securityGroupCodec } from './definitions/security-group';
+import { sshKeysCodec } from './definitions/ssh-key';
+import { vmCodec } from './definitions/vm';
 
 /** The decoders of the records that the compute module stores, by record kind. */
 export const computeRecords = {

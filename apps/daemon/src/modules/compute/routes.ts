@@ -4,7 +4,7 @@ import { vmBackupRepositoriesRouter, vmBackupsRouter } from './backups/router';
 import { imageCatalogsRouter } from './catalogs/router';
 import { loadBalancersRouter } from './load-balancers/router';
 import { networksRouter } from './networks/router';
-import { nodesRouter } from './nodes/router';
+import { nodesRouter } from './node-operations/router';
 import { imagesRouter } from './pools/images-router';
 import { poolsRouter } from './pools/router';
 import { projectsRouter } from './projects/router';
@@ -12,7 +12,7 @@ import { resourcesRouter } from './resources/router';
 import { securityGroupsRouter } from './security-groups/router';
 import { siteRouter } from './site/router';
 import { sshKeysRouter } from './ssh-keys/router';
-import { restoreInPlaceRouter } from './vms/restore-in-place-router';
+import { restoreInPlaceRouter } from './vms/restore/restore-in-place-router';
 import { vmsRouter } from './vms/router';
 
 /** The tRPC routers of the compute module, by the name under which the API serves them. */

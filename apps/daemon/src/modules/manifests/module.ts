@@ -1,7 +1,7 @@
 /** The manifests module, which plans, applies and exports manifests. It stores nothing. See DESIGN.md. */
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { ServiceContext } from '../../platform/context';
-import type { VmsDeps } from '../compute/vms/deps';
+import type { VmsDeps } from '../compute/vms/state/deps';
 import { applyRound } from './apply';
 import { createCaller, type ManifestRequest } from './caller';
 import { exportManifest } from './export';

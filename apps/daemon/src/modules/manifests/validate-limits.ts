@@ -13,10 +13,10 @@ import {
 import { getDefaultSize } from '@quorate/core/compute/vm-defaults';
 import type { ManifestKind } from '@quorate/core/manifests/kinds';
 import { toBytes } from '@quorate/core/manifests/size';
-import { getCountedUsage, readUsage } from '../compute/projects/usage';
-import { getMinDiskBytes } from '../compute/vms/new-vm-image';
-import { getQuota, getUsedAmounts } from '../compute/vms/quota';
-import { createVmsStore } from '../compute/vms/store';
+import { getCountedUsage, readUsage } from '../compute/admission/usage';
+import { getMinDiskBytes } from '../compute/vms/lifecycle/new-vm-image';
+import { getQuota, getUsedAmounts } from '../compute/admission/vm-quota';
+import { createVmsStore } from '../compute/definitions/vm';
 import { findProject } from './documents';
 import type { Described, PlanContext } from './kind-handler';
 import { toProjectSpec } from './kinds/project';

@@ -5,7 +5,7 @@ import { compileSelector } from '@quorate/core/resources/label-selector';
 import { isSameProject } from '@quorate/core/resources/names';
 import type { ProjectFilter } from '../../../platform/rpc/project-scope';
 import type { ScheduleRecord, SchedulesStore } from '../../jobs/schedules/store';
-import { getVmBackupIndex, type VmBackupIndex } from '../backups/backup-index';
+import { getVmBackupIndex, type VmBackupIndex } from '../definitions/vm-backup-index';
 import type { PoliciesDeps } from './deps';
 import { selectVms } from './runs';
 

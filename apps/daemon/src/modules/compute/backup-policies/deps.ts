@@ -3,8 +3,8 @@ import type { ServiceContext } from '../../../platform/context';
 import type { JobQueue } from '../../jobs/queue/service';
 import type { WithJobsStores } from '../../jobs/stores';
 import type { VmBackupsService } from '../backups/service';
-import type { VmsStore } from '../vms/store';
-import type { PoliciesStore } from './store';
+import type { VmsStore } from '../definitions/vm';
+import type { PoliciesStore } from '../definitions/vm-backup-policy';
 
 export type PoliciesContext = Pick<ServiceContext, 'clock' | 'etcd' | 'logger' | 'resources' | 'signal'> &
   WithJobsStores;

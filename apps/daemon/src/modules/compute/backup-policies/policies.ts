@@ -13,11 +13,11 @@ import { createTicks } from '@quorate/core/schedules/ticks';
 import { withTimeout } from '@quorate/kit/abort';
 import { keys } from '../../../platform/store/keys';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
-import { admitToProject, requireFreeShare } from '../projects/admission';
+import { admitToProject, requireFreeShare } from '../admission/admission';
 import { buildVmJob, isRetryableVmJobError } from '../vm-job';
 import type { PoliciesDeps } from './deps';
 import { POLICY_RUN_KIND, selectPolicyVms } from './runs';
-import { getScheduleName, type PolicyRecord, type PolicyResource, toPolicyRun } from './store';
+import { getScheduleName, type PolicyRecord, type PolicyResource, toPolicyRun } from '../definitions/vm-backup-policy';
 
 /** The health checks evaluate every policy against every VM. */
 const MAX_POLICIES = 100;

@@ -13,7 +13,7 @@ import {
 } from '@quorate/core/api/vm-backup-policies';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
-import { BY_NAME, BY_VM, FILTERED } from '../projects/route-rules';
+import { BY_NAME, BY_VM, FILTERED } from '../admission/route-rules';
 import type { VmBackupPoliciesService } from './service';
 
 declare module '../../../platform/rpc/services' {

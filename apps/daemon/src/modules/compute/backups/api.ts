@@ -22,7 +22,7 @@ import { backupNotFoundError, findCompleteBackup } from './maintenance';
 import { getPassword, getRepository, isWritable } from './repositories';
 import { listDisks } from './restore';
 import { getRetainedUntil } from './retention';
-import { type BackupLocation, hasSnapshot, type StoredVmBackup } from './store';
+import { type BackupLocation, hasSnapshot, type StoredVmBackup } from '../definitions/vm-backup';
 
 const enqueueJob = async (
   { queue }: BackupsDeps,

@@ -13,12 +13,12 @@ import { getProjectOf } from '@quorate/core/resources/names';
 import { createTicks, type Ticks } from '@quorate/core/schedules/ticks';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
-import { getScheduleName } from '../backup-policies/store';
-import { requireProject } from '../projects/store';
-import type { VmRecord } from '../vms/store';
+import { getScheduleName } from '../definitions/vm-backup-policy';
+import { requireProject } from '../definitions/project';
+import type { VmRecord } from '../definitions/vm';
 import { writeWithoutCorruptPacks } from './corruption';
 import type { BackupsDeps } from './deps';
-import { toBackupDevices } from './devices';
+import { toBackupDevices } from '../definitions/vm-backup-devices';
 import { chooseLocation, describeLocation, locationExists, noAccessError } from './locations';
 import {
   applyRetention,
@@ -45,7 +45,7 @@ import {
 import { getOwnerTag } from './repository-jobs';
 import { sortBackupFiles } from './restore';
 import { planRetentionLock, willExpireAnother } from './retention';
-import { BACKUP_FORMAT_VERSION, type Manifest, type VmBackupRecord } from './store';
+import { BACKUP_FORMAT_VERSION, type Manifest, type VmBackupRecord } from '../definitions/vm-backup';
 import { verifyBackup } from './verification';
 
 /**

@@ -5,7 +5,7 @@ import type { JobRun } from '../../jobs/job-kind';
 import type { BackupsDeps } from './deps';
 import { updateBackupRecord } from './maintenance';
 import { getRepository, type OpenRepository, updateRepository } from './repositories';
-import type { VmBackupRecord } from './store';
+import type { VmBackupRecord } from '../definitions/vm-backup';
 
 /** The first write can find missing packs, and the second write, which reads the data, can find corrupt packs. */
 const MAX_WRITES = 3;

@@ -5,9 +5,9 @@ import { isInService } from '@quorate/core/compute/node';
 import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type KnownPool, poolNotFoundError } from '../pools/deps';
-import { requireAllowedPool } from '../projects/admission';
+import { requireAllowedPool } from '../admission/admission';
 import type { BackupsDeps } from './deps';
-import type { BackupLocation, PoolBackupLocation } from './store';
+import type { BackupLocation, PoolBackupLocation } from '../definitions/vm-backup';
 
 /** Describes a backup location for messages. */
 export const describeLocation = (location: BackupLocation): string =>

@@ -18,7 +18,7 @@ import {
   updateRepository,
 } from './repositories';
 import { findExpiredBackups } from './retention';
-import { hasSnapshot, type StoredVmBackup, type VmBackupRecord } from './store';
+import { hasSnapshot, type StoredVmBackup, type VmBackupRecord } from '../definitions/vm-backup';
 
 /** The time for cleaning up after a job has failed or was canceled. */
 export const CLEANUP_TIMEOUT_MS = 4_000;

@@ -5,7 +5,7 @@
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import { z } from 'zod';
-import { BACKUP_FORMAT_VERSION, type Manifest, ManifestSchema } from './store';
+import { BACKUP_FORMAT_VERSION, type Manifest, ManifestSchema } from '../definitions/vm-backup';
 
 export const MANIFEST_PREFIX = 'manifest-';
 export const PASSWORD_PREFIX = 'password-';

@@ -4,9 +4,9 @@ import { type Condition, withCondition } from '@quorate/core/resources/metadata'
 import type { StatusUpdate } from '../../../platform/resources/resource-status';
 import type { JobRun } from '../../jobs/job-kind';
 import { isRetryableVmJobError, VM_JOB_RETRY } from '../vm-job';
-import type { VmReport, VmResource } from '../vms/store';
+import type { VmReport, VmResource } from '../definitions/vm';
 import type { BackupsDeps } from './deps';
-import { BACKED_UP_CONDITION } from './store';
+import { BACKED_UP_CONDITION } from '../definitions/vm-backup';
 
 const isFinalFailure = (error: AppError, run: JobRun): boolean =>
   !run.signal.aborted && (!isRetryableVmJobError(error) || run.attempt >= VM_JOB_RETRY.attempts);

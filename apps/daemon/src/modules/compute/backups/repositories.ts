@@ -15,7 +15,7 @@ import type { JobRun } from '../../jobs/job-kind';
 import type { BackupsDeps } from './deps';
 import { claimLocation, getBucket, getPool, listNodesOfPool, locationExists, noAccessError } from './locations';
 import { decryptPassword, encryptPassword, PASSWORD_PREFIX } from './manifest';
-import type { RepositoryRecord } from './store';
+import type { RepositoryRecord } from '../definitions/vm-backup';
 
 export type RepositoryAddress = Pick<RepositoryRecord, 'lineage' | 'place' | 'project'>;
 

@@ -7,7 +7,7 @@ import { recordFailedRestore } from './corruption';
 import type { BackupsDeps } from './deps';
 import { findCompleteBackup, withBackupInUse } from './maintenance';
 import { openRepository, withNodeAccess } from './repositories';
-import type { StoredVmBackup, VmBackupRecord } from './store';
+import type { StoredVmBackup, VmBackupRecord } from '../definitions/vm-backup';
 
 /**
  * Sorts the files that a node has stored into the order of the VM's volumes: disks, firmware state, seed.

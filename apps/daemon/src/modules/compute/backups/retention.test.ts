@@ -3,7 +3,7 @@ import type { VerificationOutcome } from '@quorate/core/compute/backup-calls';
 import { createTicks } from '@quorate/core/schedules/ticks';
 import { describe, expect, it } from 'vitest';
 import { findExpiredBackups, getRetainedUntil, planRetentionLock, willExpireAnother } from './retention';
-import type { VmBackupRecord } from './store';
+import type { VmBackupRecord } from '../definitions/vm-backup';
 import { createBackupRecord } from './testing/backup-record';
 
 const verified = (outcome: VerificationOutcome) => ({

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { planPrune, type Retention } from '@quorate/core/backup/retention';
 import { formatSnapshotName } from '@quorate/core/backup/snapshot-name';
 import { nextTicks, type Ticks } from '@quorate/core/schedules/ticks';
-import type { RetentionLock, VmBackupRecord } from './store';
+import type { RetentionLock, VmBackupRecord } from '../definitions/vm-backup';
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;

@@ -28,8 +28,8 @@ import {
   toMutationContext,
   viewerProcedure,
 } from '../../../platform/rpc/procedures';
-import { findRestrictedNicSetting, withAntiSpoofing } from '../projects/nic-rules';
-import { BY_BACKUP_ID, BY_VM } from '../projects/route-rules';
+import { findRestrictedNicSetting, withAntiSpoofing } from '../admission/nic-rules';
+import { BY_BACKUP_ID, BY_VM } from '../admission/route-rules';
 import type { VmBackupsService } from './service';
 
 declare module '../../../platform/rpc/services' {

@@ -25,7 +25,7 @@ import {
   readSideFiles,
   updateRepository,
 } from './repositories';
-import { type BackupLocation, hasSnapshot, type VmBackupRecord } from './store';
+import { type BackupLocation, hasSnapshot, type VmBackupRecord } from '../definitions/vm-backup';
 
 type Scan = {
   /** Read before any location is listed, so that a backup that is created or deleted meanwhile is left alone. */

@@ -15,9 +15,9 @@ import {
 } from '@quorate/core/api/vm-backups';
 import { z } from 'zod';
 import { defineVmJobKind } from '../vm-job';
-import { createVmsStore } from '../vms/store';
+import { createVmsStore } from '../definitions/vm';
 import { createRepositoriesApi, createVmBackups } from './api';
-import { getVmBackupIndex } from './backup-index';
+import { getVmBackupIndex } from '../definitions/vm-backup-index';
 import { runBackupJob, runCopyJob, runVerifyJob } from './backup-jobs';
 import type { BackupsDeps, VmBackupsContext, VmBackupsServiceDeps } from './deps';
 import { chooseLocation } from './locations';
@@ -28,7 +28,7 @@ import { prepareRepository } from './repositories';
 import { runCheckJob, runPruneJob } from './repository-jobs';
 import { createRestoreOperations } from './restore';
 import { scanBackups } from './scan';
-import { createRepositoriesStore, createVmBackupsStore } from './store';
+import { createRepositoriesStore, createVmBackupsStore } from '../definitions/vm-backup';
 
 const LONG_JOB_OPTIONS = { timeoutMs: 24 * 3_600_000, concurrency: 2 };
 /** The nodes do the work, and the node queues limit their load. This only bounds the worker slots that backups occupy. */

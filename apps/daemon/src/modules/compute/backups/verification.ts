@@ -12,7 +12,7 @@ import type { BackupsDeps } from './deps';
 import { getPool } from './locations';
 import { findCompleteBackup, updateBackupRecord, withBackupInUse } from './maintenance';
 import { type OpenRepository, openRepository, withNodeAccess } from './repositories';
-import type { StoredVmBackup, VmBackupRecord } from './store';
+import type { StoredVmBackup, VmBackupRecord } from '../definitions/vm-backup';
 
 type Subject = { readonly record: StoredVmBackup; readonly repository: OpenRepository };
 

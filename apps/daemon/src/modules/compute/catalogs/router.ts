@@ -15,7 +15,7 @@ import {
   toMutationContext,
   viewerProcedure,
 } from '../../../platform/rpc/procedures';
-import { IN_ANY_PROJECT } from '../projects/route-rules';
+import { IN_ANY_PROJECT } from '../admission/route-rules';
 import type { CatalogsService } from './service';
 
 declare module '../../../platform/rpc/services' {

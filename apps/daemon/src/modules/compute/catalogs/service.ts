@@ -24,10 +24,10 @@ import type { JobRun } from '../../jobs/job-kind';
 import type { JobQueue } from '../../jobs/queue/service';
 import type { NodesService } from '../nodes/service';
 import type { PoolsService } from '../pools/service';
-import { createPoolsStore } from '../pools/store';
+import { createPoolsStore } from '../definitions/pool';
 import { buildVmJob, defineVmJobKind, isRetryableVmJobError } from '../vm-job';
 import { findLatestBuild } from './find-latest-build';
-import { createCatalogsStore } from './store';
+import { createCatalogsStore } from '../definitions/catalog';
 
 type CatalogsContext = Pick<ServiceContext, 'config' | 'etcd' | 'gate' | 'proxySettings' | 'resources'>;
 type CatalogsServiceDeps = {

@@ -10,7 +10,7 @@ import {
   VmTunnelInputSchema,
 } from '@quorate/core/api/vm-console';
 import { operatorProcedure } from '../../../platform/rpc/procedures';
-import { BY_NAME } from '../projects/route-rules';
+import { BY_NAME } from '../admission/route-rules';
 import type { Consoles } from './service';
 
 declare module '../../../platform/rpc/services' {

@@ -8,7 +8,7 @@ import type { VmConsoleInput } from '@quorate/core/api/vm-console';
 import { vmStreams } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ServiceContext } from '../../../platform/context';
-import { createVmsStore } from '../vms/store';
+import { createVmsStore } from '../definitions/vm';
 
 /** The maximum number of open consoles for one VM on one replica. */
 export const MAX_VIEWERS_PER_VM = 16;

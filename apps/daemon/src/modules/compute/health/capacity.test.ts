@@ -1,7 +1,7 @@
 import type { NodeInfo, NodeState } from '@quorate/core/compute/node';
 import { X86_CAPABILITIES } from '@quorate/core/compute/testing/placement-cluster';
 import { expect, it } from 'vitest';
-import type { VmResource } from '../vms/store';
+import type { VmResource } from '../definitions/vm';
 import { findCapacityProblems } from './capacity';
 
 const GIB = 2 ** 30;

@@ -5,7 +5,7 @@ import type { NodeInfo } from '@quorate/core/compute/node';
 import type { PlacementCluster } from '@quorate/core/compute/placement';
 import type { ComputeFacts } from '@quorate/core/health/compute-messages';
 import type { KnownPool } from '../pools/deps';
-import type { VmResource } from '../vms/store';
+import type { VmResource } from '../definitions/vm';
 
 type Cluster = Pick<PlacementCluster, 'overcommit' | 'securityGroups'> & {
   readonly vms: readonly Pick<VmResource, 'value' | 'metadata'>[];

@@ -1,7 +1,7 @@
 import type { ProcessState } from '@quorate/core/compute/vm';
 import { withCondition } from '@quorate/core/resources/metadata';
 import { describe, expect, it } from 'vitest';
-import type { VmRecord } from '../vms/store';
+import type { VmRecord } from '../definitions/vm';
 import { findOverdueBackups, findVmProblems } from './vm-problems';
 
 describe('findVmProblems', () => {

@@ -7,9 +7,9 @@ import { createTicks } from '@quorate/core/schedules/ticks';
 import type { ResourceStatus } from '../../../platform/resources/resource-status';
 import type { ScheduleRecord } from '../../jobs/schedules/store';
 import { CLOCK_TOLERANCE_MS } from '../backup-policies/overdue';
-import { BACKED_UP_CONDITION } from '../backups/store';
-import { isMissing } from '../vms/status';
-import type { VmRecord, VmReport } from '../vms/store';
+import { BACKED_UP_CONDITION } from '../definitions/vm-backup';
+import { isMissing } from '../vms/state/status';
+import type { VmRecord, VmReport } from '../definitions/vm';
 
 type VmProblems = Pick<ComputeFacts, 'VM_FAILED' | 'VM_HA_RESTART_FAILED' | 'VM_BACKUP_FAILED'>;
 type VmStatus = Pick<ResourceStatus<Pick<VmReport, 'node' | 'state'>>, 'report' | 'conditions'>;

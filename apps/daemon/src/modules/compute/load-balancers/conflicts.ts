@@ -14,7 +14,7 @@ import {
 import type { Forward, VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { describeResource } from '@quorate/core/resources/names';
-import type { LoadBalancersStore } from './store';
+import type { LoadBalancersStore } from '../definitions/load-balancer';
 
 type Balancers = LoadBalancersStore['cache'];
 type Addresses = Pick<AddressIndex, 'getHolders' | 'hasMac'>;

@@ -6,7 +6,7 @@ import { getLabelFields } from '@quorate/core/resources/metadata';
 import { Gauge, Registry } from 'prom-client';
 import type { Resource } from '../../../platform/resources/resource-store';
 import { canServe } from './owner';
-import type { LoadBalancerRecord, LoadBalancerReport } from './store';
+import type { LoadBalancerRecord, LoadBalancerReport } from '../definitions/load-balancer';
 
 export type ClusterView = {
   readonly vms: readonly BackendVm[];

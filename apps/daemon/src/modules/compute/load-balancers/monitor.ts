@@ -13,7 +13,7 @@ import type { Resource } from '../../../platform/resources/resource-store';
 import { commit } from '../../../platform/store/txn';
 import { type ClusterView, describeLoadBalancer } from './describe';
 import { canServe, chooseOwner } from './owner';
-import { createLoadBalancersStore, type LoadBalancerRecord, type LoadBalancerReport } from './store';
+import { createLoadBalancersStore, type LoadBalancerRecord, type LoadBalancerReport } from '../definitions/load-balancer';
 
 export type MonitorContext = Pick<ServiceContext, 'clock' | 'etcd' | 'logger' | 'resources'>;
 type Balancer = Resource<LoadBalancerRecord>;

@@ -10,7 +10,7 @@ import {
 import { filterBySelector, SelectorInputSchema } from '@quorate/core/api/resources';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
-import { BY_NAME, FILTERED } from '../projects/route-rules';
+import { BY_NAME, FILTERED } from '../admission/route-rules';
 import type { LoadBalancersApi } from './service';
 
 declare module '../../../platform/rpc/services' {

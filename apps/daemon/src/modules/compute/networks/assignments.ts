@@ -14,7 +14,7 @@ import type { Resources } from '../../../platform/resources/resource-store';
 import { keysForKind } from '../../../platform/store/keys';
 import { createCodec, tryDecode } from '../../../platform/store/records';
 import type { Txn } from '../../../platform/store/txn';
-import type { NodeRecord } from '../nodes/store';
+import type { NodeRecord } from '../definitions/node';
 
 export type Vnis = ReadonlyMap<string, number>;
 type Registration = NonNullable<NodeRecord['overlay']>;

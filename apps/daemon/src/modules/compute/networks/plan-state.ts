@@ -9,8 +9,8 @@ import { type GroupDefinition, resolveBridgeGroups, resolveGroups } from '@quora
 import type { NetworkConfig, VmNic } from '@quorate/core/compute/vm';
 import type { Metadata } from '@quorate/core/resources/metadata';
 import { memoizeByObject } from '@quorate/kit/memoize';
-import type { NodeRecord } from '../nodes/store';
-import type { VmRecord } from '../vms/store';
+import type { NodeRecord } from '../definitions/node';
+import type { VmRecord } from '../definitions/vm';
 import type { Vnis } from './assignments';
 
 /** The parts of a VM that the network state depends on. */

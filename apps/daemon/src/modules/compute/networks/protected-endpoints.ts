@@ -10,7 +10,7 @@ import type { S3Config } from '@quorate/core/config/off-site-schema';
 import type { Config } from '@quorate/core/config/schema';
 import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
 import type { KnownMember } from '@quorate/core/join/known-member';
-import type { PoolRecord } from '../pools/store';
+import type { PoolRecord } from '../definitions/pool';
 
 export type ObjectStoreAddress = Pick<S3Config, 'bucket' | 'endpoint' | 'path_style'>;
 type ProtectionInput = {

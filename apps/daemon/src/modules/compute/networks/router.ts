@@ -11,8 +11,8 @@ import {
 import { filterBySelector, SelectorInputSchema } from '@quorate/core/api/resources';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
-import { BY_NETWORK, CLUSTER_ROLE_BY_NAME, FILTERED, NEW_NETWORK } from '../projects/route-rules';
-import { BY_VISIBLE_NETWORK, listVisibleNetworks, redactNetwork } from '../projects/shared-resources';
+import { BY_NETWORK, CLUSTER_ROLE_BY_NAME, FILTERED, NEW_NETWORK } from '../admission/route-rules';
+import { BY_VISIBLE_NETWORK, listVisibleNetworks, redactNetwork } from '../admission/shared-resources';
 import type { NetworksService } from './service';
 
 declare module '../../../platform/rpc/services' {

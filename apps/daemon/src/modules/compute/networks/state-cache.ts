@@ -4,15 +4,15 @@ import type { ClusterNetworkState, Peer } from '@quorate/core/compute/network-st
 import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
 import { memoizeByObject } from '@quorate/kit/memoize';
 import type { ServiceContext } from '../../../platform/context';
-import { createLoadBalancersStore } from '../load-balancers/store';
+import { createLoadBalancersStore } from '../definitions/load-balancer';
 import { serialForKey } from '../nodes/admission';
-import { createNodesStore, type NodeRecord } from '../nodes/store';
-import { createProjectsStore } from '../projects/store';
-import { createSecurityGroupsStore } from '../security-groups/store';
-import { createVmsStore } from '../vms/store';
+import { createNodesStore, type NodeRecord } from '../definitions/node';
+import { createProjectsStore } from '../definitions/project';
+import { createSecurityGroupsStore } from '../definitions/security-group';
+import { createVmsStore } from '../definitions/vm';
 import { createVniStore } from './assignments';
 import { getNetworkView, planNetworkState, planPeers } from './plan-state';
-import { createNetworksStore } from './store';
+import { createNetworksStore } from '../definitions/network';
 
 export type StateCacheContext = Pick<ServiceContext, 'clusterId' | 'config' | 'etcd' | 'generation' | 'resources'> & {
   readonly revokedCertificates: { readonly serials: () => readonly string[] };

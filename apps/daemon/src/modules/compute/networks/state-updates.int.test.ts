@@ -16,9 +16,9 @@ import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
 import { serialForKey } from '../nodes/admission';
-import { createNodesStore } from '../nodes/store';
-import { createSecurityGroupsStore } from '../security-groups/store';
-import { createVmsStore, type VmRecord } from '../vms/store';
+import { createNodesStore } from '../definitions/node';
+import { createSecurityGroupsStore } from '../definitions/security-group';
+import { createVmsStore, type VmRecord } from '../definitions/vm';
 import { startNetworkReports } from './reports';
 import { startStateUpdates } from './state-updates';
 

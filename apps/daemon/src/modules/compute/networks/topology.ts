@@ -5,7 +5,7 @@ import { type BackendVm, type BalancerResource, listBackends } from '@quorate/co
 import type { NetworkReport } from '@quorate/core/compute/network-report';
 import type { Peer } from '@quorate/core/compute/network-state';
 import { getLocalName } from '@quorate/core/resources/names';
-import type { NodeRecord } from '../nodes/store';
+import type { NodeRecord } from '../definitions/node';
 
 /** A node with its latest network report. A node that is not alive has no report. */
 export type ReportingNode = Pick<NodeRecord, 'name' | 'isAlive' | 'overlay'> & {

@@ -21,7 +21,7 @@ import { commit, type Txn } from '../../../platform/store/txn';
 import type { JoinService } from '../../cluster/join/service';
 import type { JoinTokenRecord } from '../../cluster/join/tokens-store';
 import type { WithClusterStores } from '../../cluster/stores';
-import type { KnownNodes, NodeRecord, NodesStore } from './store';
+import type { KnownNodes, NodeRecord, NodesStore } from '../definitions/node';
 
 /** The client certificate of a connection. `identity` is null if it is not a valid certificate of this cluster. */
 export type ClientCertificate = { readonly certificate: X509Certificate; readonly identity: PeerIdentity | null };

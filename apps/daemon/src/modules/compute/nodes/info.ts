@@ -1,6 +1,6 @@
 import type { NodeInfo, NodeState } from '@quorate/core/compute/node';
 import { getLabelFields } from '@quorate/core/resources/metadata';
-import type { NodeRecord } from './store';
+import type { NodeRecord } from '../definitions/node';
 
 const getNodeState = ({
   isDrained,

@@ -14,7 +14,7 @@ import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import { commit } from '../../../platform/store/txn';
 import { type NodeCaller, serialForKey } from './admission';
-import type { KnownNodes, NodeRecord, NodesStore } from './store';
+import type { KnownNodes, NodeRecord, NodesStore } from '../definitions/node';
 
 /** The part of the service context that presence tracking uses. */
 export type PresenceContext = Pick<

@@ -26,7 +26,7 @@ import {
 } from './admission';
 import { toNodeInfo } from './info';
 import { type PresenceContext, startPresence } from './presence';
-import { createNodesStore } from './store';
+import { createNodesStore } from '../definitions/node';
 
 type NodesContext = AdmissionContext &
   PresenceContext &

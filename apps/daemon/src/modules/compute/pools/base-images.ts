@@ -10,7 +10,7 @@ import type { PoolsDeps } from './deps';
 import { lookUpCopies } from './image-copies';
 import { chooseImportTarget, importOnNode, type NodePool } from './node-import';
 import { baseImageVolume, findReadyImage, type ReadyImage, readImageBytes } from './ready-image';
-import type { ImageRecord } from './store';
+import type { ImageRecord } from '../definitions/pool';
 import { type NodeVolume, transferVolume, writeVolume } from './volume-transfer';
 
 type Request = NodePool & { readonly image: ReadyImage; readonly record: ImageRecord };

@@ -6,10 +6,10 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { ServiceContext } from '../../../platform/context';
 import type { FilesService } from '../../data/files/service';
 import type { JobQueue } from '../../jobs/queue/service';
-import type { VmBackupsStore } from '../backups/store';
+import type { VmBackupsStore } from '../definitions/vm-backup';
 import type { NodesService } from '../nodes/service';
-import type { VmsStore } from '../vms/store';
-import type { PoolRecord, PoolsStore } from './store';
+import type { VmsStore } from '../definitions/vm';
+import type { PoolRecord, PoolsStore } from '../definitions/pool';
 
 /** The part of the service context that the storage pool service uses. */
 export type PoolsContext = Pick<

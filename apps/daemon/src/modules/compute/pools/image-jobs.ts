@@ -15,13 +15,13 @@ import { withTimeout } from '@quorate/kit/abort';
 import { openDownload } from '@quorate/kit/outgoing-request';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
-import { admitToProject } from '../projects/admission';
-import { getImageUsage } from '../projects/usage';
+import { admitToProject } from '../admission/admission';
+import { getImageUsage } from '../admission/usage';
 import { isRetryableVmJobError } from '../vm-job';
 import { formatNames, getDirectories, listPools, type PoolsDeps, queryDirectory } from './deps';
 import { chooseImportTarget, importOnNode, isNodeImportAvailable, toImportPool } from './node-import';
 import { baseImageVolume, type ReadyImage, readImageBytes, toReadyImage } from './ready-image';
-import type { ImageRecord } from './store';
+import type { ImageRecord } from '../definitions/pool';
 import { type VolumeBytes, writeVolume } from './volume-transfer';
 
 type ImportPayload = { readonly name: string; readonly url: string | null; readonly format: SourceFormat | null };

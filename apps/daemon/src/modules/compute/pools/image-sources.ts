@@ -5,7 +5,7 @@ import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { findPool, type PoolsDeps } from './deps';
 import { isNodeImportAvailable } from './node-import';
-import type { ImageRecord } from './store';
+import type { ImageRecord } from '../definitions/pool';
 
 type Source = Pick<ImageRecord, 'file' | 'url' | 'sha256'> &
   Partial<Pick<ImageRecord, 'sha512' | 'range' | 'disk' | 'isUrlComplete' | 'defaults' | 'target' | 'declaredFormat'>>;

@@ -18,8 +18,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { getLocalName } from '@quorate/core/resources/names';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
-import { BY_PRIVATE_IMAGE, FILTERED, isUploadOf, NEW_IMAGE } from '../projects/route-rules';
-import { BY_VISIBLE_IMAGE, listVisibleImages, redactImage } from '../projects/shared-resources';
+import { BY_PRIVATE_IMAGE, FILTERED, isUploadOf, NEW_IMAGE } from '../admission/route-rules';
+import { BY_VISIBLE_IMAGE, listVisibleImages, redactImage } from '../admission/shared-resources';
 import type { PoolsService } from './service';
 
 declare module '../../../platform/rpc/services' {

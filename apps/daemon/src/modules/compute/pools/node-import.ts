@@ -15,7 +15,7 @@ import { isErrorCode } from '@quorate/core/errors/codes';
 import { openDownload } from '@quorate/kit/outgoing-request';
 import type { JobRun } from '../../jobs/job-kind';
 import { findPool, type PoolsDeps } from './deps';
-import type { ImageRecord } from './store';
+import type { ImageRecord } from '../definitions/pool';
 import { connectionLostError, readChunks } from './volume-transfer';
 
 /** A storage pool on one node. */

@@ -16,7 +16,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { getLabelFields } from '@quorate/core/resources/metadata';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
 import { buildVmJob, VM_JOB_RETRY } from '../vm-job';
-import type { StoredVm } from '../vms/store';
+import type { StoredVm } from '../definitions/vm';
 import type { SavePool } from './controller';
 import { POOL_CONTROLLERS } from './controllers';
 import { findPool, formatNames, type KnownPool, listPools, type PoolsDeps, poolNotFoundError } from './deps';
@@ -24,7 +24,7 @@ import { findImagesOnlyIn } from './image-copies';
 import { unmarkPool } from './probe';
 import { listPoolVolumes } from './scan';
 import { createSpaceCache, type ReadSpace } from './space-cache';
-import { type PoolRecord, type ScanRecord, toScanId } from './store';
+import { type PoolRecord, type ScanRecord, toScanId } from '../definitions/pool';
 
 const MAX_POOLS = 64;
 const LIST_TIMEOUT_MS = 5_000;

@@ -17,7 +17,7 @@ import { commit } from '../../../platform/store/txn';
 import type { DriverFields, PoolController } from './controller';
 import { formatNames, listPools, type PoolsDeps, poolNotFoundError } from './deps';
 import { unmarkPool, withNodeName } from './probe';
-import type { PoolRecord } from './store';
+import type { PoolRecord } from '../definitions/pool';
 
 type RbdPool = Pick<PoolRecord, 'place' | 'nodes'> & DriverFields;
 

@@ -16,8 +16,8 @@ import {
   toMutationContext,
   viewerProcedure,
 } from '../../../platform/rpc/procedures';
-import { FILTERED } from '../projects/route-rules';
-import { listVisiblePools } from '../projects/shared-resources';
+import { FILTERED } from '../admission/route-rules';
+import { listVisiblePools } from '../admission/shared-resources';
 import type { PoolsService } from './service';
 
 declare module '../../../platform/rpc/services' {

@@ -23,7 +23,7 @@ import {
 } from './deps';
 import { listVolumesOnNode, type NodeListing } from './list-volumes';
 import { toReadyImage } from './ready-image';
-import { type ScanRecord, toScanId } from './store';
+import { type ScanRecord, toScanId } from '../definitions/pool';
 
 type Owner = NonNullable<PoolVolume['owner']>;
 /** A volume that the records refer to. `node` is null if it may be on any node. `isNeeded` means that it must exist. */

@@ -12,7 +12,7 @@ import {
 import { filterBySelector, SelectorInputSchema } from '@quorate/core/api/resources';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
-import { IN_ANY_PROJECT } from './route-rules';
+import { IN_ANY_PROJECT } from '../admission/route-rules';
 import type { ProjectsService } from './service';
 
 declare module '../../../platform/rpc/services' {

@@ -3,8 +3,8 @@ import { LOCAL_POOL } from '@quorate/core/api/pools';
 import { ALLOW_ALL, type ProjectSpec } from '@quorate/core/api/projects';
 import type { Warning } from '@quorate/core/api/warnings';
 import type { Resources } from '../../../platform/resources/resource-store';
-import { createNetworksStore } from '../networks/store';
-import { createPoolsStore } from '../pools/store';
+import { createNetworksStore } from '../definitions/network';
+import { createPoolsStore } from '../definitions/pool';
 
 /** Returns a warning for each unknown name. Such a name is valid, because the resource can be created later. */
 export const warnAboutUnknownNames = async (

@@ -5,7 +5,7 @@
 import type { ServiceContext } from '../../../platform/context';
 import type { RecoveryJournal } from '../../backup/recovery/journal';
 import { type RecoveryState, readRecoveryState } from '../../backup/recovery/recovery-state';
-import { unconfirmVmRecords } from './unconfirm-vm-records';
+import { unconfirmVmRecords } from '../vms/restore/unconfirm-vm-records';
 
 export type UndoneRecoveryContext = Pick<ServiceContext, 'config' | 'etcd' | 'generation' | 'paths'> & {
   readonly recoveryJournal: RecoveryJournal;

@@ -6,8 +6,8 @@ import { systemClock } from '@quorate/kit/clock';
 import { silentLogger as logger } from '@quorate/kit/logger';
 import { expect, it, onTestFinished } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
-import { createNetworksStore } from '../networks/store';
-import { createPoolsStore } from '../pools/store';
+import { createNetworksStore } from '../definitions/network';
+import { createPoolsStore } from '../definitions/pool';
 import { startReadinessChecks } from './readiness';
 
 const CREATED = { createdAt: '2026-01-01T00:00:00.000Z', createdBy: 'ada' };

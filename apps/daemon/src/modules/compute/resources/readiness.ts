@@ -13,9 +13,9 @@ import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import { startReconciler } from '../../../platform/resources/reconciler';
 import type { ResourceRecord, ResourceStore } from '../../../platform/resources/resource-store';
-import { createNetworksStore, type NetworkRecord, type NetworkReport } from '../networks/store';
+import { createNetworksStore, type NetworkRecord, type NetworkReport } from '../definitions/network';
 import { formatNames } from '../pools/deps';
-import { createPoolsStore, type PoolRecord, type PoolReport } from '../pools/store';
+import { createPoolsStore, type PoolRecord, type PoolReport } from '../definitions/pool';
 
 type ReadinessContext = Pick<
   ServiceContext,

@@ -8,13 +8,13 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
 import type { JobRun } from '../../jobs/job-kind';
 import { toNodeInfo } from '../nodes/info';
-import { createNodesStore, type NodeRecord } from '../nodes/store';
+import { createNodesStore, type NodeRecord } from '../definitions/node';
 import type { PoolsDeps } from '../pools/deps';
 import { importImage } from '../pools/image-jobs';
 import { createPools } from '../pools/pools';
-import { createPoolsStore } from '../pools/store';
-import { getLastFenceBefore } from '../vms/confirm-restored-records';
-import { createVmsStore } from '../vms/store';
+import { createPoolsStore } from '../definitions/pool';
+import { getLastFenceBefore } from '../vms/state/confirm-restored-records';
+import { createVmsStore } from '../definitions/vm';
 import { fakeNode, startReplica } from '../vms/testing/fake-nodes';
 import { createResourceRegistry } from './registry';
 

@@ -17,7 +17,7 @@ import type { ResourceApi } from '../../../platform/resources/resource-api';
 import { type ProjectRule, t } from '../../../platform/rpc/init';
 import { toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
 import { streamUntil } from '../../../platform/rpc/stream';
-import { BY_NAME, BY_NETWORK, BY_PRIVATE_IMAGE, FILTERED } from '../projects/route-rules';
+import { BY_NAME, BY_NETWORK, BY_PRIVATE_IMAGE, FILTERED } from '../admission/route-rules';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {

@@ -3,7 +3,7 @@ import { type CapableNode, hasCapability } from '@quorate/core/compute/capabilit
 import type { ExplainVm } from '@quorate/core/compute/explain-connection';
 import { findVmGroups, type GroupDefinition, requiresFirewall } from '@quorate/core/compute/security-groups';
 import { hasProcess } from '@quorate/core/compute/vm';
-import type { VmsStore } from '../vms/store';
+import type { VmsStore } from '../definitions/vm';
 
 type Cluster = {
   readonly groups: readonly GroupDefinition[];

@@ -14,7 +14,7 @@ import {
 } from '@quorate/core/api/security-groups';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
-import { BY_NAME, FILTERED } from '../projects/route-rules';
+import { BY_NAME, FILTERED } from '../admission/route-rules';
 import type { SecurityGroupsService } from './service';
 
 declare module '../../../platform/rpc/services' {

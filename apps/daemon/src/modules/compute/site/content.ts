@@ -10,7 +10,7 @@ import type { StoredObject } from '@quorate/host/object-store';
 import { getEncryptedSize } from '@quorate/kit/age';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import { type ReadyImage, toReadyImage } from '../pools/ready-image';
-import { createPoolsStore } from '../pools/store';
+import { createPoolsStore } from '../definitions/pool';
 import type { SiteDeps } from './deps';
 
 /** `id` includes the checksum of the content, so the copy with that ID never becomes outdated. */

@@ -4,7 +4,7 @@ import type { ServiceContext } from '../../../platform/context';
 import type { SnapshotService } from '../../backup/snapshots/service';
 import type { FilesService } from '../../data/files/service';
 import type { JobQueue } from '../../jobs/queue/service';
-import type { NodesApi } from '../nodes/api';
+import type { NodesApi } from '../node-operations/api';
 import type { NodesService } from '../nodes/service';
 import type { PoolsService } from '../pools/service';
 import type { VmsService } from '../vms/service';

@@ -12,7 +12,7 @@ import { pluralize } from '@quorate/core/text/format';
 import type { JobRun } from '../../jobs/job-kind';
 import { formatNames } from '../pools/deps';
 import { buildVmJob } from '../vm-job';
-import { createVmsStore } from '../vms/store';
+import { createVmsStore } from '../definitions/vm';
 import { isAvailable, listContent, withContentBucket } from './content';
 import type { SiteDeps } from './deps';
 import { readVmInventory, type SiteVm } from './inventory';

@@ -8,7 +8,7 @@ import {
 } from '@quorate/core/api/cloud-init';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
-import { IN_ANY_PROJECT } from '../projects/route-rules';
+import { IN_ANY_PROJECT } from '../admission/route-rules';
 import type { SshKeysService } from './service';
 
 declare module '../../../platform/rpc/services' {

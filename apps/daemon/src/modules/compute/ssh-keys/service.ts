@@ -9,7 +9,7 @@ import type { Actor } from '../../../platform/rpc/actor';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { createApiTokensStore } from '../../access/api-tokens/store';
 import { createUsersStore } from '../../access/users/store';
-import { createSshKeysStore, type StoredSshKey } from './store';
+import { createSshKeysStore, type StoredSshKey } from '../definitions/ssh-key';
 
 const MAX_KEYS = 20;
 /** The owner for the admin socket, and for the API tokens that were created on it. */

@@ -39,10 +39,10 @@ import { type ProcedureMeta, type RestMeta, t } from '../../../platform/rpc/init
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
 import { streamUntil } from '../../../platform/rpc/stream';
 import { openConsole, openTunnel } from '../consoles/router';
-import { findRestrictedNicSetting, findRestrictedSettingOfNewVm, withAntiSpoofing } from '../projects/nic-rules';
-import { BY_NAME, CLUSTER_ROLE_BY_NAME, FILTERED } from '../projects/route-rules';
-import { diskRoutes } from './disks-router';
-import { importProcedures } from './import-router';
+import { findRestrictedNicSetting, findRestrictedSettingOfNewVm, withAntiSpoofing } from '../admission/nic-rules';
+import { BY_NAME, CLUSTER_ROLE_BY_NAME, FILTERED } from '../admission/route-rules';
+import { diskRoutes } from './lifecycle/disks-router';
+import { importProcedures } from './lifecycle/import-router';
 import type { VmsService } from './service';
 
 declare module '../../../platform/rpc/services' {

@@ -1,6 +1,6 @@
 import { compareValues } from '@quorate/core/manifests/compare';
 import { createTicks } from '@quorate/core/schedules/ticks';
-import { createPoliciesStore } from '../../compute/backup-policies/store';
+import { createPoliciesStore } from '../../compute/definitions/vm-backup-policy';
 import { describeMetadata, fieldError, type KindHandler } from '../kind-handler';
 import { atField, referTo } from './references';
 

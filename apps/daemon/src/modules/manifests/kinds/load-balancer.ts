@@ -1,5 +1,5 @@
 import { getLocalName } from '@quorate/core/resources/names';
-import { createLoadBalancersStore } from '../../compute/load-balancers/store';
+import { createLoadBalancersStore } from '../../compute/definitions/load-balancer';
 import { describeMetadata, fieldError, type KindHandler } from '../kind-handler';
 import { atField, findSpec, referTo, toFullNetworkName } from './references';
 import { PRIORITY, requireUsableAddress } from './vm-nics';

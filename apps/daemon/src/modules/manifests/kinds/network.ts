@@ -6,9 +6,9 @@ import type { ManifestSpec } from '@quorate/core/manifests/documents';
 import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
 import { getLocalName, getProjectOf } from '@quorate/core/resources/names';
 import { planNetwork } from '../../compute/networks/plan-network';
-import { createNetworkRulesStore } from '../../compute/networks/rules-store';
-import { createNetworksStore } from '../../compute/networks/store';
-import { createProjectsStore } from '../../compute/projects/store';
+import { createNetworkRulesStore } from '../../compute/definitions/network-rules';
+import { createNetworksStore } from '../../compute/definitions/network';
+import { createProjectsStore } from '../../compute/definitions/project';
 import { describeMetadata, fieldError, type KindHandler, requireMutable, type Step } from '../kind-handler';
 import { atField } from './references';
 

@@ -1,4 +1,4 @@
-import { createNodesStore } from '../../compute/nodes/store';
+import { createNodesStore } from '../../compute/definitions/node';
 import { describeMetadata, fieldError, type KindHandler } from '../kind-handler';
 
 /**

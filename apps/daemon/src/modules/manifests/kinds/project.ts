@@ -3,7 +3,7 @@ import { type ProjectSpec, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/api/p
 import type { ManifestSpec } from '@quorate/core/manifests/documents';
 import { toBytes, toSize } from '@quorate/core/manifests/size';
 import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
-import { createProjectsStore } from '../../compute/projects/store';
+import { createProjectsStore } from '../../compute/definitions/project';
 import { type Described, describeMetadata, type KindHandler } from '../kind-handler';
 
 /** Converts the spec of a document to the spec of the API. */

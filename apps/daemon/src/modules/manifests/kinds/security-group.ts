@@ -1,4 +1,4 @@
-import { createSecurityGroupsStore } from '../../compute/security-groups/store';
+import { createSecurityGroupsStore } from '../../compute/definitions/security-group';
 import { describeMetadata, type KindHandler } from '../kind-handler';
 
 /** The manifest handler for security groups. */

@@ -1,8 +1,8 @@
 import { LOCAL_POOL } from '@quorate/core/api/pools';
 import { findSettingsProblem, getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { cephSecretContext } from '@quorate/core/compute/rbd';
-import { createNodesStore } from '../../compute/nodes/store';
-import { createPoolsStore } from '../../compute/pools/store';
+import { createNodesStore } from '../../compute/definitions/node';
+import { createPoolsStore } from '../../compute/definitions/pool';
 import {
   describeMetadata,
   type Existing,

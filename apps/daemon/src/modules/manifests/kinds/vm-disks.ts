@@ -9,7 +9,7 @@ import type { ManifestSpec } from '@quorate/core/manifests/documents';
 import { toBytes, toSize } from '@quorate/core/manifests/size';
 import type { ManifestDisk } from '@quorate/core/manifests/vm-spec';
 import { getProjectOf } from '@quorate/core/resources/names';
-import { getDefaultPool } from '../../compute/projects/admission';
+import { getDefaultPool } from '../../compute/admission/admission';
 import { type Described, fieldError, type PlanContext, type Step, type Target } from '../kind-handler';
 import { atField, findSpec, toFullImageName, toShortImageName } from './references';
 

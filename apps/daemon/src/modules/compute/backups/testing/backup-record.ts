@@ -1,4 +1,4 @@
-import { BACKUP_FORMAT_VERSION, type VmBackupRecord } from '../store';
+import { BACKUP_FORMAT_VERSION, type VmBackupRecord } from '../../definitions/vm-backup';
 
 /** Creates the record of an unlocked manual backup in the object store, dated on this day of January 2026. */
 export const createBackupRecord = (day: number, overrides: Partial<VmBackupRecord> = {}): VmBackupRecord => ({

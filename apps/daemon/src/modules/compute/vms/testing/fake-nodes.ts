@@ -27,7 +27,7 @@ import { createJobsEngine } from '../../../jobs/queue/engine';
 import { createJobFactory } from '../../../jobs/queue/job-factory';
 import { createJobsService } from '../../../jobs/queue/jobs-service';
 import { createProjectsService } from '../../projects/service';
-import type { VmsContext, VmsServiceDeps } from '../deps';
+import type { VmsContext, VmsServiceDeps } from '../state/deps';
 import { startVmsService } from '../service';
 
 export const SHARED_POOL = { name: 'nas', type: 'dir', path: '/srv/nas' } as const;

@@ -1,0 +1,145 @@
+/**
+ * Stores the records of VM backups and of their repositories. A backup's key is the ID of the job that created it. Its
+ * record is written before any data, and is deleted after the snapshot.
+ */
+
+import { JobIdSchema } from '@quorate/core/api/jobs';
+import { BackupRepositorySchema } from '@quorate/core/api/vm-backups';
+import { BackupFileSchema, VerificationOutcomeSchema } from '@quorate/core/compute/backup-calls';
+import { FirmwareVolumeKindSchema } from '@quorate/core/compute/firmware';
+import { ResticIdSchema } from '@quorate/core/compute/repository-calls';
+import { FullNameSchema, PoolLocationSchema, VmSpecSchema } from '@quorate/core/compute/vm';
+import { VM_SETTING_FIELDS } from '@quorate/core/compute/vm-settings';
+import { DescriptionSchema, LabelsSchema } from '@quorate/core/resources/metadata';
+import { z } from 'zod';
+import { createCodec, type RecordsEtcd } from '../../../platform/store/records';
+import { createRecordStore } from './pool';
+import { BackupDevicesSchema } from './vm-backup-devices';
+
+/** The format version of manifests and records. Backups with a lower version are from before Quorate 0.5.0. */
+export const BACKUP_FORMAT_VERSION = 3;
+
+const LocationSchema = z.discriminatedUnion('kind', [
+  z.object({ kind: z.literal('node'), node: z.string(), pool: PoolLocationSchema }),
+  z.object({ kind: z.literal('object-store'), bucket: z.string() }),
+]);
+/** Where a backup is stored. Records call this `place`. */
+export type BackupLocation = z.infer<typeof LocationSchema>;
+export type PoolBackupLocation = Extract<BackupLocation, { kind: 'node' }>;
+
+const DescriptionFieldsSchema = z.object({
+  id: JobIdSchema,
+  /** The fencing token of the job attempt that created the backup. */
+  fence: z.string().regex(/^\d{1,20}$/),
+  vm: VmSpecSchema.pick({ id: true, name: true, cpus: true, memoryBytes: true, placement: true }).extend({
+    labels: LabelsSchema,
+    description: DescriptionSchema,
+    /** The entries of `VM_SETTINGS`, including those that only a newer version knows. */
+    settings: z.looseObject(VM_SETTING_FIELDS),
+    networks: z.array(FullNameSchema),
+    devices: BackupDevicesSchema,
+    /** The backup contains the cloud-init seed. A VM that has never booted has its user only there. */
+    includesSeed: z.boolean(),
+    firmwareVolumes: z.array(FirmwareVolumeKindSchema).max(2),
+  }),
+  takenAtMs: z
+    .number()
+    .min(0)
+    .max(2 ** 47),
+  takenBy: z.string().max(256),
+  wasRunning: z.boolean(),
+});
+
+/** The result of the node call `backup.create`. */
+const ContentSchema = z.object({
+  snapshotId: ResticIdSchema,
+  treeId: ResticIdSchema,
+  /** In the order of the VM's volumes: disks, firmware state, seed. */
+  files: z.array(BackupFileSchema),
+  wasFrozen: z.boolean(),
+  isIncremental: z.boolean(),
+  readBytes: z.number(),
+  storedBytes: z.number(),
+});
+
+/** Protects a backup from users who are not administrators. It never changes. See "Retention lock" in DESIGN.md. */
+const RetentionLockSchema = z.object({
+  /** When the lock ends, in Unix milliseconds. */
+  untilMs: z.number(),
+  /** For a scheduled backup, the rules that may delete the backup earlier, and the time from which they may. */
+  rotation: z
+    .object({
+      retention: z.record(z.string(), z.number()),
+      /** The time zone in which the rules count periods. Absent for UTC. */
+      zone: z.string().optional(),
+      /** When the backup's job was enqueued, which decides the period that the backup counts for. */
+      requestedAtMs: z.number().optional(),
+      fromMs: z.number(),
+    })
+    .optional(),
+});
+export type RetentionLock = z.infer<typeof RetentionLockSchema>;
+
+/** Everything that is needed to list and restore a backup. It is also stored in the repository (`manifest.ts`). */
+export const ManifestSchema = DescriptionFieldsSchema.extend({
+  v: z.literal(BACKUP_FORMAT_VERSION),
+  policy: z.string().optional(),
+  /** The ID of the original backup, also for a copy of a copy. */
+  copyOf: JobIdSchema.optional(),
+  lock: RetentionLockSchema,
+  content: ContentSchema,
+});
+export type Manifest = z.infer<typeof ManifestSchema>;
+
+const VmBackupRecordSchema = ManifestSchema.extend({
+  /** `taking` means that the backup is being created. Only a backup in the phase `kept` is complete and usable. */
+  phase: z.enum(['taking', 'kept', 'deleting']),
+  place: LocationSchema,
+  /** The job that is using the backup. */
+  work: z.object({ jobId: z.string() }).nullable(),
+  repository: z.string(),
+  /** Null until the node has stored the snapshot. */
+  content: ContentSchema.nullable(),
+  verification: z
+    .object({ at: z.string(), outcome: VerificationOutcomeSchema, message: z.string(), consoleText: z.string() })
+    .nullable(),
+});
+export type VmBackupRecord = z.infer<typeof VmBackupRecordSchema>;
+/** The record of a backup whose snapshot has been stored. */
+export type StoredVmBackup = VmBackupRecord & Manifest;
+export const vmBackupCodec = createCodec(VmBackupRecordSchema);
+
+const RepositoryRecordSchema = BackupRepositorySchema.pick({
+  id: true,
+  project: true,
+  url: true,
+  createdAt: true,
+  sizeBytes: true,
+  prunedAt: true,
+  lastCheck: true,
+}).extend({
+  v: z.literal(1),
+  /** The lineage of the cluster that created the repository. No other lineage changes the repository. */
+  lineage: z.string(),
+  place: LocationSchema,
+  /** Encrypted with the cluster key. */
+  password: z.string(),
+});
+export type RepositoryRecord = z.infer<typeof RepositoryRecordSchema>;
+export const repositoryCodec = createCodec(RepositoryRecordSchema);
+
+/** The condition in a VM's status that says whether the VM's latest backup job succeeded. */
+export const BACKED_UP_CONDITION = 'BackedUp';
+
+/** Creates the store of VM backup records. */
+export const createVmBackupsStore = (etcd: RecordsEtcd) =>
+  createRecordStore(etcd, { schema: VmBackupRecordSchema, kind: 'compute/vm-backups' });
+export type VmBackupsStore = ReturnType<typeof createVmBackupsStore>;
+
+/** Creates the store of repository records. */
+export const createRepositoriesStore = (etcd: RecordsEtcd) =>
+  createRecordStore(etcd, { schema: RepositoryRecordSchema, kind: 'compute/backup-repositories' });
+export type RepositoriesStore = ReturnType<typeof createRepositoriesStore>;
+
+/** Returns true for a backup whose restic snapshot has been stored. */
+export const hasSnapshot = (record: VmBackupRecord): record is StoredVmBackup => record.content !== null;

@@ -1,0 +1,110 @@
+// Tests the removal of a departed replica's node against real etcd.
+
+import { randomUUID } from 'node:crypto';
+import type { Member } from '@quorate/core/cluster/member';
+import type { JoinProgress } from '@quorate/core/join/saga';
+import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { createResources } from '../../../platform/resources/resource-store';
+import { createVmsStore } from '../definitions/vm';
+import { removeDepartedNode } from './departed-replicas';
+import { createNodesStore, type NodeRecord } from '../definitions/node';
+
+const { signal } = new AbortController();
+const JOIN_STARTED_MS = 1_000_000;
+const VOTER = { role: 'voter', join: null } as const;
+const LEARNER = {
+  role: 'learner',
+  join: { startedAt: new Date(JOIN_STARTED_MS).toISOString() } as JoinProgress,
+} as const;
+const FACTS: NodeRecord['facts'] = {
+  cpus: 1,
+  memoryBytes: 2 ** 30,
+  arch: 'x64',
+  accel: 'tcg',
+  qemuVersion: '7.2.0',
+  quorateVersion: '0.4.0',
+};
+
+let server: TestEtcd;
+beforeAll(async () => {
+  server = await startTestEtcd({ address: '127.0.52.61' });
+});
+afterAll(() => server?.stop());
+
+/**
+ * Stores a node, simulates the departure of the member with the same name, and returns whether the node still exists.
+ */
+const staysAfter = async (
+  name: string,
+  member: Pick<Member, 'role' | 'join'>,
+  overrides: Partial<NodeRecord> = {},
+): Promise<boolean> => {
+  const etcd = server.client;
+  const resources = createResources({ etcd });
+  const store = createNodesStore(etcd, resources);
+  const record: NodeRecord = {
+    v: 1,
+    name,
+    publicKeyPem: null,
+    facts: FACTS,
+    isAlive: true,
+    sinceMs: 0,
+    isDrained: false,
+    joinedAtMs: 0,
+    ...overrides,
+  };
+  await etcd.txn({ compares: [], then: [store.put(record)] });
+  const events = { toPut: async () => ({ kind: 'put' as const, key: `event/${name}`, value: Buffer.from(name) }) };
+  const backupsOn = async (node: string) => (node === 'with-backup' ? [{ vm: 'web' }] : []);
+  const imagesOnlyOn = async (node: string) => (node === 'with-image' ? ['golden'] : []);
+  await removeDepartedNode({ etcd, events, resources, store, backupsOn, imagesOnlyOn }, { name, ...member }, signal);
+  return (await store.get(name, signal)) !== null;
+};
+
+describe('the node of a replica that has left', () => {
+  it('is removed when it is empty', async () => {
+    expect(await staysAfter('empty', VOTER)).toBe(false);
+  });
+
+  it('is removed with an undone join only if that join created it', async () => {
+    expect(await staysAfter('new', LEARNER, { joinedAtMs: JOIN_STARTED_MS + 1 })).toBe(false);
+    expect(await staysAfter('older', LEARNER, { joinedAtMs: JOIN_STARTED_MS - 1 })).toBe(true);
+  });
+
+  it('stays when it has a VM', async () => {
+    const rest = {
+      iso: null,
+      seed: null,
+      nics: [],
+      ha: false,
+      startOrder: 100,
+      snapshots: [],
+      createdAt: '2026-01-01T00:00:00.000Z',
+      createdBy: 'admin',
+    };
+    const spec = { id: randomUUID(), name: 'web', cpus: 1, memoryBytes: 2 ** 24, disks: [], ...rest };
+    const put = createVmsStore(createResources({ etcd: server.client })).put({
+      v: 1,
+      spec,
+      node: 'with-vm',
+      wanted: 'stopped',
+      task: null,
+      generation: 1,
+    });
+    await server.client.txn({ compares: [], then: [put] });
+    expect(await staysAfter('with-vm', VOTER)).toBe(true);
+  });
+
+  it('stays when it may have the last copy of an image', async () => {
+    expect(await staysAfter('with-image', VOTER)).toBe(true);
+  });
+
+  it('stays when it has VM backups, is drained, has its own key, or its name is a member again', async () => {
+    expect(await staysAfter('with-backup', VOTER)).toBe(true);
+    expect(await staysAfter('drained', VOTER, { isDrained: true })).toBe(true);
+    expect(await staysAfter('own-key', VOTER, { publicKeyPem: 'key' })).toBe(true);
+    const [member] = await server.client.memberList();
+    expect(await staysAfter(member?.name ?? '', VOTER)).toBe(true);
+  });
+});

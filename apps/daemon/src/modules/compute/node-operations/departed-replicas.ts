@@ -1,0 +1,118 @@
+/**
+ * Removes the node of a replica that has left the cluster, so that it does not stay listed as not ready.
+ *
+ * Only a departure that this replica sees while it serves counts. A restore or a recovery also changes the members, but
+ * its records may not know all VMs of a node, so those nodes stay. If no replica sees the departure,
+ * `quorate node delete` removes the node.
+ */
+import type { Member } from '@quorate/core/cluster/member';
+import { runLoop } from '@quorate/kit/loop';
+import type { ServiceContext } from '../../../platform/context';
+import { commit } from '../../../platform/store/txn';
+import type { VmBackupsService } from '../backups/service';
+import type { PoolsService } from '../pools/service';
+import { createVmsStore } from '../definitions/vm';
+import type { NodeRecord, NodesStore } from '../definitions/node';
+
+type DeparturesContext = Pick<
+  ServiceContext,
+  'etcd' | 'resources' | 'events' | 'logger' | 'observer' | 'signal' | 'untilServing'
+>;
+type DeparturesDeps = Pick<VmBackupsService, 'backupsOn'> &
+  Pick<PoolsService, 'imagesOnlyOn'> & { readonly store: NodesStore };
+type Departed = Pick<Member, 'name' | 'role' | 'join'>;
+
+/** The interval when there is nothing to do. Each departure wakes the loop. */
+const IDLE_MS = 3_600_000;
+
+/**
+ * Watches for departed replicas until this replica stops. Every replica does this, and one of them wins the
+ * transaction.
+ */
+export const watchDepartures = (context: DeparturesContext, deps: DeparturesDeps): void => {
+  const { logger, observer, signal } = context;
+  const departed = new Set<Departed>();
+  const removeAll = async (runSignal: AbortSignal): Promise<void> => {
+    for (const member of departed) {
+      await removeDepartedNode({ ...context, ...deps }, member, runSignal);
+      departed.delete(member);
+    }
+  };
+  const removalLoop = runLoop({
+    name: 'node cleanup after replica removal',
+    everyMs: IDLE_MS,
+    backoff: { baseMs: 1_000, maxMs: 30_000 },
+    signal,
+    logger,
+    run: removeAll,
+  });
+  const watch = async (runSignal: AbortSignal): Promise<void> => {
+    await context.untilServing(runSignal);
+    let before = observer.feed.get().members;
+    for await (const { members } of observer.feed.watch(runSignal)) {
+      for (const member of before)
+        if (!member.isSelf && !members.some(({ id }) => id === member.id)) departed.add(member);
+      if (departed.size > 0) removalLoop.wake();
+      before = members;
+    }
+  };
+  runLoop({ name: 'departures', everyMs: 1_000, signal, logger, run: watch });
+};
+
+/**
+ * Returns true if the node's record may be removed with the member. For a learner, that applies only to a node that its
+ * join created, because a failed join must not remove an earlier node of that name. A drained node stays, because it
+ * must still be drained if the replica comes back.
+ */
+const isNodeOfDeparted = (
+  node: Pick<NodeRecord, 'publicKeyPem' | 'isDrained' | 'joinedAtMs'>,
+  { role, join }: Omit<Departed, 'name'>,
+): boolean => {
+  if (node.publicKeyPem !== null || node.isDrained) return false;
+  return role !== 'learner' || (join !== null && node.joinedAtMs >= Date.parse(join.startedAt));
+};
+
+type RemovalDeps = DeparturesDeps &
+  Pick<ServiceContext, 'etcd' | 'resources'> & { readonly events: Pick<ServiceContext['events'], 'toPut'> };
+
+/**
+ * Removes the departed member's node, unless a member has its name again, or the node has VMs, VM backups or the last
+ * copy of an image.
+ */
+export const removeDepartedNode = async (
+  { backupsOn, etcd, events, imagesOnlyOn, resources, store }: RemovalDeps,
+  member: Departed,
+  signal: AbortSignal,
+): Promise<void> => {
+  const { name } = member;
+  if (name === '') return;
+  for (;;) {
+    const found = await store.get(name, signal);
+    if (found === null || !isNodeOfDeparted(found.value, member)) return;
+    const [members, inventory, backups, images] = await Promise.all([
+      etcd.memberList({ signal }),
+      createVmsStore(resources).inventory(signal),
+      backupsOn(name, signal),
+      imagesOnlyOn(name, signal),
+    ]);
+    const isInUse =
+      inventory.unreadable.length > 0 || inventory.vms.some(({ value }) => value.node === name) || backups.length > 0;
+    if (isInUse || images.length > 0 || members.some((other) => other.name === name)) return;
+    const event = await events.toPut(
+      { type: 'node.removed', subject: name, detail: 'The node was removed because its replica left the cluster' },
+      signal,
+    );
+    // The allocation guard fails the transaction if a VM was placed in the meantime.
+    const compares = [...inventory.allocationGuard.compares, store.unchanged(name, found.modRevision)];
+    if (
+      (
+        await commit(
+          { etcd },
+          { compares, then: [event, ...inventory.allocationGuard.then, ...store.remove(name)] },
+          { signal },
+        )
+      ).ok
+    )
+      return;
+  }
+};

@@ -1,0 +1,247 @@
+/**
+ * The failover loop, which restarts high-availability VMs that should be running but have no claim. Every replica runs
+ * the loop, woken by an etcd watch, and a transaction ensures that only one replica restarts a VM. Safety depends only
+ * on the claims: this file just decides when and where to restart.
+ */
+import type { Job } from '@quorate/core/api/jobs';
+import { decideRestart, RESTART_LIMIT, type UnclaimedVm } from '@quorate/core/compute/claims';
+import type { NodeInfo } from '@quorate/core/compute/node';
+import { isAppError } from '@quorate/core/errors/app-error';
+import { runLoop } from '@quorate/kit/loop';
+import type { Txn } from '../../../../platform/store/txn';
+import { getOpenChange } from '../state/change-state';
+import { confirmRecord, isConfirmed } from '../state/confirm-restored-records';
+import type { VmsDeps } from '../state/deps';
+import { isBootDiskMissing } from '../state/disk-use';
+import { getRequirements, type PlacementState, readPlacementState } from '../placement/placement-state';
+import { fetchVmStatuses } from '../state/queries';
+import { type Restart, restartVms, updateUnclaimedVm } from './restart-vms';
+import type { VmRecord, VmResource } from '../../definitions/vm';
+import { getPendingJob, isJobActive } from '../state/tasks';
+import {
+  GIVEN_UP_TEXTS,
+  needsClaim,
+  reportFencedVms,
+  startUnclaimedVmTracker,
+  type UnclaimedVms,
+} from './unclaimed-vms';
+
+const SHORT_DELAY_MS = 300;
+const LONG_DELAY_MS = 3_000;
+/** The interval when there is nothing to do. The watch wakes the loop earlier. */
+const IDLE_DELAY_MS = 3_600_000;
+const MAX_CONCURRENT_CHECKS = 50;
+/** The reason for each decision that leaves a VM stopped. A start is refused only after an interrupted revert. */
+const GIVEN_UP_REASONS = { drop: undefined, 'give-up': 'RestartLimitReached', start: 'RevertInterrupted' } as const;
+
+/**
+ * The result of checking one VM. `blocksLaterVms` means that VMs with a higher start order must wait for this VM.
+ * `restart` is set if the VM must be restarted now.
+ */
+type CheckResult = { readonly nextCheckMs: number; readonly blocksLaterVms?: boolean; readonly restart?: Restart };
+/** The state that the loop keeps between iterations. */
+type Failover = {
+  readonly unclaimed: UnclaimedVms;
+  /** When each stranded VM is placed again, in monotonic milliseconds, so that other events do not repeat the search. */
+  readonly retryAtMs: WeakMap<VmResource, number>;
+};
+/** What one iteration knows about the nodes. Each node is queried at most once. */
+type NodeView = {
+  readonly isAlive: (node: string) => boolean;
+  /** Returns when the node's lease expired, in Unix milliseconds, or undefined if the node is alive or unknown. */
+  readonly getLostAtMs: (node: string) => number | undefined;
+  readonly fetchState: (record: VmRecord) => Promise<UnclaimedVm['state']>;
+};
+
+/** Starts the failover loop and the watch that wakes it. Both run until the replica stops. */
+export const startFailoverLoop = (deps: VmsDeps): void => {
+  const { logger, signal } = deps;
+  const failover: Failover = { unclaimed: startUnclaimedVmTracker(deps, () => loop.wake()), retryAtMs: new WeakMap() };
+  let nextCheckMs = IDLE_DELAY_MS;
+  const run = async (runSignal: AbortSignal): Promise<void> => {
+    await deps.untilServing(runSignal);
+    await deps.gate.opened(runSignal);
+    nextCheckMs = await checkUnclaimedVms(deps, failover, runSignal);
+  };
+  const loop = runLoop({
+    name: 'ha',
+    everyMs: () => nextCheckMs,
+    backoff: { baseMs: SHORT_DELAY_MS, maxMs: LONG_DELAY_MS },
+    signal,
+    logger,
+    run,
+  });
+};
+
+/**
+ * Checks the unclaimed VMs in start order. The VMs with the same start order are restarted together. Returns the delay
+ * until the next check, in milliseconds.
+ */
+const checkUnclaimedVms = async (
+  deps: VmsDeps,
+  { unclaimed, retryAtMs }: Failover,
+  signal: AbortSignal,
+): Promise<number> => {
+  if (unclaimed.list().length === 0) return IDLE_DELAY_MS;
+  if (!(await deps.claims.havePreviousClaimsExpired(signal))) return SHORT_DELAY_MS;
+  const nodes = await deps.nodes(signal);
+  const cache = await deps.store.read(signal);
+  const view = createNodeView(deps, nodes, signal);
+  await reportFencedVms(
+    deps,
+    unclaimed.list().filter(({ value }) => !view.isAlive(value.node)),
+    signal,
+  );
+  // The claim of a VM on a lost node is about to expire, so later VMs wait for that VM.
+  const maxStartOrder = nodes
+    .flatMap(({ name, isAlive }) => (isAlive ? [] : cache.find('node', name)))
+    .filter(({ name, value }) => needsClaim(value) && !view.isAlive(value.node) && !unclaimed.has(name))
+    .reduce((lowest, { value }) => Math.min(lowest, value.spec.startOrder), Number.POSITIVE_INFINITY);
+  const check = async (vm: VmResource): Promise<CheckResult> => {
+    const waitMs = (retryAtMs.get(vm) ?? 0) - deps.clock.monotonic();
+    return waitMs > 0 ? { nextCheckMs: waitMs } : checkVm(deps, { stored: vm, view }, signal);
+  };
+
+  let nextCheckMs = IDLE_DELAY_MS;
+  for (const [startOrder, group] of groupByStartOrder(unclaimed.list())) {
+    if (startOrder > maxStartOrder) return SHORT_DELAY_MS;
+    const results: CheckResult[] = [];
+    for (let offset = 0; offset < group.length; offset += MAX_CONCURRENT_CHECKS)
+      results.push(...(await Promise.all(group.slice(offset, offset + MAX_CONCURRENT_CHECKS).map(check))));
+    const restarts = results.flatMap(({ restart }) => restart ?? []);
+    const stranded = await restartVms(deps, restarts, signal);
+    for (const vm of group) if (stranded.has(vm.name)) retryAtMs.set(vm, deps.clock.monotonic() + LONG_DELAY_MS);
+    if (restarts.length > stranded.size || results.some(({ blocksLaterVms }) => blocksLaterVms)) return SHORT_DELAY_MS;
+    nextCheckMs = results.reduce((lowest, result) => Math.min(lowest, result.nextCheckMs), nextCheckMs);
+  }
+  return nextCheckMs;
+};
+
+/** Groups VMs by ascending start order. Each group is sorted by name, so that all replicas plan in the same order. */
+const groupByStartOrder = (vms: readonly VmResource[]): [number, VmResource[]][] => {
+  const groups = new Map<number, VmResource[]>();
+  for (const vm of vms.toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
+    const group = groups.get(vm.value.spec.startOrder) ?? [];
+    groups.set(vm.value.spec.startOrder, group);
+    group.push(vm);
+  }
+  return [...groups].sort(([a], [b]) => a - b);
+};
+
+const createNodeView = (deps: VmsDeps, nodes: readonly NodeInfo[], signal: AbortSignal): NodeView => {
+  const aliveNodes = new Set(nodes.filter(({ isAlive }) => isAlive).map(({ name }) => name));
+  const lostAtMs = new Map(nodes.filter(({ isAlive }) => !isAlive).map(({ name, since }) => [name, Date.parse(since)]));
+  const queries = new Map<string, ReturnType<typeof fetchVmStatuses>>();
+  return {
+    isAlive: (node) => aliveNodes.has(node),
+    getLostAtMs: (node) => lostAtMs.get(node),
+    fetchState: async ({ node, spec }) => {
+      if (!aliveNodes.has(node)) return 'lost';
+      const query = queries.get(node) ?? fetchVmStatuses(deps, [node], signal);
+      queries.set(node, query);
+      const statuses = (await query).get(node);
+      return statuses === undefined ? 'silent' : (statuses.get(spec.id)?.state ?? 'absent');
+    },
+  };
+};
+
+const checkVm = async (
+  deps: VmsDeps,
+  { stored, view }: { readonly stored: VmResource; readonly view: NodeView },
+  signal: AbortSignal,
+): Promise<CheckResult> => {
+  const { value: record } = stored;
+  // A pending start is left to its node while that node is alive. A pending stop needs no node (see converge.ts).
+  const requested = isConfirmed(deps, record) ? getOpenChange(record)?.power?.state : undefined;
+  if (requested === 'stopped' || (requested === 'running' && view.isAlive(record.node)))
+    return { nextCheckMs: SHORT_DELAY_MS };
+  const job = await getPendingJob(deps, record, signal);
+  const openTask = record.task?.isDone === false && record.task.generation === deps.generation ? record.task : null;
+  const task: UnclaimedVm['task'] = openTask && {
+    kind: openTask.kind,
+    job: job?.phase === 'cancelled' ? 'cancelled' : isJobActive(job) ? 'alive' : 'over',
+  };
+  const nowMs = deps.clock.now();
+  // Later VMs wait only for a restart, and for at most one lease period.
+  const isRestarting = task?.kind === 'vm.start' && nowMs - (record.restartsMs?.at(-1) ?? 0) < deps.config.node.lease;
+  // The decision would be to wait, so the node does not have to be queried.
+  if (view.isAlive(record.node) && task?.job === 'alive')
+    return { nextCheckMs: SHORT_DELAY_MS, blocksLaterVms: isRestarting };
+  const state = await view.fetchState(record);
+  const restartsMs = (record.restartsMs ?? []).filter((atMs) => nowMs - atMs < RESTART_LIMIT.withinMs);
+  const decision = decideRestart({ task, state, isMade: record.isMade === true, restartsMs, nowMs });
+  if (decision === 'leave') return { nextCheckMs: IDLE_DELAY_MS };
+  if (decision === 'wait') return { nextCheckMs: SHORT_DELAY_MS };
+  // A start would define a VM that was deleted after the cluster backup, which would then look crashed, not missing.
+  const mayBeDeleted = state === 'absent' || (state === 'lost' && !isConfirmed(deps, record));
+  if (decision === 'start' && mayBeDeleted && (await isBootDiskMissing(deps, record, signal)))
+    return { nextCheckMs: LONG_DELAY_MS };
+  if (decision === 'start' && !isConfirmed(deps, record)) return confirmBeforeRestart(deps, stored, signal);
+  if (decision === 'start' && !isInterruptedRevert(deps, job, view.getLostAtMs(record.node)))
+    return { nextCheckMs: LONG_DELAY_MS, restart: { stored, state, restartsMs: [...restartsMs, nowMs] } };
+  return leaveStopped(deps, { stored, givenUpReason: GIVEN_UP_REASONS[decision] }, signal);
+};
+
+const leaveStopped = async (
+  deps: VmsDeps,
+  { stored, givenUpReason }: { readonly stored: VmResource } & Pick<VmRecord, 'givenUpReason'>,
+  signal: AbortSignal,
+): Promise<CheckResult> => {
+  const failure = givenUpReason === undefined ? null : GIVEN_UP_TEXTS[givenUpReason];
+  await updateUnclaimedVm(deps, { stored, change: { wanted: 'stopped', givenUpReason }, failure }, signal);
+  return { nextCheckMs: SHORT_DELAY_MS };
+};
+
+/**
+ * Returns true if the job is a snapshot revert whose result the lost node never reported, so that only some of the disks
+ * may be reverted. A node that outlived the job has reported such a VM as powered off.
+ */
+const isInterruptedRevert = ({ config }: VmsDeps, job: Job | null, lostAtMs: number | undefined): boolean => {
+  if (job?.kind !== 'vm.revert' || job.endedAt === null || lostAtMs === undefined) return false;
+  const hasNoResult = job.phase === 'cancelled' || ['NODE_UNREACHABLE', 'TIMEOUT'].includes(job.error?.code ?? '');
+  return hasNoResult && Date.parse(job.endedAt) >= lostAtMs - config.node.lease;
+};
+
+/** Confirms a restored record with the nodes. The next iteration restarts the VM. */
+const confirmBeforeRestart = async (deps: VmsDeps, stored: VmResource, signal: AbortSignal): Promise<CheckResult> => {
+  try {
+    await confirmRecord(deps, stored, signal);
+    return { nextCheckMs: SHORT_DELAY_MS, blocksLaterVms: true };
+  } catch (error) {
+    if (isAppError(error, 'VM_BUSY') || isAppError(error, 'NODE_UNREACHABLE')) return { nextCheckMs: LONG_DELAY_MS };
+    throw error;
+  }
+};
+
+const guardUnclaimed = (
+  { claims }: VmsDeps,
+  { spec }: VmRecord,
+  { inventory: { allocationGuard } }: PlacementState,
+): Txn => ({
+  ...allocationGuard,
+  compares: [...allocationGuard.compares, claims.unclaimed(spec.id)],
+});
+
+/** Returns true if the VM has HA enabled and its node sends no heartbeats. Such a VM may be placed on another node. */
+export const hasLostItsNode = async (deps: VmsDeps, { spec, node }: VmRecord, signal: AbortSignal): Promise<boolean> =>
+  spec.ha && !(await deps.nodes(signal)).some((info) => info.name === node && info.isAlive);
+
+/**
+ * Chooses a node with `memoryBytes` of free memory for a user's request on an HA VM whose node is lost.
+ *
+ * @throws AppError `VM_BUSY` until the VM's claim has expired, and placement errors.
+ */
+export const planOnAnotherNode = async (
+  deps: VmsDeps,
+  { record, memoryBytes }: { readonly record: VmRecord; readonly memoryBytes: number },
+  signal: AbortSignal,
+) => {
+  await deps.claims.requireUnclaimed(record, { exceptNode: null, signal });
+  const cluster = await readPlacementState(deps, signal);
+  const node = await cluster.place({
+    ...getRequirements(record.spec),
+    memoryBytes,
+    ...(memoryBytes === 0 ? { nics: [], ignoresRules: true } : {}),
+  });
+  return { record: { ...record, node, move: undefined }, allocationGuard: guardUnclaimed(deps, record, cluster) };
+};

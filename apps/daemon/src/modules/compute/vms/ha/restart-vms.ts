@@ -1,0 +1,188 @@
+/** Places several unclaimed HA VMs in one plan, and starts their jobs in one transaction. */
+import type { UnclaimedVm } from '@quorate/core/compute/claims';
+import { isAppError } from '@quorate/core/errors/app-error';
+import { commit } from '../../../../platform/store/txn';
+import { buildVmJob } from '../../vm-job';
+import { withoutOpenChange } from '../state/change-state';
+import type { VmsDeps } from '../state/deps';
+import { getRequirements, type PlacementState, readPlacementState } from '../placement/placement-state';
+import type { StoredVm, VmRecord } from '../../definitions/vm';
+import { reportStrandedVms } from './unclaimed-vms';
+
+/** A VM to restart. `restartsMs` includes the time of this restart. */
+export type Restart = {
+  readonly stored: StoredVm;
+  readonly state: UnclaimedVm['state'];
+  readonly restartsMs: number[];
+};
+type PlacedRestart = Restart & { readonly record: VmRecord };
+
+/** A restart writes a record, an event and a job, and the job queue writes at most `LANE_OPS_MAX` operations. */
+const MAX_RESTARTS_PER_TRANSACTION = 25;
+const SYSTEM_ACTOR = 'quorate';
+const PLACEMENT_ERROR_CODES = [
+  'NODE_UNSCHEDULABLE',
+  'NODE_UNREACHABLE',
+  'QEMU_MISSING',
+  'POOL_FULL',
+  'POOL_UNUSABLE',
+  'NOT_FOUND',
+];
+
+/**
+ * Restarts the VMs in the given order, and reports those that no node can take. It stops at the first conflict, which
+ * usually means that another replica has committed the same plan. Throws on etcd errors.
+ *
+ * @returns The names of the VMs that no node can take.
+ */
+export const restartVms = async (
+  deps: VmsDeps,
+  restarts: readonly Restart[],
+  signal: AbortSignal,
+): Promise<ReadonlySet<string>> => {
+  const strandedNames = new Set<string>();
+  for (let offset = 0; offset < restarts.length; offset += MAX_RESTARTS_PER_TRANSACTION) {
+    const batch = restarts.slice(offset, offset + MAX_RESTARTS_PER_TRANSACTION);
+    // Without its own turn, the plan would lose the allocation guard to each VM that users create in the meantime.
+    const stranded = await deps.allocations.enqueue(() => restartBatch(deps, batch, signal), {
+      isUrgent: true,
+      signal,
+    });
+    if (stranded === null) break;
+    for (const { stored, message } of stranded) {
+      strandedNames.add(stored.value.spec.name);
+      const failure = `cannot be restarted until a suitable node is available: ${message}`;
+      if (!stored.value.isStranded)
+        await updateUnclaimedVm(deps, { stored, change: { isStranded: true }, failure }, signal);
+    }
+    await reportStrandedVms(
+      deps,
+      new Map(stranded.map(({ stored, message }) => [stored.value.spec.name, message])),
+      signal,
+    );
+  }
+  return strandedNames;
+};
+
+/** Plans and commits the restarts. Returns the VMs that no node can take, or null after a conflict. */
+const restartBatch = async (deps: VmsDeps, batch: readonly Restart[], signal: AbortSignal) => {
+  const cluster = await readPlacementState(deps, signal);
+  if (batch.some(({ stored }) => deps.store.cache.get(stored.value.spec.name)?.modRevision !== stored.modRevision))
+    return null;
+  const { placed, stranded } = await planRestarts(cluster, batch);
+  return placed.length === 0 || (await commitRestarts(deps, { placed, cluster }, signal)) ? stranded : null;
+};
+
+type RecordUpdate = { readonly stored: StoredVm; readonly change: Partial<VmRecord>; readonly failure: string | null };
+
+/** Updates the record of an unclaimed VM, and records a `vm.failed` event if `failure` is set. */
+export const updateUnclaimedVm = async (
+  deps: VmsDeps,
+  { stored: { value, modRevision }, change, failure }: RecordUpdate,
+  signal: AbortSignal,
+): Promise<void> => {
+  const { claims, events, store } = deps;
+  const { name, id } = value.spec;
+  const event =
+    failure === null
+      ? []
+      : [await events.toPut({ type: 'vm.failed', subject: name, detail: `VM ${name} ${failure}` }, signal)];
+  await commit(
+    deps,
+    {
+      compares: [store.unchanged(name, modRevision), claims.unclaimed(id)],
+      then: [...event, store.put({ ...value, ...change })],
+    },
+    { signal },
+  );
+};
+
+/** Returns what a restart requires. `bytes: 0` enables the checks that keep the VM out of a full or lost pool. */
+export const getRestartRequirements = (spec: VmRecord['spec']) => {
+  const requirements = getRequirements(spec);
+  return { ...requirements, pools: requirements.pools.map((pool) => ({ ...pool, bytes: 0 })) };
+};
+
+/** Chooses a node for each VM. Each choice counts the VMs that were placed before it. */
+const planRestarts = async (cluster: PlacementState, restarts: readonly Restart[]) => {
+  const placed: PlacedRestart[] = [];
+  const stranded: { readonly stored: StoredVm; readonly message: string }[] = [];
+  for (const restart of restarts) {
+    const { stored, restartsMs } = restart;
+    const { spec, node: previousNode } = stored.value;
+    const request = getRestartRequirements(spec);
+    const unsafePools = cluster.nodes.find(({ name }) => name === previousNode)?.haUnsafePools;
+    const unsafePool = request.pools.find(({ name }) => unsafePools?.includes(name));
+    if (unsafePool !== undefined) {
+      const message = `node ${previousNode} has an unsafe mount of pool ${unsafePool.name} and may still write to the disks; correct the mount, or power off the node and start the VM manually`;
+      stranded.push({ stored, message });
+      continue;
+    }
+    // The first restart prefers the current node. After repeated failures, that node is the last choice.
+    const preference = restartsMs.length === 1 ? { node: previousNode } : { excludedNodes: [previousNode] };
+    try {
+      const node = await cluster.place({ ...request, ...preference }).catch(() => cluster.place(request));
+      const record = {
+        ...stored.value,
+        node,
+        restartsMs,
+        isStranded: false,
+        givenUpReason: undefined,
+        move: undefined,
+      };
+      cluster.reserve(request, node);
+      placed.push({ ...restart, record });
+    } catch (error) {
+      if (!isAppError(error) || !PLACEMENT_ERROR_CODES.includes(error.code)) throw error;
+      stranded.push({ stored, message: error.message });
+    }
+  }
+  return { placed, stranded };
+};
+
+/** Writes the records, events and jobs. Returns false if a VM has changed or has a claim, or if the plan is outdated. */
+const commitRestarts = async (
+  { claims, events, generation, queue, store }: VmsDeps,
+  { placed, cluster }: { readonly placed: readonly PlacedRestart[]; readonly cluster: PlacementState },
+  signal: AbortSignal,
+): Promise<boolean> => {
+  const { allocationGuard } = cluster.inventory;
+  const getNode = (node: string) => cluster.nodes.find(({ name }) => name === node);
+  const eventPuts = await Promise.all(
+    placed.map(({ stored, state, record: { spec, node } }) => {
+      const losesKvm = getNode(stored.value.node)?.accel === 'kvm' && getNode(node)?.accel === 'tcg';
+      const note = losesKvm ? `. Node ${node} has no KVM, so the VM is emulated and much slower` : '';
+      const lostPool = getRequirements(spec).pools.find(({ name }) =>
+        getNode(stored.value.node)?.lostPools?.includes(name),
+      );
+      const reason = restartReason(state, stored.value.node, lostPool?.name);
+      const detail = `Restarting VM ${spec.name} on node ${node} because ${reason}${note}`;
+      return events.toPut({ type: 'vm.restarted', subject: spec.name, detail }, signal);
+    }),
+  );
+  const jobs = placed.map(({ record }) => buildVmJob('vm.start', { name: record.spec.name }));
+  const { enqueue } = await queue.jobFactory.prepareAll(jobs, SYSTEM_ACTOR);
+  const compares = placed.flatMap(({ stored, record: { spec } }) => [
+    store.unchanged(spec.name, stored.modRevision),
+    claims.unclaimed(spec.id),
+  ]);
+  const jobIds = await enqueue({
+    compares: [...compares, ...allocationGuard.compares],
+    ops: (ids) => {
+      const puts = placed.map(({ record }, index) => {
+        const task = { jobId: ids[index] ?? '', kind: 'vm.start', isDone: false, asked: '', generation };
+        return store.put({ ...withoutOpenChange(record), generation, task });
+      });
+      return [...puts, ...allocationGuard.then, ...eventPuts];
+    },
+  });
+  return jobIds !== null;
+};
+
+const restartReason = (state: UnclaimedVm['state'], node: string, lostPool?: string): string => {
+  if (state === 'lost') return `its node ${node} is unreachable and the VM's lease has expired`;
+  if (lostPool !== undefined) return `its node ${node} lost storage pool ${lostPool}`;
+  if (state === 'crashed') return `its QEMU process on ${node} exited unexpectedly`;
+  if (state === 'absent') return `it should be running, but its node ${node} has no record of it`;
+  return `it should be running, but its node ${node} reported it as ${state}`;
+};

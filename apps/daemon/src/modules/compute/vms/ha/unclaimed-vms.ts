@@ -1,0 +1,156 @@
+/**
+ * Tracks the HA VMs that should be running but have no claim, so that the failover loop never scans all VMs. This file
+ * also maintains their `Scheduled` condition, and their state while their node is lost.
+ */
+import { RESTART_LIMIT } from '@quorate/core/compute/claims';
+import { hasProcess } from '@quorate/core/compute/vm';
+import { type Condition, withCondition } from '@quorate/core/resources/metadata';
+import { runLoop } from '@quorate/kit/loop';
+import { startReconciler } from '../../../../platform/resources/reconciler';
+import type { VmsDeps } from '../state/deps';
+import { toStoppedStatus } from '../state/status';
+import type { VmRecord, VmResource } from '../../definitions/vm';
+
+const WATCH_BACKOFF = { baseMs: 300, maxMs: 3_000 };
+const SCHEDULED = 'Scheduled';
+const NO_SUITABLE_NODE = 'NoSuitableNode';
+const FENCED_DETAIL = "the VM's HA lease has expired";
+
+/** Completes the sentence "VM NAME ..." for each reason why failover leaves a VM stopped. */
+export const GIVEN_UP_TEXTS = {
+  RestartLimitReached: `was restarted ${RESTART_LIMIT.maxRestarts} times within 10 minutes and will not be restarted again automatically`,
+  RevertInterrupted:
+    'was not restarted, because its node failed during a snapshot revert; start the VM and repeat the revert',
+};
+
+/** Returns why failover has left the VM stopped, or undefined if it has not, or if the VM was started since. */
+const getGivenUpReason = ({ spec, wanted, givenUpReason }: VmRecord): VmRecord['givenUpReason'] =>
+  spec.ha && wanted === 'stopped' ? givenUpReason : undefined;
+
+/** Returns true if the failover loop is responsible for keeping the VM running. */
+export const needsClaim = ({ spec, wanted, lost }: VmRecord): boolean =>
+  spec.ha && wanted === 'running' && lost === undefined;
+
+/**
+ * Starts tracking, and calls `onChange` whenever an unclaimed VM appears, changes or disappears. The tracker can lag
+ * behind etcd, so a transaction that relies on it must compare the claim.
+ */
+export const startUnclaimedVmTracker = (deps: VmsDeps, onChange: () => void) => {
+  const { claims, logger, signal, store } = deps;
+  const unclaimedNames = new Set<string>();
+  let claimedIds: Set<string> | null = null;
+
+  const getConditions = (conditions: readonly Condition[], vm: VmResource) =>
+    planConditions(conditions, { vm, isUnclaimed: unclaimedNames.has(vm.name), nowMs: deps.clock.now() });
+  const reconcileConditions = startReconciler(deps, {
+    name: 'ha-conditions',
+    reconcile: (name, runSignal) => updateConditions(deps, new Map([[name, getConditions]]), runSignal),
+  });
+  const update = (name: string): void => {
+    if (claimedIds === null) return;
+    const vm = store.cache.get(name);
+    const wasUnclaimed = unclaimedNames.delete(name);
+    if (vm !== undefined && needsClaim(vm.value) && !claimedIds.has(vm.value.spec.id)) unclaimedNames.add(name);
+    if (wasUnclaimed || unclaimedNames.has(name)) onChange();
+    const { conditions } = store.cache.status(name);
+    if (vm !== undefined && getConditions(conditions, vm) !== conditions) reconcileConditions(name);
+  };
+
+  const follow = async (runSignal: AbortSignal): Promise<void> => {
+    await deps.untilServing(runSignal);
+    await store.read(runSignal);
+    const { ids, revision } = await claims.list(runSignal);
+    claimedIds = ids;
+    for (const { name } of store.cache.all()) update(name);
+    for await (const { id, isClaimed } of claims.changesAfter(revision, runSignal)) {
+      if (isClaimed) ids.add(id);
+      else ids.delete(id);
+      for (const { name } of store.cache.find('id', id)) update(name);
+    }
+  };
+  const unsubscribe = store.subscribe(({ name }) => update(name));
+  signal.addEventListener('abort', unsubscribe, { once: true });
+  runLoop({ name: 'claims', everyMs: WATCH_BACKOFF.baseMs, backoff: WATCH_BACKOFF, signal, logger, run: follow });
+
+  return {
+    list: (): VmResource[] => [...unclaimedNames].flatMap((name) => store.cache.get(name) ?? []),
+    has: (name: string): boolean => unclaimedNames.has(name),
+  };
+};
+export type UnclaimedVms = ReturnType<typeof startUnclaimedVmTracker>;
+
+/** Sets `Scheduled` to false for stranded VMs. `messages` says why no node can take each VM, by VM name. */
+export const reportStrandedVms = (deps: VmsDeps, messages: ReadonlyMap<string, string>, signal: AbortSignal) => {
+  const updates = [...messages].map(([name, message]): [string, ConditionsUpdate] => {
+    const condition = { type: SCHEDULED, status: 'false', reason: NO_SUITABLE_NODE, message } as const;
+    return [
+      name,
+      (conditions, { value }) =>
+        value.isStranded ? withCondition(conditions, condition, deps.clock.now()) : conditions,
+    ];
+  });
+  return updateConditions(deps, new Map(updates), signal);
+};
+
+/**
+ * Stores the state `stopped` for those of the VMs that have no claim although their last report shows a process. The
+ * caller must know that the nodes of these VMs are lost. Throws the errors of etcd.
+ */
+export const reportFencedVms = async (
+  { claims, clock, store }: VmsDeps,
+  vms: readonly VmResource[],
+  signal: AbortSignal,
+): Promise<void> => {
+  const outdated = vms.flatMap((vm) => {
+    const { report } = store.cache.status(vm.name);
+    return report?.node === vm.value.node && hasProcess(report.state) ? [{ vm, report }] : [];
+  });
+  if (outdated.length === 0) return;
+  // The tracker can lag behind etcd.
+  const { ids: claimedIds } = await claims.list(signal);
+  const updates: Parameters<typeof store.updateStatuses>[0] = new Map(
+    outdated
+      .filter(({ vm }) => !claimedIds.has(vm.value.spec.id))
+      .map(({ vm, report: { node, since } }) => [
+        vm.name,
+        (status) =>
+          // A newer report comes from a node that responds.
+          status.report?.node === node && status.report.since === since
+            ? toStoppedStatus(status, { node, detail: FENCED_DETAIL, nowMs: clock.now() })
+            : status,
+      ]),
+  );
+  await store.updateStatuses(updates, signal);
+};
+
+type ConditionsUpdate = (conditions: readonly Condition[], vm: VmResource) => readonly Condition[];
+
+const updateConditions = async (
+  { store }: VmsDeps,
+  updates: ReadonlyMap<string, ConditionsUpdate>,
+  signal: AbortSignal,
+): Promise<undefined> => {
+  const statusUpdates: Parameters<typeof store.updateStatuses>[0] = new Map(
+    [...updates].map(([name, update]) => [
+      name,
+      (status, vm) => ({ ...status, conditions: update(status.conditions, vm) }),
+    ]),
+  );
+  await store.updateStatuses(statusUpdates, signal);
+};
+
+/** Sets the condition of a VM that was given up, or removes an outdated one. Otherwise returns the same array. */
+const planConditions = (
+  conditions: readonly Condition[],
+  { vm, isUnclaimed, nowMs }: { readonly vm: VmResource; readonly isUnclaimed: boolean; readonly nowMs: number },
+): readonly Condition[] => {
+  const reason = conditions.find(({ type }) => type === SCHEDULED)?.reason;
+  const givenUpReason = getGivenUpReason(vm.value);
+  if (givenUpReason !== undefined) {
+    if (reason === givenUpReason) return conditions;
+    const message = `VM ${vm.name} ${GIVEN_UP_TEXTS[givenUpReason]}`;
+    return withCondition(conditions, { type: SCHEDULED, status: 'false', reason: givenUpReason, message }, nowMs);
+  }
+  const isOutdated = reason !== undefined && !(reason === NO_SUITABLE_NODE && vm.value.isStranded && isUnclaimed);
+  return isOutdated ? conditions.filter(({ type }) => type !== SCHEDULED) : conditions;
+};

@@ -1,0 +1,116 @@
+/** Deletes a VM, either for a `vm.delete` job or to roll back a failed creation. */
+import type { DeleteVmInput } from '@quorate/core/api/vms';
+import { requireUnprotected } from '@quorate/core/compute/deletion-protection';
+import { volumeCalls } from '@quorate/core/compute/pool-calls';
+import { getOwnedVolumes } from '@quorate/core/compute/vm';
+import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { commit } from '../../../../platform/store/txn';
+import { isRetryableVmJobError } from '../../vm-job';
+import type { VmsDeps } from '../state/deps';
+import { requireClosedDisks } from '../state/disk-use';
+import { hasLostItsNode, planOnAnotherNode } from '../ha/failover';
+import { createOperationFactory } from '../state/operation';
+import { removeRestoreVolumes } from './restore-cleanup';
+import { requireNotRunningElsewhere } from '../state/running-elsewhere';
+import type { VmRecord } from '../../definitions/vm';
+import { defineTaskHandler, type RequestContext, type TaskContext, type TaskHandler } from '../state/tasks';
+import { requireAbsentIfUnreported } from '../state/unreported-vms';
+
+/** Creates the API method that deletes a VM. */
+export const createDeleteOperation = (deps: VmsDeps) => {
+  const defineOperation = createOperationFactory(deps);
+  const startDeletion = defineOperation('vm.delete', async (found, { name, confirm }: DeleteVmInput, signal) => {
+    requireUnprotected(found.spec, 'delete');
+    if (confirm !== name)
+      throw new AppError('CONFIRMATION_REQUIRED', {
+        message: `deleting VM ${name} destroys its disks and snapshots, and requires confirmation`,
+        hint: `Send the request again with confirm=${name}.`,
+      });
+    const record: VmRecord = { ...found, wanted: 'stopped' };
+    return (await hasLostItsNode(deps, record, signal))
+      ? planOnAnotherNode(deps, { record, memoryBytes: 0 }, signal)
+      : { record };
+  });
+  return {
+    remove: async (input: DeleteVmInput, context: RequestContext) => {
+      await requireAbsentIfUnreported(deps, input.name, context.signal);
+      return startDeletion(input, context);
+    },
+  };
+};
+
+/** Creates the handler of `vm.delete` jobs. */
+export const createDeleteHandler = (deps: VmsDeps): TaskHandler =>
+  defineTaskHandler(deps, { kind: 'vm.delete', shape: {}, work: (_, task) => deleteVm(deps, task) });
+
+/**
+ * Stops the process, then deletes the volumes, the node's definition and finally the record. With this order, a partly
+ * deleted VM stays listed until nothing is left of it.
+ */
+const deleteVm = async (deps: VmsDeps, task: TaskContext): Promise<'removed'> => {
+  const { store } = deps;
+  const { record, run, fenced, call } = task;
+  const { spec } = record;
+  await requireNotRunningElsewhere(deps, task.record, task.run.signal);
+  const isDefined = await isDefinedOnNode(task);
+  if (isDefined) await call(vmCalls.stop, { ...fenced, waitMs: 0, isForced: true });
+  // An unusable pool must not block the deletion of a VM that was never created.
+  const ignoreIfNeverCreated = (error: unknown) =>
+    !isDefined && record.isMade !== true && isAppError(error, 'POOL_UNUSABLE') ? undefined : Promise.reject(error);
+  await requireClosedDisks(deps, { record }, run.signal).catch(ignoreIfNeverCreated);
+  for (const volume of getOwnedVolumes(spec)) await call(volumeCalls.remove, { volume }).catch(ignoreIfNeverCreated);
+  for (const entry of record.restoreVolumes ?? []) await removeRestoreVolumes(deps, { record, entry }, run.signal);
+  if (isDefined) await call(vmCalls.undefine, fenced);
+  for (;;) {
+    const { allocationGuard } = await store.inventory(run.signal);
+    const found = store.cache.get(spec.name);
+    if (found?.value.spec.id !== spec.id) return 'removed';
+    const isShared = spec.disks.some(({ volume }) => volume.pool.path !== null);
+    const then = [
+      ...allocationGuard.then,
+      ...store.remove(spec.name),
+      ...(isShared || found.value.movedBy !== undefined ? [store.putDeleted(spec)] : []),
+    ];
+    if (
+      !(
+        await commit(
+          deps,
+          { compares: [...allocationGuard.compares, store.unchanged(spec.name, found.modRevision)], then },
+          { signal: run.signal },
+        )
+      ).ok
+    )
+      continue;
+    if (isDefined)
+      deps.events.record({
+        type: 'vm.deleted',
+        subject: spec.name,
+        detail: `VM ${spec.name} was deleted from node ${record.node}`,
+      });
+    return 'removed';
+  }
+};
+
+/**
+ * Runs `create`. If it fails permanently before the node knows the VM, the VM is deleted before the job fails, so that
+ * its name is free again.
+ */
+export const createOrRollBack = async (
+  deps: VmsDeps,
+  task: TaskContext,
+  create: () => Promise<void>,
+): Promise<undefined> => {
+  try {
+    return void (await create());
+  } catch (error) {
+    const undo = async () => !(await isDefinedOnNode(task)) && deleteVm(deps, task);
+    // If the rollback fails, reconciliation deletes the VM after the job has ended.
+    if (!task.run.signal.aborted && !isRetryableVmJobError(toAppError(error))) await undo().catch(() => undefined);
+    throw error;
+  }
+};
+
+/** Returns true if the task's VM is defined on its node. */
+export const isDefinedOnNode = async ({ record, call }: TaskContext): Promise<boolean> =>
+  (await call(vmCalls.list, {})).vms.some(({ id }) => id === record.spec.id);

@@ -1,0 +1,195 @@
+/**
+ * Adds, detaches, attaches, edits and deletes the disks of a VM. Adding and deleting are jobs, because they create or
+ * remove a volume. The others are changes of the spec. See "Disks and CDs" in DESIGN.md.
+ */
+import type { AddVmDiskInput, DeleteVmDiskInput, EditVmDiskInput, VmDiskInput } from '@quorate/core/api/vm-disks';
+import { requireUnprotected } from '@quorate/core/compute/deletion-protection';
+import { volumeCalls } from '@quorate/core/compute/pool-calls';
+import { includesVolume, MAX_DISKS, SlottedDiskSchema, type VmSpec } from '@quorate/core/compute/vm';
+import { vmCalls } from '@quorate/core/compute/vm-calls';
+import {
+  FIRST_DISK_SLOT,
+  findDisk,
+  getAllDisks,
+  getAttachedSlots,
+  getSnapshotSlots,
+  type SlottedDisk,
+  withChangedDisk,
+  withDisks,
+} from '@quorate/core/compute/vm-disks';
+import { AppError } from '@quorate/core/errors/app-error';
+import { randomHex } from '@quorate/kit/ids';
+import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
+import type { VmsDeps } from '../state/deps';
+import { requireClosedDisks } from '../state/disk-use';
+import { createOperationFactory, type Plan } from '../state/operation';
+import { getRequirements, readPlacementState } from '../placement/placement-state';
+import { normalizeLimits, planDisk, validateDisks } from './plan-disks';
+import type { VmRecord } from '../../definitions/vm';
+import {
+  defineTaskHandler,
+  type TaskContext,
+  type TaskHandler,
+  updateTaskRecord,
+  withReservedDiskSpace,
+} from '../state/tasks';
+
+/** Returns the attached or unused disk in a slot. Throws `NOT_FOUND`. */
+export const requireDisk = (spec: VmSpec, slot: number): SlottedDisk => {
+  const disk = findDisk(spec, slot);
+  if (disk !== undefined) return disk;
+  throw new AppError('NOT_FOUND', {
+    message: `VM ${spec.name} has no disk ${slot}`,
+    hint: `Run "quorate vm disk list ${spec.name}" to list the VM's disks.`,
+  });
+};
+
+const toChange = (record: VmRecord, spec: VmSpec): ChangePlan => ({
+  record: { ...record, spec },
+  payload: { iso: null },
+});
+
+const withAddedDisk = (spec: VmSpec, disk: SlottedDisk): VmSpec =>
+  withDisks(spec, [...getAllDisks(spec), disk], [...getAttachedSlots(spec), disk.slot]);
+
+/** Creates the API methods for a VM's disks. All of them throw `NOT_FOUND` and `VM_BUSY`. */
+export const createDiskOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
+  const defineOperation = createOperationFactory(deps);
+  const defineChange = createChangeFactory(deps, hooks);
+  return {
+    /** Also throws `INVALID_INPUT`, `IMAGE_INVALID`, `QUOTA_EXCEEDED` and placement errors. */
+    addDisk: defineOperation('vm.add-disk', (record, input: AddVmDiskInput, signal) =>
+      planAdd(deps, { record, input }, signal),
+    ),
+    attachDisk: defineChange('vm.edit', (record, { disk }: VmDiskInput) => {
+      const { spec } = record;
+      const attachedSlots = [...getAttachedSlots(spec), requireDisk(spec, disk).slot];
+      return toChange(record, withDisks(spec, getAllDisks(spec), attachedSlots));
+    }),
+    detachDisk: defineChange('vm.edit', (record, { disk }: VmDiskInput) => {
+      const { spec } = record;
+      if (requireDisk(spec, disk).slot === FIRST_DISK_SLOT)
+        throw new AppError('INVALID_INPUT', {
+          message: `disk ${disk} of VM ${spec.name} cannot be detached, because it is the VM's system disk`,
+          hint: `To start the VM from an ISO image, run "quorate vm start ${spec.name} --boot-iso IMAGE".`,
+        });
+      const attachedSlots = getAttachedSlots(spec).filter((slot) => slot !== disk);
+      return toChange(record, withDisks(spec, getAllDisks(spec), attachedSlots));
+    }),
+    editDisk: defineChange('vm.edit', (record, input: EditVmDiskInput) => {
+      const current = requireDisk(record.spec, input.disk);
+      const { bus = current.bus, bytesPerSecond = current.limits?.bytesPerSecond, iops = current.limits?.iops } = input;
+      const limits = normalizeLimits({ bytesPerSecond: bytesPerSecond ?? undefined, iops: iops ?? undefined });
+      validateDisks(record.spec, [{ bus }]);
+      return toChange(record, withChangedDisk(record.spec, input.disk, { bus, limits }));
+    }),
+    /** Also throws `CONFIRMATION_REQUIRED`, or `IN_USE` if the disk is attached or is part of a snapshot. */
+    deleteDisk: defineOperation('vm.delete-disk', planDelete),
+  };
+};
+
+const planAdd = async (
+  deps: VmsDeps,
+  { record: { spec, node }, input }: { readonly record: VmRecord; readonly input: AddVmDiskInput },
+  signal: AbortSignal,
+): Promise<Plan> => {
+  if (input.slot !== undefined && findDisk(spec, input.slot) !== undefined)
+    throw new AppError('IN_USE', {
+      message: `VM ${spec.name} already has a disk in slot ${input.slot}`,
+      hint: 'Choose a different slot, or omit the slot.',
+    });
+  const slot =
+    input.slot ?? Array.from({ length: MAX_DISKS }, (_, index) => index).find((index) => !findDisk(spec, index));
+  if (slot === undefined)
+    throw new AppError('QUOTA_EXCEEDED', {
+      message: `a VM can have at most ${MAX_DISKS} disks, including unused disks`,
+      hint: `Delete a disk with "quorate vm disk delete ${spec.name} DISK".`,
+    });
+  const cluster = await readPlacementState(deps, signal);
+  const defaultPool = requireDisk(spec, FIRST_DISK_SLOT).volume.pool;
+  const { pool, ...planned } = await planDisk(deps, { request: input, cluster, defaultPool, vm: spec }, signal);
+  validateDisks(spec, [planned]);
+  const pools = [{ name: pool.name, bytes: 0 }];
+  await cluster.place({ ...getRequirements(spec), memoryBytes: 0, pools, node, ignoresRules: true });
+  // The random part keeps a new disk from taking over a file that an earlier disk in this slot has left behind.
+  const name = `${spec.name}-${spec.id.slice(0, 8)}-disk${slot}-${randomHex(4)}.qcow2`;
+  const disk: SlottedDisk = { ...planned, slot, volume: { pool, name, format: 'qcow2' } };
+  return { payload: { disk }, plannedSpec: withAddedDisk(spec, disk) };
+};
+
+const planDelete = ({ spec }: VmRecord, { name, disk: slot, confirm }: DeleteVmDiskInput): Plan => {
+  requireUnprotected(spec, `delete disk ${slot} of`);
+  const disk = requireDisk(spec, slot);
+  if (getAttachedSlots(spec).includes(slot))
+    throw new AppError('IN_USE', {
+      message: `disk ${slot} of VM ${name} is attached`,
+      hint: `Detach the disk first with "quorate vm disk detach ${name} ${slot}".`,
+    });
+  const snapshots = spec.snapshots.filter((snapshot) => getSnapshotSlots(snapshot).includes(slot));
+  if (snapshots.length > 0)
+    throw new AppError('IN_USE', {
+      message: `disk ${slot} of VM ${name} is part of these snapshots: ${snapshots.map((entry) => entry.name).join(', ')}`,
+      hint: `Delete them first with "quorate vm snapshot delete ${name} SNAPSHOT".`,
+    });
+  if (confirm !== name)
+    throw new AppError('CONFIRMATION_REQUIRED', {
+      message: `deleting disk ${slot} of VM ${name} destroys its data, and requires confirmation`,
+      hint: `Send the request again with confirm=${name}.`,
+    });
+  return { payload: { disk } };
+};
+
+const hasVolume = (spec: VmSpec, { volume }: SlottedDisk): boolean =>
+  includesVolume(
+    getAllDisks(spec).map((disk) => disk.volume),
+    volume,
+  );
+
+const recordSpec = (deps: VmsDeps, { run }: TaskContext, spec: VmSpec): Promise<void> =>
+  updateTaskRecord(deps, { name: spec.name, run }, (current) => ({ ...current, spec }));
+
+/** The volume exists before the record names it, and the record names it before the guest can write to it. */
+const addDisk = async (deps: VmsDeps, disk: SlottedDisk, task: TaskContext): Promise<undefined> => {
+  const { record, run, call, fenced } = task;
+  const { volume, sizeBytes, image } = disk;
+  let { spec } = record;
+  if (!hasVolume(spec, disk)) {
+    spec = withAddedDisk(spec, disk);
+    await withReservedDiskSpace(deps, { ...task, plannedSpec: spec }, async () => {
+      const base =
+        image === null ? null : await deps.pools.provideImage({ image, node: record.node, pool: volume.pool }, run);
+      await call(volumeCalls.create, { volume, sizeBytes, base });
+    });
+    await recordSpec(deps, task, spec);
+  }
+  return void (await call(vmCalls.apply, { ...fenced, spec }));
+};
+
+/** The record forgets the volume before it is removed, so that no spec ever names a missing file. */
+const deleteDisk = async (deps: VmsDeps, disk: SlottedDisk, task: TaskContext): Promise<undefined> => {
+  const { record, call, fenced } = task;
+  let { spec } = record;
+  if (hasVolume(spec, disk)) {
+    const { pendingDiskSlots } = await call(vmCalls.apply, { ...fenced, spec });
+    if (pendingDiskSlots?.includes(disk.slot))
+      throw new AppError('IN_USE', {
+        message: `the guest of VM ${spec.name} has not released disk ${disk.slot} yet`,
+        hint: `Unmount the disk in the guest, or run "quorate vm reboot ${spec.name}". Then delete the disk again.`,
+      });
+    await requireClosedDisks(deps, { record, disks: [disk] }, task.run.signal);
+    const others = getAllDisks(spec).filter(({ slot }) => slot !== disk.slot);
+    spec = withDisks(spec, others, getAttachedSlots(spec));
+    await recordSpec(deps, task, spec);
+  }
+  await call(vmCalls.define, { ...fenced, spec });
+  return void (await call(volumeCalls.remove, { volume: disk.volume }));
+};
+
+/** Creates the job handlers that add and delete disks. */
+export const createDiskHandlers = (deps: VmsDeps): readonly TaskHandler[] => {
+  const shape = { disk: SlottedDiskSchema };
+  return [
+    defineTaskHandler(deps, { kind: 'vm.add-disk', shape, work: ({ disk }, task) => addDisk(deps, disk, task) }),
+    defineTaskHandler(deps, { kind: 'vm.delete-disk', shape, work: ({ disk }, task) => deleteDisk(deps, disk, task) }),
+  ];
+};

@@ -1,0 +1,71 @@
+/** Plans the NICs of an edited VM, from a complete list of NICs or from a change of one NIC. */
+import type { EditVmInput, NicRequest } from '@quorate/core/api/vms';
+import { findBridgeProblem, getVlan } from '@quorate/core/compute/nic-options';
+import { getSlot, MAX_NICS, type VmNic, type VmSpec } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { VmsDeps } from '../state/deps';
+import type { PlacementState } from '../placement/placement-state';
+import type { VmRecord } from '../../definitions/vm';
+
+type NicEdit = Pick<EditVmInput, 'nics' | 'addNic' | 'setNic' | 'removeNic'>;
+type Edit = Pick<PlacementState, 'planNics'> & { readonly record: VmRecord; readonly input: NicEdit };
+
+/**
+ * Returns the VM's NICs after an edit.
+ *
+ * @throws AppError `NOT_FOUND` for an unknown slot or network, `NODE_UNSCHEDULABLE` if the VM's node cannot attach a
+ *   changed NIC, `INVALID_INPUT`, `IN_USE` or `QUOTA_EXCEEDED`.
+ */
+export const planEditedNics = async (
+  deps: VmsDeps,
+  { record: { spec, node, wanted }, input, planNics }: Edit,
+  signal: AbortSignal,
+): Promise<VmNic[]> => {
+  const requests = toNicRequests(spec, input);
+  if (requests === null) return spec.nics;
+  const nics = await planNics({ name: spec.name, requests, currentNics: spec.nics, node });
+  const isUnchanged = (nic: VmNic): boolean =>
+    spec.nics.some((old) => old.network.name === nic.network.name && getVlan(old) === getVlan(nic));
+  const changed = nics.filter((nic) => nic.network.bridge !== null && !isUnchanged(nic));
+  // A stopped VM is checked when it starts, and a node that is offline checks the NIC when it applies the change.
+  const bridges =
+    wanted === 'running' && changed.length > 0 ? await deps.networks.getBridges(node, { maxAgeMs: 0, signal }) : null;
+  const problem = bridges && changed.map((nic) => findBridgeProblem(nic, bridges)).find((entry) => entry !== null);
+  if (problem)
+    throw new AppError('NODE_UNSCHEDULABLE', {
+      message: `cannot change the NICs of VM ${spec.name}, because node ${node} ${problem}`,
+      hint: 'Configure the bridge on that node, or migrate the VM to another node first.',
+    });
+  return nics;
+};
+
+/** Returns the complete list of NICs that an edit requests, or null if the edit does not concern the NICs. */
+export const toNicRequests = (
+  { name, nics: current }: Pick<VmSpec, 'name' | 'nics'>,
+  { nics, addNic, setNic, removeNic }: NicEdit,
+): NicRequest[] | null => {
+  if (addNic === undefined && setNic === undefined && removeNic === undefined) return nics ?? null;
+  if (nics !== undefined)
+    throw new AppError('INVALID_INPUT', { message: 'nics cannot be combined with addNic, setNic or removeNic' });
+  const slots = current.map(getSlot);
+  const unknown = [setNic?.slot, removeNic].find((slot) => slot !== undefined && !slots.includes(slot));
+  if (unknown !== undefined)
+    throw new AppError('NOT_FOUND', {
+      message: `VM ${name} has no NIC in slot ${unknown}`,
+      hint: `Run "quorate vm nic list ${name}" to list the NICs.`,
+    });
+  const kept = current.flatMap(({ network, mac, forwards }, index): NicRequest[] => {
+    if (slots[index] === removeNic) return [];
+    const { slot: _, ...changes } = setNic !== undefined && setNic.slot === slots[index] ? setNic : { slot: null };
+    const unchanged = { network: network.name, mac, forwards };
+    return [
+      { ...unchanged, ...Object.fromEntries(Object.entries(changes).filter(([, value]) => value !== undefined)) },
+    ];
+  });
+  if (addNic !== undefined && kept.length === MAX_NICS)
+    throw new AppError('INVALID_INPUT', {
+      message: `VM ${name} already has the maximum of ${MAX_NICS} NICs`,
+      hint: `Remove a NIC with "quorate vm nic delete ${name} SLOT".`,
+    });
+  return addNic === undefined ? kept : [...kept, addNic];
+};

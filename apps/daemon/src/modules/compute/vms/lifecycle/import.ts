@@ -1,0 +1,240 @@
+/**
+ * Imports a VM from an OVA file in the replicated file store. The request reads only the archive's headers, descriptor
+ * and manifest. The job streams each disk to the VM's node, which converts it directly into the VM's own volume.
+ */
+import { createHash } from 'node:crypto';
+import { type FileContent, UploadFileInputSchema } from '@quorate/core/api/files';
+import {
+  type ExportedHardware,
+  ExportedHardwareSchema,
+  type ImportVmInput,
+  type ImportVmOptions,
+  type PlanVmImportInput,
+  type VmImportPlan,
+} from '@quorate/core/api/vm-import';
+import type { VmTask } from '@quorate/core/api/vms';
+import { getRequiredCapabilities } from '@quorate/core/compute/capabilities';
+import { volumeCalls } from '@quorate/core/compute/pool-calls';
+import type { VmDisk, VmSpec } from '@quorate/core/compute/vm';
+import { pickVmSettings } from '@quorate/core/compute/vm-settings';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { planImportedHardware } from '@quorate/core/ova/import-plan';
+import { CHECKSUM_ALGORITHMS, type OvaMember, readOva } from '@quorate/core/ova/ova';
+import type { ByteRange } from '@quorate/core/ova/tar';
+import { z } from 'zod';
+import { getDefaultPool } from '../../admission/admission';
+import { isRetryableVmJobError } from '../../vm-job';
+import { admitVm, readProjectLimits } from '../state/admission';
+import { isDefinedOnNode } from './delete';
+import type { VmsDeps } from '../state/deps';
+import { planNewSettings } from './hardware';
+import { readPlacementState } from '../placement/placement-state';
+import {
+  createNewVmSubmitter,
+  defineAndStart,
+  defineProvisioningHandler,
+  newStoredVm,
+  newVmIdentity,
+  requireNameFree,
+  withMetadata,
+} from './provision';
+import { type RequestContext, type TaskContext, type TaskHandler, type TaskPlan, updateTaskRecord } from '../state/tasks';
+
+const MIB = 2 ** 20;
+const MemberSchema = z.object({
+  name: z.string(),
+  offset: z.number(),
+  length: z.number(),
+  checksum: z.object({ algorithm: z.enum(CHECKSUM_ALGORITHMS), hex: z.string() }).nullable(),
+});
+const PayloadSchema = z.object({
+  file: UploadFileInputSchema,
+  /** The content of each disk, or null for an empty disk. */
+  diskFiles: z.array(MemberSchema.nullable()),
+  deleteFile: z.boolean(),
+  notes: z.array(z.string()),
+});
+
+const readRange = ({ files }: VmsDeps, file: FileContent & ByteRange, signal: AbortSignal) =>
+  files.read(file, { from: file.offset, to: file.offset + file.length }, signal);
+
+/** Yields a member's content. The last chunk is withheld unless the content matches the manifest. */
+async function* verify(content: AsyncIterable<Uint8Array>, { name, length, checksum }: OvaMember) {
+  const hash = checksum && createHash(checksum.algorithm);
+  let remaining = length;
+  for await (const chunk of content) {
+    hash?.update(chunk);
+    remaining -= chunk.length;
+    if (remaining === 0 && hash?.digest('hex') !== checksum?.hex)
+      throw new AppError('OVA_INVALID', {
+        message: `checksum mismatch: ${name} does not match the manifest of the export`,
+        hint: 'Download or export the VM again. If you edited the file, update or remove the manifest (.mf).',
+      });
+    yield chunk;
+  }
+  if (remaining > 0) throw new AppError('FILE_UNAVAILABLE', { message: `reading ${name} was interrupted` });
+}
+
+const collect = async (content: AsyncIterable<Uint8Array>): Promise<Buffer> => {
+  const chunks: Buffer[] = [];
+  for await (const chunk of content) chunks.push(Buffer.from(chunk));
+  return Buffer.concat(chunks);
+};
+
+/** Reads an uploaded OVA file, and verifies the checksum of its descriptor. */
+const openOva = async (deps: VmsDeps, input: Pick<ImportVmInput, 'configuration' | 'file'>, signal: AbortSignal) => {
+  const found = await deps.files.find(input.file, signal);
+  if (!found?.isWhole)
+    throw new AppError('NOT_FOUND', {
+      message: `file ${input.file} does not exist, or its upload is incomplete`,
+      hint: 'Upload the file with "quorate file put".',
+    });
+  const file = UploadFileInputSchema.parse(found);
+  const open = ({ offset, length }: ByteRange) => readRange(deps, { ...file, offset, length }, signal);
+  const ova = await readOva({ ...file, read: (range) => collect(open(range)) }, input.configuration);
+  await collect(verify(open(ova.descriptor), ova.descriptor));
+  return { ...ova, file };
+};
+
+type Source = {
+  readonly hardware: ExportedHardware;
+  /** The size of the disk files. The converted disks usually need at least this much space. */
+  readonly contentBytes: number;
+};
+
+const planVm = async (
+  deps: VmsDeps,
+  source: Source & { readonly options: ImportVmOptions },
+  context: RequestContext,
+) => {
+  const { hardware, options } = source;
+  const { name, start } = options;
+  const imported = planImportedHardware(hardware, options);
+  const { cpus, memoryBytes } = imported;
+  const cluster = await readPlacementState(deps, context.signal);
+  const settings = planNewSettings({ input: options, image: imported.settings, nodes: cluster.nodes });
+  const requests = imported.nics.map(({ network, mac }) => ({ network, mac: mac ?? undefined, forwards: [] }));
+  const nics = await cluster.planNics({ name, requests });
+  if (!start) cluster.requireSizeFits({ name, cpus, memoryBytes });
+  const pool = cluster.pool(options.pool ?? getDefaultPool(await readProjectLimits(deps, name, context.signal))).place;
+  const node = await cluster.place({
+    name,
+    cpus,
+    memoryBytes: start ? memoryBytes : 0,
+    pools: [{ name: pool.name, bytes: source.contentBytes }],
+    nics,
+    node: options.node,
+    capabilities: getRequiredCapabilities(settings),
+  });
+  const { fields, volume } = newVmIdentity(deps, name, context);
+  const disks = hardware.disks.map(({ capacityBytes }, index) => ({
+    volume: volume(pool, `disk${index}`, 'qcow2'),
+    // The job replaces the size of a disk that has a file with the size of the converted disk.
+    sizeBytes: Math.ceil((capacityBytes ?? MIB) / MIB) * MIB,
+    image: null,
+  }));
+  const spec: VmSpec = { ...fields, ...settings, cpus, memoryBytes, disks, iso: null, seed: null, nics, ha: false };
+  // A preview must report the same errors as the import.
+  await admitVm(deps, { before: undefined, after: newStoredVm(spec, node, start).value }, context.signal);
+  const plan: VmImportPlan = {
+    ...pickVmSettings(settings),
+    name,
+    node,
+    pool: pool.name,
+    cpus,
+    memoryBytes,
+    disks: hardware.disks.map(({ capacityBytes }) => ({ sizeBytes: capacityBytes })),
+    nics: imported.nics,
+    notes: imported.notes,
+  };
+  return { spec, plan, allocationGuard: cluster.inventory.allocationGuard };
+};
+
+const planFromFile = async (deps: VmsDeps, input: ImportVmOptions & { file: string }, context: RequestContext) => {
+  const ova = await openOva(deps, input, context.signal);
+  const contentBytes = ova.diskFiles.reduce((sum, member) => sum + (member?.length ?? 0), 0);
+  const { plan, ...rest } = await planVm(
+    deps,
+    { hardware: ExportedHardwareSchema.parse(ova.vm), contentBytes, options: input },
+    context,
+  );
+  return { ...rest, ova, plan: { ...plan, notes: [...ova.vm.notes, ...ova.notes, ...plan.notes] } };
+};
+
+const planTask = async (deps: VmsDeps, input: ImportVmInput, context: RequestContext): Promise<TaskPlan> => {
+  const { ova, spec, plan, allocationGuard } = await planFromFile(deps, input, context);
+  const { file, diskFiles, vm } = ova;
+  return {
+    records: [withMetadata(newStoredVm(spec, plan.node, input.start), { description: vm.description })],
+    payload: { file, diskFiles: [...diskFiles], deleteFile: input.deleteFile, notes: plan.notes },
+    allocationGuard,
+  };
+};
+
+/** Creates the API methods. `watch` is the same callback as for `createProvisioning`. */
+export const createImportOperations = (deps: VmsDeps, watch: (task: VmTask) => void) => ({
+  /** Describes the VM that an import would create, and writes nothing. Throws the same errors as `import`. */
+  planImport: async (
+    { file, hardware, ...options }: PlanVmImportInput,
+    context: RequestContext,
+  ): Promise<VmImportPlan> => {
+    requireNameFree(await deps.store.get(options.name, context.signal));
+    if (hardware === undefined && file !== undefined)
+      return (await planFromFile(deps, { ...options, file }, context)).plan;
+    if (hardware !== undefined && file === undefined)
+      return (await planVm(deps, { hardware, contentBytes: 0, options }, context)).plan;
+    throw new AppError('INVALID_INPUT', { message: 'an import plan requires either "file" or "hardware"' });
+  },
+  /** Starts an import. Throws `OVA_INVALID`, `IN_USE`, and the same errors as the creation of a VM. */
+  import: (input: ImportVmInput, context: RequestContext): Promise<VmTask> =>
+    createNewVmSubmitter(deps, watch)(
+      { name: input.name, kind: 'vm.import' },
+      () => planTask(deps, input, context),
+      context,
+    ),
+});
+
+/** Creates the disks, and returns the spec with their actual sizes. */
+const importDisks = async (deps: VmsDeps, { file, diskFiles }: z.infer<typeof PayloadSchema>, task: TaskContext) => {
+  const { record, run, call } = task;
+  const disks: VmDisk[] = [];
+  for (const [index, disk] of record.spec.disks.entries()) {
+    const member = diskFiles[index] ?? null;
+    const { volume } = disk;
+    if (member === null) {
+      await call(volumeCalls.create, { volume, sizeBytes: disk.sizeBytes, base: null });
+      disks.push(disk);
+      continue;
+    }
+    const content = verify(readRange(deps, { ...file, ...member }, run.signal), member);
+    const source = { name: `disk${index}`, sizeBytes: member.length, content };
+    disks.push({ ...disk, sizeBytes: await deps.pools.importDisk({ node: record.node, volume, source }, run) });
+  }
+  const spec = { ...record.spec, disks };
+  // A descriptor can understate the size of a disk, so this write can exceed a quota.
+  await updateTaskRecord(deps, { name: spec.name, run }, (current) => ({ ...current, spec }));
+  return spec;
+};
+
+/** Creates the handler of `vm.import` jobs. */
+export const createImportHandler = (deps: VmsDeps, watch: (task: VmTask) => void): TaskHandler =>
+  defineProvisioningHandler(deps, {
+    kind: 'vm.import',
+    shape: PayloadSchema.shape,
+    work: async (payload, task) => {
+      const { record, run } = task;
+      watch({ name: record.spec.name, node: record.node, jobId: run.id });
+      for (const note of payload.notes) run.log(note, 'note');
+      const deleteFile = () => (payload.deleteFile ? deps.files.drop(payload.file, run.signal) : undefined);
+      try {
+        // If the node knows the VM, an earlier attempt has imported the disks and may have deleted the file.
+        const spec = (await isDefinedOnNode(task)) ? record.spec : await importDisks(deps, payload, task);
+        await defineAndStart(deps, task, spec);
+      } catch (error) {
+        if (!run.signal.aborted && !isRetryableVmJobError(toAppError(error)))
+          await deleteFile()?.catch(() => undefined);
+        throw error;
+      }
+      await deleteFile();
+    },
+  });

@@ -1,0 +1,142 @@
+/**
+ * Finds the image of a new VM, and fills in the parts of the request that depend on the image. A catalog image that the
+ * cluster does not have yet is downloaded by the job that creates the VM.
+ */
+import { isCatalogImageName } from '@quorate/core/api/image-catalogs';
+import type { CreateVmInput } from '@quorate/core/api/vms';
+import type { VmSpec } from '@quorate/core/compute/vm';
+import { getDefaultSize } from '@quorate/core/compute/vm-defaults';
+import { getVmSettings } from '@quorate/core/compute/vm-settings';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { getProjectOf } from '@quorate/core/resources/names';
+import { resolveImageName } from '@quorate/core/resources/references';
+import { commit } from '../../../../platform/store/txn';
+import { findBuild } from '../../catalogs/service';
+import { createPoolsStore } from '../../definitions/pool';
+import { admitVm } from '../state/admission';
+import type { UsableImage, VmsDeps } from '../state/deps';
+import { planNewSettings } from './hardware';
+import type { PlacementState } from '../placement/placement-state';
+import { supersededError, type TaskContext } from '../state/tasks';
+
+/** The image of a new VM. Before its download, a catalog image has its catalog name and no sizes. */
+export type NewVmImage = Pick<UsableImage, 'defaults' | 'kind' | 'name' | 'virtualBytes'> & {
+  readonly sizeBytes: number | null;
+};
+type NewVm = { readonly request: CreateVmInput; readonly nodes: PlacementState['nodes'] };
+
+const MIB = 2 ** 20;
+
+/**
+ * Returns a ready image of the given kind, with its full name. `name` resolves in the project of the VM `vm`.
+ *
+ * @throws AppError `NOT_FOUND`, `CONFLICT` during its import, or `IMAGE_INVALID` if it is of the other kind.
+ */
+export const requireImage = async (
+  { pools, resources }: VmsDeps,
+  { name, kind, vm }: Pick<UsableImage, 'name' | 'kind'> & { readonly vm: string },
+  signal: AbortSignal,
+): Promise<UsableImage> => {
+  const images = await createPoolsStore(resources).images.read(signal);
+  const fullName = resolveImageName(name, getProjectOf(vm), (candidate) => images.get(candidate)?.value);
+  const image = await pools.image(fullName, signal);
+  if (image.kind === kind) return image;
+  const [actualKind, option] =
+    image.kind === 'iso' ? ['an ISO image, not a disk image', 'iso'] : ['a disk image, not an ISO image', 'image'];
+  throw new AppError('IMAGE_INVALID', {
+    message: `image ${name} is ${actualKind}`,
+    hint: `Pass the image with the "${option}" option instead.`,
+  });
+};
+
+/**
+ * Returns the images of a new VM, and its request with the default sizes filled in.
+ *
+ * @throws The errors of `requireImage`, and AppError `INVALID_INPUT` if the disk is smaller than the image.
+ */
+export const applyImageDefaults = async (deps: VmsDeps, { request, nodes }: NewVm, signal: AbortSignal) => {
+  const [image, iso] = await Promise.all([
+    findDiskImage(deps, { request, nodes }, signal),
+    request.iso === undefined ? null : requireImage(deps, { name: request.iso, kind: 'iso', vm: request.name }, signal),
+  ]);
+  const size = getDefaultSize(image ?? iso);
+  const { cpus = size.cpus, memoryBytes = size.memoryBytes } = request;
+  const diskBytes = request.diskBytes ?? Math.max(size.diskBytes ?? MIB, getMinDiskBytes(image));
+  requireDiskFits(diskBytes, image);
+  const input = { ...request, cpus, memoryBytes, diskBytes };
+  return { input, image, iso };
+};
+
+/**
+ * Downloads the catalog image of a new VM if the plan found no build, and stores the build's name in the VM's record.
+ *
+ * @param hasDefaultSize - True if the request had no disk size. The disk is then enlarged if the image needs that.
+ * @returns The task with the updated record.
+ * @throws The errors of a download, and AppError `INVALID_INPUT` if the requested disk is smaller than the image.
+ */
+export const withDownloadedImage = async (
+  deps: VmsDeps,
+  task: TaskContext,
+  hasDefaultSize: boolean,
+): Promise<TaskContext> => {
+  const { store } = deps;
+  const { record, run } = task;
+  const { spec, node } = record;
+  const [disk, ...otherDisks] = spec.disks;
+  if (!disk?.image || !isCatalogImageName(disk.image)) return task;
+  const { arch, firmware } = getVmSettings(spec);
+  const request = { image: disk.image, arch, by: spec.createdBy, node, pool: disk.volume.pool.name };
+  const name = await deps.catalogs.provideBuild(request, run);
+  const image = await requireImage(deps, { name, kind: 'disk', vm: spec.name }, run.signal);
+  // The VM's hardware was planned and placed before the image could be inspected.
+  if (image.defaults.firmware === 'uefi' && firmware !== 'uefi')
+    throw new AppError('IMAGE_INVALID', {
+      message: `image ${disk.image} boots only with UEFI, which its catalog does not declare`,
+      hint: 'The image is now downloaded. Create the VM again, and it will get UEFI firmware.',
+    });
+  const sizeBytes = hasDefaultSize ? Math.max(disk.sizeBytes, getMinDiskBytes(image)) : disk.sizeBytes;
+  requireDiskFits(sizeBytes, image);
+  const disks: VmSpec['disks'] = [{ ...disk, image: name, sizeBytes }, ...otherDisks];
+  for (;;) {
+    const found = await store.get(spec.name, run.signal);
+    if (found?.value.task?.jobId !== run.id) throw supersededError(spec.name);
+    const after = { ...found.value, spec: { ...found.value.spec, disks } };
+    // Updating the allocation guard stops a concurrent deletion that has found the image unused.
+    const { allocationGuard } = await store.inventory(run.signal);
+    const { record: updated, guard } = await admitVm(deps, { before: found.value, after, allocationGuard }, run.signal);
+    const then = [store.put(updated), ...guard.then];
+    const compares = [store.unchanged(spec.name, found.modRevision), ...guard.compares];
+    if ((await commit(deps, { compares, then }, { signal: run.signal })).ok) return { ...task, record: updated };
+  }
+};
+
+const findDiskImage = async (deps: VmsDeps, { request, nodes }: NewVm, signal: AbortSignal) => {
+  const { image: name, name: vm } = request;
+  if (name === undefined) return null;
+  if (!isCatalogImageName(name))
+    return requireImage(deps, { name, kind: 'disk', vm }, signal).catch(async (error: unknown) => {
+      if (!isAppError(error, 'NOT_FOUND')) throw error;
+      const suggestion = await deps.catalogs.suggest(name, signal);
+      const hint = `${suggestion ?? ''} Run "quorate image list" or "quorate image catalog list" to list the images.`;
+      throw new AppError('NOT_FOUND', { message: error.message, hint: hint.trim(), data: error.data });
+    });
+  const entry = await deps.catalogs.find(name, signal);
+  const { arch } = planNewSettings({ input: request, image: entry.defaults, nodes });
+  const build = findBuild(entry, arch);
+  const pending: NewVmImage = { name, kind: 'disk', sizeBytes: null, virtualBytes: null, defaults: {} };
+  const image = build === null ? pending : await requireImage(deps, { name: build, kind: 'disk', vm }, signal);
+  return { ...image, defaults: { ...image.defaults, ...entry.defaults } };
+};
+
+/** Returns the smallest disk size in bytes that holds the image, or 0 without an image. */
+export const getMinDiskBytes = (image: NewVmImage | null): number => Math.ceil((image?.virtualBytes ?? 0) / MIB) * MIB;
+
+/** Throws `INVALID_INPUT` if the image does not fit into a disk of this size. */
+export const requireDiskFits = (diskBytes: number, image: NewVmImage | null): void => {
+  const minBytes = getMinDiskBytes(image);
+  if (diskBytes < minBytes)
+    throw new AppError('INVALID_INPUT', {
+      message: `image ${image?.name} requires a disk of at least ${minBytes / MIB} MiB`,
+      hint: 'Specify a larger disk size, or omit the size to use the default.',
+    });
+};

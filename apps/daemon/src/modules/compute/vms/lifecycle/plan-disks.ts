@@ -1,0 +1,135 @@
+/** Validates requests for new disks, both for a new VM and for a disk that is added later. */
+
+import { ALLOW_ALL, type ProjectSpec } from '@quorate/core/api/projects';
+import type { DiskRequest } from '@quorate/core/api/vm-disks';
+import type { CreateVmInput } from '@quorate/core/api/vms';
+import type { DiskLimits, PoolLocation, VmDisk, VmSpec } from '@quorate/core/compute/vm';
+import { getVmSettings, type SomeVmSettings } from '@quorate/core/compute/vm-settings';
+import { AppError } from '@quorate/core/errors/app-error';
+import { getDefaultPool } from '../../admission/admission';
+import type { VmsDeps } from '../state/deps';
+import { getMinDiskBytes, requireDiskFits, requireImage } from './new-vm-image';
+import type { PlacementState } from '../placement/placement-state';
+
+const EMPTY_DISK_BYTES = 2 ** 30;
+
+/** A validated disk that has no volume yet. */
+export type PlannedDisk = Omit<VmDisk, 'volume'> & { readonly pool: PoolLocation };
+
+/** Returns the limits, or undefined if none is set. */
+export const normalizeLimits = (limits: DiskLimits | undefined): DiskLimits | undefined =>
+  limits?.bytesPerSecond === undefined && limits?.iops === undefined ? undefined : limits;
+
+/**
+ * Checks that a VM's hardware supports its disks.
+ *
+ * @throws AppError `INVALID_INPUT`.
+ */
+export const validateDisks = (vm: SomeVmSettings, disks: readonly Pick<VmDisk, 'bus'>[]): void => {
+  const hasSata = disks.some(({ bus }) => bus === 'sata');
+  if (hasSata && getVmSettings(vm).arch !== 'x86_64')
+    throw new AppError('INVALID_INPUT', {
+      message: 'SATA disks are available only for x86_64 VMs',
+      hint: 'Use the bus "virtio".',
+    });
+};
+
+type DiskContext = {
+  readonly cluster: PlacementState;
+  readonly defaultPool: PoolLocation;
+  readonly vm: Pick<VmSpec, 'name' | 'ha'>;
+};
+
+/**
+ * Resolves the image, the size and the pool of a new disk.
+ *
+ * @throws AppError `NOT_FOUND`, `IMAGE_INVALID`, or `INVALID_INPUT` if the size or the pool does not suit the VM.
+ */
+export const planDisk = async (
+  deps: VmsDeps,
+  { request, cluster, defaultPool, vm }: DiskContext & { readonly request: DiskRequest },
+  signal: AbortSignal,
+): Promise<PlannedDisk> => {
+  const { place: pool, isShared } = cluster.pool(request.pool ?? defaultPool.name);
+  if (vm.ha && !isShared)
+    throw new AppError('INVALID_INPUT', {
+      message: `high availability requires a shared storage pool, but pool ${pool.name} is not shared`,
+      hint: 'Use a shared pool for every disk of the VM.',
+    });
+  const name = request.image;
+  const image = name === undefined ? null : await requireImage(deps, { name, kind: 'disk', vm: vm.name }, signal);
+  const sizeBytes = request.sizeBytes ?? (getMinDiskBytes(image) || EMPTY_DISK_BYTES);
+  requireDiskFits(sizeBytes, image);
+  const limits = normalizeLimits(request.limits);
+  return {
+    pool,
+    sizeBytes,
+    image: image?.name ?? null,
+    ...(request.bus && { bus: request.bus }),
+    ...(limits && { limits }),
+  };
+};
+
+/**
+ * Returns a create request whose `image`, `diskBytes` and `pool` describe the first entry of `disks`.
+ *
+ * @throws AppError `INVALID_INPUT` if the request gives one of these values in both forms.
+ */
+export const withFirstDiskFields = (input: CreateVmInput): CreateVmInput => {
+  const [first] = input.disks ?? [];
+  if (first === undefined) return input;
+  const merge = <T>(field: string, short: T | undefined, listed: T | undefined): T | undefined => {
+    if (short === undefined || listed === undefined) return short ?? listed;
+    throw new AppError('INVALID_INPUT', {
+      message: `both "${field}" and the first entry of "disks" describe the first disk`,
+      hint: `Remove "${field}" from the request.`,
+    });
+  };
+  return {
+    ...input,
+    image: merge('image', input.image, first.image),
+    diskBytes: merge('diskBytes', input.diskBytes, first.sizeBytes),
+    pool: merge('pool', input.pool, first.pool),
+  };
+};
+
+type NewVmDisks = {
+  readonly input: CreateVmInput;
+  readonly settings: SomeVmSettings;
+  readonly cluster: PlacementState;
+  /** The first disk, which the caller has resolved. */
+  readonly first: PlannedDisk;
+};
+
+/** Returns all disks of a new VM, in the order of their slots. Throws the errors of `planDisk` and `validateDisks`. */
+export const planNewVmDisks = async (
+  deps: VmsDeps,
+  { input: { name, ha, disks: requests = [] }, settings, cluster, first }: NewVmDisks,
+  signal: AbortSignal,
+): Promise<PlannedDisk[]> => {
+  const disks: PlannedDisk[] = [{ ...first, bus: requests[0]?.bus, limits: normalizeLimits(requests[0]?.limits) }];
+  for (const request of requests.slice(1))
+    disks.push(await planDisk(deps, { request, cluster, defaultPool: first.pool, vm: { name, ha } }, signal));
+  validateDisks(settings, disks);
+  return disks;
+};
+
+/**
+ * Chooses the pool of a new VM. An HA VM defaults to the shared pool with the most free space. Throws `INVALID_INPUT`
+ * if an HA VM would not get a shared pool.
+ */
+export const choosePool = async (
+  { pool: name, ha }: CreateVmInput,
+  cluster: PlacementState,
+  limits: ProjectSpec,
+): Promise<PoolLocation> => {
+  const chosen =
+    name !== undefined || !ha
+      ? cluster.pool(name ?? getDefaultPool(limits))
+      : await cluster.findEmptiestSharedPool(limits.pools);
+  if (chosen !== undefined && (chosen.isShared || !ha)) return chosen.place;
+  throw new AppError('INVALID_INPUT', {
+    message: `high availability requires a shared storage pool, but ${chosen === undefined ? `the ${limits.pools.includes(ALLOW_ALL) ? 'cluster' : 'project'} has none` : `pool ${chosen.place.name} is not shared`}`,
+    hint: 'Use a shared pool, or create one with "quorate pool create --shared".',
+  });
+};

@@ -1,0 +1,385 @@
+/**
+ * Creates VMs: from an image, with an empty disk, as a clone, or from a backup. The API methods validate the request
+ * and choose a node before anything is written, and the job handlers then create the volumes and start the VM.
+ */
+
+import { randomBytes } from 'node:crypto';
+import type { RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
+import type { CloneVmInput, CreateVmInput, VmTask } from '@quorate/core/api/vms';
+import { getRequiredCapabilities } from '@quorate/core/compute/capabilities';
+import { listFirmwareKinds, nameFirmwareVolumes } from '@quorate/core/compute/firmware';
+import { toClonedNicRequest } from '@quorate/core/compute/nic-options';
+import { volumeCalls } from '@quorate/core/compute/pool-calls';
+import { SeedSettingsSchema, seedCalls } from '@quorate/core/compute/seed-calls';
+import type { TaskKindName } from '@quorate/core/compute/task-kinds';
+import {
+  FullNameSchema,
+  getOwnedVolumes,
+  getSlot,
+  type PoolLocation,
+  type VmSpec,
+  type Volume,
+} from '@quorate/core/compute/vm';
+import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { getVmSettings } from '@quorate/core/compute/vm-settings';
+import { AppError } from '@quorate/core/errors/app-error';
+import { z } from 'zod';
+import { getDiskOptions } from '../../definitions/vm-backup-devices';
+import { readProjectLimits } from '../state/admission';
+import { getCustomNetworkWarnings, planNewSeed, writeNewSeed } from './cloud-init';
+import { confirmRecord, isConfirmed } from '../state/confirm-restored-records';
+import { createOrRollBack } from './delete';
+import type { VmsDeps } from '../state/deps';
+import { cloneFirmware, provideFirmwareForNewVm } from './firmware';
+import { planNewSettings } from './hardware';
+import { resolveIsos, withInsertedIsos } from './isos';
+import { applyImageDefaults, withDownloadedImage } from './new-vm-image';
+import { getRequirements, planPlacementRules, readPlacementState } from '../placement/placement-state';
+import { choosePool, planNewVmDisks, withFirstDiskFields } from './plan-disks';
+import { requireStopped } from '../state/queries';
+import { planRestoredVm } from './restore-plan';
+import { withSshForward } from '../state/ssh-forward';
+import type { StoredVm } from '../../definitions/vm';
+import {
+  defineTaskHandler,
+  findVm,
+  markTaskDone,
+  type RequestContext,
+  requireIdle,
+  startTask,
+  type TaskContext,
+  type TaskDefinition,
+  type TaskHandler,
+  type TaskPlan,
+  updateTaskRecord,
+} from '../state/tasks';
+import { waitForFirstNode } from './wait-for-local-node';
+
+const DEFAULT_NICS = [{ network: 'default', forwards: [] }];
+
+/**
+ * Formats the first 16 bytes as a version 4 UUID (RFC 9562, section 5.4). The version digit is always 4 and the variant
+ * digit is always 8. The mapping must not change, because a retried request must get the same ID on every replica.
+ */
+const uuidFromBytes = (bytes: Buffer): string => {
+  const hex = bytes.toString('hex', 0, 16);
+  return [hex.slice(0, 8), hex.slice(8, 12), `4${hex.slice(13, 16)}`, `8${hex.slice(17, 20)}`, hex.slice(20)].join('-');
+};
+
+/**
+ * Returns the identity fields of a new VM and a function that names its volumes. Every retry of a request gets the same
+ * ID, except after a cluster restore, when a node may still have the VM of an attempt that the cluster has forgotten.
+ */
+export const newVmIdentity = ({ clock, generation }: VmsDeps, name: string, { actor, idempotency }: RequestContext) => {
+  const id = uuidFromBytes(idempotency?.seed(`VM ${name} in generation ${generation}`) ?? randomBytes(16));
+  const volume = (pool: PoolLocation, suffix: string, format: Volume['format']): Volume => ({
+    pool,
+    name: `${name}-${id.slice(0, 8)}-${suffix}.${format}`,
+    format,
+  });
+  return {
+    volume,
+    fields: { id, name, snapshots: [], createdAt: new Date(clock.now()).toISOString(), createdBy: actor.name },
+  };
+};
+
+/** Throws `CONFLICT` if a record with the new VM's name was found. */
+export const requireNameFree = (found: StoredVm | null): void => {
+  if (found === null) return;
+  const { spec, task } = found.value;
+  const jobHint =
+    task?.isDone === false ? ` If you are repeating a request, run "quorate job wait ${task.jobId}" instead.` : '';
+  throw new AppError('CONFLICT', {
+    message: `VM ${spec.name} already exists`,
+    hint: `Choose a different name.${jobHint}`,
+  });
+};
+
+/** Returns the record of a new VM. */
+export const newStoredVm = (spec: VmSpec, node: string, isStarted: boolean): StoredVm => ({
+  value: { v: 1, spec, node, wanted: isStarted ? 'running' : 'stopped', task: null },
+  modRevision: 0n,
+});
+
+/** Returns the record with labels and a description. */
+export const withMetadata = (vm: StoredVm, metadata: StoredVm['value']['metadata']): StoredVm => ({
+  ...vm,
+  value: { ...vm.value, metadata },
+});
+
+const planCreate = async (deps: VmsDeps, request: CreateVmInput, context: RequestContext): Promise<TaskPlan> => {
+  const { signal } = context;
+  const [cluster, limits] = await Promise.all([
+    readPlacementState(deps, signal),
+    readProjectLimits(deps, request.name, signal),
+  ]);
+  const { input, image, iso } = await applyImageDefaults(deps, { request, nodes: cluster.nodes }, signal);
+  const { name, cpus, memoryBytes, ha, start, cloudInit, nics: requests = DEFAULT_NICS } = input;
+  const placement = planPlacementRules(undefined, input);
+  // The node is not known yet. Placement checks the port forwards against each candidate node.
+  const nics = await cluster.planNics({ name, requests });
+  const seedPlan = await planNewSeed(deps, { name, cloudInit, image, nics }, context);
+  if (!start) cluster.requireSizeFits(input);
+  const settings = planNewSettings({ input, image: (image ?? iso)?.defaults, nodes: cluster.nodes });
+  const isos = await resolveIsos(deps, { vm: { ...settings, name }, secondIso: input.secondIso }, signal);
+  const pool = await choosePool(input, cluster, limits);
+  const first = { pool, sizeBytes: input.diskBytes, image: image?.name ?? null };
+  const plannedDisks = await planNewVmDisks(deps, { input, settings, cluster, first }, signal);
+  const pools = plannedDisks.map((disk) => ({ name: disk.pool.name, bytes: 0 }));
+  const node = await cluster.place({
+    name,
+    cpus,
+    memoryBytes: start ? memoryBytes : 0,
+    pools,
+    nics,
+    node: input.node,
+    placement,
+    labels: input.labels,
+    capabilities: getRequiredCapabilities(settings),
+  });
+  const { fields, volume } = newVmIdentity(deps, name, context);
+  const disks = plannedDisks.map(({ pool: diskPool, ...disk }, slot) => ({
+    ...disk,
+    volume: volume(diskPool, `disk${slot}`, 'qcow2'),
+  }));
+  const seed = seedPlan.summary === undefined ? null : volume(pool, 'seed', 'raw');
+  const access = {
+    loginUser: seedPlan.user,
+    cloudInit: seedPlan.summary,
+    nics:
+      seedPlan.hasKeys && input.forwardSsh !== false
+        ? await withSshForward(deps, { node, nics, limits }, signal)
+        : nics,
+  };
+  const spec = { ...fields, ...settings, ...access, cpus, memoryBytes, disks, iso: null, seed, ha, placement };
+  const vm = newStoredVm(spec, node, start);
+  const metadata = { labels: input.labels, description: input.description, createdBySet: context.actor.manifestSet };
+  return {
+    records: [{ ...vm, value: { ...vm.value, metadata, seedDigests: seedPlan.digests } }],
+    payload: {
+      ...isos,
+      iso: iso?.name ?? null,
+      ...seedPlan.payload,
+      hasDefaultSize: request.diskBytes === undefined,
+    },
+    secrets: Object.keys(seedPlan.payload),
+    warnings: seedPlan.warnings,
+    allocationGuard: cluster.inventory.allocationGuard,
+  };
+};
+
+/**
+ * Plans a clone on the node and in the pools of the original, which the same task locks. The clone gets its own
+ * addresses and no port forwards, because the original uses those ports.
+ */
+const planClone = async (
+  deps: VmsDeps,
+  { name, as, start }: CloneVmInput,
+  context: RequestContext,
+): Promise<TaskPlan> => {
+  const { signal } = context;
+  const cluster = await readPlacementState(deps, signal);
+  let original = await findVm(deps, name, signal);
+  for (; !isConfirmed(deps, original.value); original = await findVm(deps, name, signal))
+    await confirmRecord(deps, original, signal);
+  const { spec: originalSpec, node } = original.value;
+  await requireIdle(deps, original.value, signal);
+  await requireStopped(deps, { record: original.value, to: 'clone it' }, signal);
+  const pools = originalSpec.disks.map(({ volume }) => ({ name: volume.pool.name, bytes: 0 }));
+  const requests = originalSpec.nics.map(toClonedNicRequest);
+  const nics = await cluster.planNics({ name: as, requests });
+  await cluster.place({
+    ...getRequirements(originalSpec),
+    name: as,
+    memoryBytes: start ? originalSpec.memoryBytes : 0,
+    pools,
+    nics,
+    node,
+    labels: original.value.metadata?.labels,
+    ignoresRules: !start,
+  });
+  const { fields, volume } = newVmIdentity(deps, as, context);
+  const disks = originalSpec.disks.map((disk, index) => ({
+    ...disk,
+    volume: volume(disk.volume.pool, `disk${getSlot(disk, index)}`, disk.volume.format),
+  }));
+  const spec = {
+    ...originalSpec,
+    ...fields,
+    ...nameFirmwareVolumes({ ...fields, disks }, listFirmwareKinds(originalSpec)),
+    disks,
+    unusedDisks: undefined,
+    nics,
+    seed: originalSpec.seed && volume(originalSpec.seed.pool, 'seed', originalSpec.seed.format),
+  };
+  return {
+    records: [withMetadata(newStoredVm(spec, node, start), { labels: original.value.metadata?.labels }), original],
+    payload: { from: name },
+    warnings: getCustomNetworkWarnings(spec),
+    allocationGuard: cluster.inventory.allocationGuard,
+  };
+};
+
+/**
+ * Plans a restore from the backup alone, because the original VM, its node and its image may be gone. The volumes get
+ * new names even if the VM keeps the original's ID, because a pool may still contain the original's volumes.
+ */
+const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, context: RequestContext): Promise<TaskPlan> => {
+  const { signal } = context;
+  const { id, as: name, start } = input;
+  const cluster = await readPlacementState(deps, signal);
+  const template = await deps.backups.getVmTemplate(id, signal);
+  const { cpus, memoryBytes, placement, labels, includesSeed, disks: backupDisks } = template;
+  const limits = await readProjectLimits(deps, name, signal);
+  const { identity, nics, pool, ha } = await planRestoredVm(deps, { input, template, cluster, limits }, signal);
+  const pools = [{ name: pool.name, bytes: 0 }];
+  // The rules must not prevent a restore, for example in a rebuilt cluster whose nodes have no labels yet.
+  const requirements = { name, cpus, pools, nics, placement, labels, node: input.node, ignoresRules: !start };
+  const settings = getVmSettings(template.settings);
+  const capabilities = getRequiredCapabilities(settings);
+  const node = await cluster.place({ ...requirements, capabilities, memoryBytes: start ? memoryBytes : 0 });
+  const { fields, volume } = newVmIdentity(deps, name, context);
+  const disks = backupDisks.map(({ virtualBytes }, index) => ({
+    ...getDiskOptions(template.devices, index),
+    volume: volume(pool, `disk${index}`, 'qcow2'),
+    sizeBytes: virtualBytes,
+    image: null,
+  }));
+  const seed = includesSeed ? volume(pool, 'seed', 'qcow2') : null;
+  const hardware = { ...settings, ...nameFirmwareVolumes({ ...fields, disks }, template.firmwareVolumes) };
+  const spec = { ...fields, ...identity, ...hardware, cpus, memoryBytes, disks, iso: null, seed, nics, ha, placement };
+  return {
+    records: [withMetadata(newStoredVm(spec, node, start), { labels, description: template.description })],
+    payload: { backup: id },
+    allocationGuard: cluster.inventory.allocationGuard,
+  };
+};
+
+/**
+ * Returns a function that starts a task that creates a VM, if the VM's name is free.
+ *
+ * @param watch - Called with each new task, so that the VM is deleted again if its job fails to create it.
+ */
+export const createNewVmSubmitter =
+  (deps: VmsDeps, watch: (task: VmTask) => void) =>
+  async (
+    target: { readonly name: string; readonly kind: TaskKindName },
+    plan: () => Promise<TaskPlan>,
+    context: RequestContext,
+  ): Promise<VmTask> => {
+    const planTask = (found: StoredVm | null) => {
+      requireNameFree(found);
+      return plan();
+    };
+    await waitForFirstNode(deps, context.signal);
+    const task = await startTask(deps, { ...target, plan: planTask }, context);
+    watch(task);
+    return task;
+  };
+
+/** Creates the API methods that create VMs. `watch` is the same callback as for `createNewVmSubmitter`. */
+export const createProvisioning = (deps: VmsDeps, watch: (task: VmTask) => void) => {
+  const submit = createNewVmSubmitter(deps, watch);
+  return {
+    /** Creates a VM. Throws `CONFLICT`, `NOT_FOUND`, `IMAGE_INVALID`, `QUOTA_EXCEEDED`, and placement errors. */
+    create: (input: CreateVmInput, context: RequestContext) =>
+      submit(
+        { name: input.name, kind: 'vm.create' },
+        () => planCreate(deps, withFirstDiskFields(input), context),
+        context,
+      ),
+    /** Restores a backup as a new VM. Throws the same errors as `create`. */
+    restore: (input: RestoreVmBackupInput, context: RequestContext) =>
+      submit({ name: input.as, kind: 'vm.restore' }, () => planRestore(deps, input, context), context),
+    /** Clones a stopped VM. Throws the same errors as `create`, and also `VM_BUSY` and `VM_STATE`. */
+    clone: (input: CloneVmInput, context: RequestContext) =>
+      submit({ name: input.as, kind: 'vm.clone' }, () => planClone(deps, input, context), context),
+  };
+};
+
+/** Gives a copied seed the new VM's identity. */
+const updateCopiedSeed = async ({ record: { spec }, call }: TaskContext): Promise<void> => {
+  if (spec.seed !== null) await call(seedCalls.update, spec);
+};
+
+/** Defines the VM on its node, and starts it if requested. From then on, the VM is kept even if the job fails. */
+export const defineAndStart = async (deps: VmsDeps, task: TaskContext, planned: VmSpec) => {
+  const { record, run, fenced, call } = task;
+  const spec = await provideFirmwareForNewVm(deps, task, planned);
+  if (spec.ha) await updateTaskRecord(deps, { name: spec.name, run }, (current) => ({ ...current, isMade: true }));
+  await call(record.wanted === 'running' ? vmCalls.start : vmCalls.define, { ...fenced, spec });
+  deps.events.record({
+    type: 'vm.created',
+    subject: spec.name,
+    detail: `VM ${spec.name} was created${record.wanted === 'running' ? ' and started' : ''} on node ${record.node}`,
+  });
+};
+
+/** Builds the handler of a task that creates a VM, and deletes the VM again if the task fails. */
+export const defineProvisioningHandler = <Shape extends z.ZodRawShape>(
+  deps: VmsDeps,
+  { work, ...kind }: TaskDefinition<Shape, void>,
+): TaskHandler =>
+  defineTaskHandler(deps, {
+    ...kind,
+    work: (payload, task) => createOrRollBack(deps, task, () => work(payload, task)),
+  });
+
+/** Creates the job handlers that create VMs. `watch` is the same callback as for `createProvisioning`. */
+export const createProvisioningHandlers = (deps: VmsDeps, watch: (task: VmTask) => void): readonly TaskHandler[] => [
+  defineProvisioningHandler(deps, {
+    kind: 'vm.create',
+    shape: {
+      iso: z.string().nullable(),
+      secondIso: z.string().optional(),
+      seedSettings: SeedSettingsSchema,
+      hasDefaultSize: z.boolean().optional(),
+    },
+    work: async ({ iso, secondIso, hasDefaultSize = false, seedSettings }, planned) => {
+      // The replica that accepted the request may have died, so this replica also watches for a failure of the job.
+      watch({ name: planned.record.spec.name, node: planned.record.node, jobId: planned.run.id });
+      const task = await withDownloadedImage(deps, planned, hasDefaultSize);
+      const { record, run, call } = task;
+      const provideImage = (image: string, { pool }: Volume) =>
+        deps.pools.provideImage({ image, node: record.node, pool }, run);
+      for (const { volume, sizeBytes, image } of record.spec.disks) {
+        const base = image === null ? null : await provideImage(image, volume);
+        await call(volumeCalls.create, { volume, sizeBytes, base });
+      }
+      const spec = await withInsertedIsos(deps, task, { iso, secondIso });
+      if (iso || secondIso) await updateTaskRecord(deps, { name: spec.name, run }, (current) => ({ ...current, spec }));
+      await writeNewSeed(task, seedSettings);
+      await defineAndStart(deps, task, spec);
+    },
+  }),
+  defineProvisioningHandler(deps, {
+    kind: 'vm.restore',
+    shape: { backup: z.string() },
+    work: async ({ backup: id }, task) => {
+      const { node, spec } = task.record;
+      await deps.backups.restoreDisks({ id, node, volumes: getOwnedVolumes(spec) }, task.run);
+      await updateCopiedSeed(task);
+      await defineAndStart(deps, task, spec);
+    },
+  }),
+  defineProvisioningHandler(deps, {
+    kind: 'vm.clone',
+    shape: { from: FullNameSchema },
+    work: async ({ from }, task) => {
+      const { record, run, call } = task;
+      const { value: original } = await findVm(deps, from, run.signal);
+      if (original.task?.jobId !== run.id)
+        throw new AppError('CONFLICT', { message: `VM ${from} was modified after the clone was requested` });
+      if (original.spec.seed !== null && record.spec.seed !== null)
+        await call(volumeCalls.copy, { from: original.spec.seed, to: record.spec.seed });
+      await updateCopiedSeed(task);
+      for (const [index, { volume: to }] of record.spec.disks.entries()) {
+        const volume = original.spec.disks[index]?.volume;
+        if (volume !== undefined) await call(volumeCalls.copy, { from: volume, to }, `disk${index}`);
+      }
+      await cloneFirmware(task, original.spec);
+      await defineAndStart(deps, task, record.spec);
+      await updateTaskRecord(deps, { name: from, run }, markTaskDone);
+    },
+  }),
+];

@@ -1,0 +1,61 @@
+/**
+ * Graceful reboot: an ACPI shutdown followed by a start. The VM gets a new QEMU process, so pending configuration
+ * changes take effect.
+ */
+import { hasProcess } from '@quorate/core/compute/vm';
+import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { AppError } from '@quorate/core/errors/app-error';
+import { z } from 'zod';
+import type { VmsDeps } from '../state/deps';
+import { requireNotRunningElsewhere } from '../state/running-elsewhere';
+import type { VmRecord } from '../../definitions/vm';
+import { defineTaskHandler, type TaskHandler, updateTaskRecord } from '../state/tasks';
+
+/**
+ * Checks that a VM can be rebooted.
+ *
+ * @throws AppError `NODE_UNREACHABLE`, or `VM_STATE` if the VM is not running.
+ */
+export const requireRebootable = async (
+  { links }: VmsDeps,
+  { spec, node }: VmRecord,
+  signal: AbortSignal,
+): Promise<void> => {
+  const { vms } = await links.call({ node, call: vmCalls.list }, {}, { signal });
+  if (hasProcess(vms.find(({ id }) => id === spec.id)?.state ?? 'stopped')) return;
+  throw new AppError('VM_STATE', {
+    message: `VM ${spec.name} cannot be rebooted because it is not running`,
+    hint: `Start the VM with "quorate vm start ${spec.name}".`,
+  });
+};
+
+/**
+ * Creates the handler of reboot jobs. If the guest does not shut down in time, the job fails and the VM keeps running.
+ */
+export const createRebootHandler = (deps: VmsDeps): TaskHandler =>
+  defineTaskHandler(deps, {
+    kind: 'vm.reboot',
+    shape: { waitMs: z.number() },
+    work: async ({ waitMs }, task) => {
+      const { record, run, fenced, call } = task;
+      const { name } = record.spec;
+      // The shutdown is recorded before the start. Otherwise a retry after a replica crash would reboot the guest
+      // twice.
+      if (record.shutDownByJobId !== run.id) {
+        run.progress({ percent: null, words: 'waiting for the guest to shut down' });
+        await call(vmCalls.stop, { ...fenced, waitMs, isForced: false });
+        await updateTaskRecord(deps, { name, run }, (current) => ({ ...current, shutDownByJobId: run.id }));
+      }
+      deps.failpoint('reboot.stopped');
+      run.progress({ percent: null, words: 'starting the VM' });
+      await requireNotRunningElsewhere(deps, task.record, task.run.signal);
+      await call(vmCalls.start, { ...fenced, spec: record.spec });
+      deps.failpoint('reboot.started');
+      deps.events.record({
+        type: 'vm.rebooted',
+        subject: name,
+        detail: `VM ${name} was rebooted on node ${record.node}.`,
+      });
+      return (current) => ({ ...current, wanted: 'running' });
+    },
+  });

@@ -1,0 +1,78 @@
+import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/api/projects';
+import { RestoreVmBackupInputSchema } from '@quorate/core/api/vm-backups';
+import { createAddressIndex, planNics } from '@quorate/core/compute/network';
+import { VmSpecSchema } from '@quorate/core/compute/vm';
+import { describe, expect, it } from 'vitest';
+import { getDiskOptions, toBackupDevices } from '../../definitions/vm-backup-devices';
+import { createBackupRecord } from '../../backups/testing/backup-record';
+import type { VmsDeps } from '../state/deps';
+import type { PlacementState } from '../placement/placement-state';
+import { planRestoredVm } from './restore-plan';
+
+const POOLS = ['local', 'nas'].map((name) => ({ place: { name, type: 'dir', path: null }, isShared: name === 'nas' }));
+const toNetwork = (name: string) => ({ name, type: 'bridge', bridge: name, cidr: null, gateway: null }) as const;
+const DISK_OPTIONS = { slot: 3, bus: 'sata', serial: 'DATA', limits: { iops: 100 } };
+const NIC_OPTIONS = { slot: 2, model: 'e1000', vlan: 20 };
+const MAC = '00:50:56:00:00:01';
+const NEW_MAC = '52:54:00:00:00:02';
+const spec = VmSpecSchema.parse({
+  ...{ id: '00000000-0000-4000-8000-000000000001', name: 'erp', cpus: 1, memoryBytes: 2 ** 24, ha: true },
+  ...{ iso: null, seed: null, startOrder: 100, snapshots: [], createdAt: '', createdBy: 'ada', loginUser: 'debian' },
+  disks: [
+    { volume: { pool: POOLS[1]?.place, name: 'd', format: 'qcow2' }, sizeBytes: 1, image: null, ...DISK_OPTIONS },
+  ],
+  nics: [{ network: toNetwork('lan'), mac: MAC, address: null, forwards: [], ...NIC_OPTIONS }],
+});
+const devices = toBackupDevices(spec);
+
+/** `idsOnNode` are the VMs that the only node reports. */
+const plan = (request: object, { idsOnNode = [] as string[] } = {}) => {
+  const addresses = createAddressIndex();
+  const deps = {
+    allocations: { addresses },
+    store: { cache: { find: () => [] } },
+    links: { connectedNodes: () => ['n1'], call: async () => ({ vms: idsOnNode.map((id) => ({ id })) }) },
+  };
+  const others = { currentNics: [], node: '', neighbors: [], addresses, newMac: () => NEW_MAC };
+  const cluster = {
+    pools: POOLS,
+    pool: (name: string) => POOLS.find(({ place }) => place.name === name),
+    planNics: async ({ name, requests }: Parameters<PlacementState['planNics']>[0]) => {
+      const resolved = requests.map((nic) => ({ ...nic, network: { ...toNetwork(nic.network), range: null } }));
+      return planNics({ ...others, name, requests: resolved });
+    },
+  };
+  const input = RestoreVmBackupInputSchema.parse({ id: 'backup000001', as: 'erp', ...request });
+  const template = { ...createBackupRecord(1).vm, id: spec.id, name: spec.name, networks: ['lan'], disks: [], devices };
+  const restore = { input, template, cluster: cluster as unknown as PlacementState, limits: UNRESTRICTED_PROJECT_SPEC };
+  return planRestoredVm(deps as unknown as VmsDeps, restore, new AbortController().signal);
+};
+
+describe('planning a restore', () => {
+  it("gives a VM with the original's name its ID, NICs, pool and HA", async () => {
+    const identity = { id: spec.id, loginUser: 'debian' };
+    expect(await plan({})).toMatchObject({ identity, nics: spec.nics, pool: { name: 'nas' }, ha: true });
+  });
+
+  it.each([{ as: 'copy' }, { newIdentity: true }])('gives a copy only the device layout (%j)', async (request) => {
+    const copy = await plan(request);
+    expect(copy).toMatchObject({ nics: [{ ...NIC_OPTIONS, mac: NEW_MAC }], pool: { name: 'local' }, ha: false });
+    expect(copy.identity).not.toHaveProperty('id');
+    expect(getDiskOptions(devices, 0)).toEqual(DISK_OPTIONS);
+  });
+
+  it('drops the VLAN tag in another network, and gives an additional NIC a free slot', async () => {
+    const { nics } = await plan({ nics: [{ network: 'dmz' }, { network: 'lan', mac: '52:54:00:00:00:03' }] });
+    expect(nics).toMatchObject([{ slot: 2, model: 'e1000', mac: MAC }, { slot: 0 }]);
+    expect(nics[0]).not.toHaveProperty('vlan');
+  });
+
+  it('does not drop HA unless the request says so', async () => {
+    await expect(plan({ pool: 'local' })).rejects.toThrow('requires a shared storage pool');
+    expect(await plan({ pool: 'local', ha: false })).toMatchObject({ identity: { id: spec.id }, ha: false });
+  });
+
+  it('rejects the identity of a VM that a node still has', async () => {
+    await expect(plan({}, { idsOnNode: [spec.id] })).rejects.toThrow('still exists on node n1');
+  });
+});

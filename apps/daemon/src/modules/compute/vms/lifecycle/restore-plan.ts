@@ -1,0 +1,124 @@
+/**
+ * Decides what a restored VM takes from its backup. Every restored VM gets the original's device layout, so that the
+ * guest boots. A VM that is restored under the original's name also gets the original's identity: its ID, which is the
+ * guest's system UUID and part of its cloud-init instance ID, its MAC and IP addresses, its port forwards, and HA.
+ */
+
+import type { ProjectSpec } from '@quorate/core/api/projects';
+import type { RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
+import { getSlot, MAX_NICS, type PoolLocation, type VmNic } from '@quorate/core/compute/vm';
+import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { getLocalName } from '@quorate/core/resources/names';
+import { withTimeout } from '@quorate/kit/abort';
+import { getGuestFields, getNicOptions } from '../../definitions/vm-backup-devices';
+import { getDefaultPool } from '../../admission/admission';
+import type { VmsDeps } from '../state/deps';
+import { LOCATE_TIMEOUT_MS } from '../state/locator';
+import type { PlacementState } from '../placement/placement-state';
+
+/** The options of a backed-up NIC that a request can replace or remove. */
+const NIC_OPTIONS = ['model', 'vlan', 'rateLimitMbps', 'securityGroups', 'antiSpoofing'] as const;
+
+type Template = Awaited<ReturnType<VmsDeps['backups']['getVmTemplate']>>;
+type Restore = {
+  /** The limits of the VM's project. */
+  readonly limits: ProjectSpec;
+  readonly input: RestoreVmBackupInput;
+  readonly template: Template;
+  readonly cluster: PlacementState;
+};
+
+const NEW_IDENTITY_HINT = 'Restore the backup under another name, or with --new-identity.';
+
+/** Rejects the restore if a record or a connected node still has a VM with the original's ID. */
+const requireOriginalGone = async ({ links, store }: VmsDeps, { id, name }: Template, signal: AbortSignal) => {
+  const [record] = store.cache.find('id', id);
+  const options = { signal: withTimeout(signal, LOCATE_TIMEOUT_MS) };
+  // After a cluster restore, a node can have a VM that has not been adopted yet.
+  const findOnNode = async (node: string) => {
+    const response = await links.call({ node, call: vmCalls.list }, {}, options).catch(() => null);
+    return response?.vms.some((vm) => vm.id === id) ? [`on node ${node}`] : [];
+  };
+  const [location] =
+    record === undefined
+      ? (await Promise.all(links.connectedNodes().map(findOnNode))).flat()
+      : [`under the name ${record.value.spec.name}`];
+  if (location !== undefined)
+    throw new AppError('CONFLICT', {
+      message: `the original VM ${name} still exists ${location}`,
+      hint: NEW_IDENTITY_HINT,
+    });
+};
+
+/** Plans the NICs. The NIC at each position takes the place of the original's NIC at that position. */
+const planRestoredNics = async (deps: VmsDeps, restore: Restore, keepsIdentity: boolean): Promise<VmNic[]> => {
+  const { input, template, cluster } = restore;
+  const { devices, networks } = template;
+  const originals = networks.map((_, index) => getNicOptions(devices, index));
+  const requests =
+    input.nics ??
+    networks.map((network, index) => {
+      const { address, forwards = [] } = (keepsIdentity && originals[index]) || {};
+      // A backup that is restored into another project gets that project's networks of the same names.
+      return { network: getLocalName(network), address: address ?? undefined, forwards };
+    });
+  const planned = await cluster.planNics({ name: input.as, requests }).catch((error: unknown) => {
+    if (!keepsIdentity || input.nics !== undefined || !isAppError(error, 'IN_USE')) throw error;
+    const hint = 'Free the address, or keep the VM and MAC addresses but choose other IP addresses with --network.';
+    throw new AppError('IN_USE', { message: error.message, hint });
+  });
+  const usedSlots = originals.slice(0, planned.length).map((nic, index) => getSlot(nic, index));
+  const freeSlots = Array.from({ length: MAX_NICS }, (_, slot) => slot).filter((slot) => !usedSlots.includes(slot));
+  return planned.map((nic, index) => {
+    const original = originals[index];
+    if (original === undefined) return { ...nic, slot: freeSlots.shift() };
+    const { mac, address: _address, forwards: _forwards, ...options } = original;
+    const keepsMac = keepsIdentity && input.nics?.[index]?.mac === undefined;
+    if (keepsMac && deps.allocations.addresses.hasMac(mac))
+      throw new AppError('IN_USE', { message: `another VM has the MAC address ${mac}`, hint: NEW_IDENTITY_HINT });
+    // Options such as a VLAN tag have no meaning in another network.
+    const kept = nic.network.name === networks[index] ? options : { model: options.model };
+    const requested = NIC_OPTIONS.filter((key) => input.nics?.[index]?.[key] !== undefined).map((key) => [
+      key,
+      nic[key],
+    ]);
+    return {
+      ...nic,
+      ...kept,
+      ...Object.fromEntries(requested),
+      slot: original.slot,
+      mac: keepsMac ? mac : nic.mac,
+    };
+  });
+};
+
+const choosePool = ({ input, cluster, limits }: Restore, preferred: string | undefined, ha: boolean): PoolLocation => {
+  const existing = cluster.pools.find(({ place }) => place.name === preferred)?.place.name;
+  const { place, isShared } = cluster.pool(input.pool ?? existing ?? getDefaultPool(limits));
+  if (isShared || !ha) return place;
+  throw new AppError('INVALID_INPUT', {
+    message: `high availability requires a shared storage pool, but pool ${place.name} is not shared`,
+    hint: 'Specify a shared pool with --pool, or restore the VM with --no-ha.',
+  });
+};
+
+/**
+ * Plans the identity, NICs, pool and HA setting of a restored VM. `identity` has no `id` if the VM gets a new ID.
+ *
+ * @throws AppError `CONFLICT` if the original still exists, `IN_USE` if another VM has taken one of its addresses,
+ *   `INVALID_INPUT` or `NOT_FOUND`.
+ */
+export const planRestoredVm = async (deps: VmsDeps, restore: Restore, signal: AbortSignal) => {
+  const { input, template } = restore;
+  const { devices } = template;
+  const keepsIdentity = input.as === template.name && !input.newIdentity;
+  if (keepsIdentity) await requireOriginalGone(deps, template, signal);
+  const ha = input.ha ?? (keepsIdentity && devices.ha);
+  return {
+    identity: { ...getGuestFields(devices), ...(keepsIdentity && { id: template.id }) },
+    nics: await planRestoredNics(deps, restore, keepsIdentity),
+    pool: choosePool(restore, keepsIdentity ? devices.pool : undefined, ha),
+    ha,
+  };
+};

@@ -1,0 +1,112 @@
+/**
+ * Determines the outcome of a migration for a node that has marked a VM and asks what to do with it. All replicas give
+ * the same verdict, based on the VM's record. See `MigrationVerdict` for the possible outcomes.
+ */
+import type { MigrationMark, MigrationVerdict } from '@quorate/core/compute/migration-calls';
+import { getOwnedVolumes, includesVolume } from '@quorate/core/compute/vm';
+import { commit } from '../../../../platform/store/txn';
+import type { VmsDeps } from '../state/deps';
+import { fetchVmStatuses } from '../state/queries';
+import type { VmRecord } from '../../definitions/vm';
+import { getPendingJob, isJobActive } from '../state/tasks';
+
+type VerdictRequest = {
+  readonly id: string;
+  readonly mark: MigrationMark;
+  readonly node: string;
+  readonly signal: AbortSignal;
+};
+
+const UNDECIDED = { is: 'open' } as const;
+const STAYS_HERE = { is: 'here', spec: null } as const;
+
+/** Finds a VM by ID. `isCertain` is false if an unreadable record could be that VM's. */
+const findVmById = async ({ store }: VmsDeps, id: string, signal: AbortSignal) => {
+  const cache = await store.read(signal);
+  return { found: cache.find('id', id)[0], isCertain: cache.unreadable().length === 0 };
+};
+
+/**
+ * Removes a migration attempt from the VM's record. Afterwards the attempt has either committed or can never commit.
+ */
+export const abandonMigration = async (
+  deps: VmsDeps,
+  { id, attempt }: { readonly id: string; readonly attempt: string },
+  signal: AbortSignal,
+): Promise<void> => {
+  const { store } = deps;
+  for (;;) {
+    const { found } = await findVmById(deps, id, signal);
+    if (found?.value.move?.attempt !== attempt) return;
+    const txn = {
+      compares: [store.unchanged(found.value.spec.name, found.modRevision)],
+      then: [store.put({ ...found.value, move: undefined })],
+    };
+    if ((await commit(deps, txn, { signal })).ok) return;
+  }
+};
+
+/**
+ * Returns what a node must do with a VM that it has marked. If the migration's job has ended without a commit, the
+ * attempt is abandoned first.
+ */
+export const getMigrationVerdict = async (deps: VmsDeps, request: VerdictRequest): Promise<MigrationVerdict> => {
+  const { id, mark, signal } = request;
+  const { found, isCertain } = await findVmById(deps, id, signal);
+  const record = found?.value;
+  if (record === undefined && !isCertain) return UNDECIDED;
+  // After a cluster restore, the tombstone may belong to an earlier VM whose backup was restored with the same ID.
+  const isTombstoneCurrent = record === undefined && mark.generation === deps.generation;
+  if (isTombstoneCurrent && (await deps.store.wasDeleted({ id }, signal))) return elsewhere(mark, record);
+  if (record?.move?.attempt !== mark.attempt) return VERDICT_BY_ROLE[mark.role](deps, request, record);
+  if (
+    record.task?.kind === 'vm.move' &&
+    record.task.generation === deps.generation &&
+    isJobActive(await getPendingJob(deps, record, signal))
+  )
+    return UNDECIDED;
+  await abandonMigration(deps, { id, attempt: mark.attempt }, signal);
+  return getMigrationVerdict(deps, request);
+};
+
+const elsewhere = ({ volumes }: MigrationMark, record: VmRecord | undefined): MigrationVerdict => ({
+  is: 'elsewhere',
+  unused: volumes.filter((volume) => record === undefined || !includesVolume(getOwnedVolumes(record.spec), volume)),
+});
+
+const VERDICT_BY_ROLE = {
+  both: ({ generation }, { mark, node }, record) => {
+    if (mark.generation !== generation || record === undefined) return STAYS_HERE;
+    return record.node === node ? { is: 'here', spec: record.spec } : elsewhere(mark, record);
+  },
+  target: (_, { mark, node }, record) => {
+    // Compare the attempt too, because a failover may also have assigned an HA VM to this node.
+    if (record?.node !== node || record.movedBy?.attempt !== mark.attempt) return elsewhere(mark, record);
+    return { ...STAYS_HERE, isStale: record.spec.ha && record.movedBy.jobId !== record.task?.jobId };
+  },
+  source: async (deps, { id, mark, node, signal }, record) => {
+    const isRestored = mark.generation !== deps.generation;
+    if (!isRestored && record !== undefined && record.node !== mark.peer) {
+      if (record.node !== node) return elsewhere(mark, record);
+      // An HA VM may have left this node and returned by failover, with different volumes.
+      const hasLeft =
+        record.movedBy?.attempt === mark.attempt ||
+        mark.volumes.some((volume) => !includesVolume(getOwnedVolumes(record.spec), volume));
+      return hasLeft ? { is: 'here', spec: record.spec, isStale: true } : STAYS_HERE;
+    }
+    // The source keeps its disks until the target has taken over. One node therefore always has the complete VM,
+    // whatever a restored record says.
+    const peerVms = (await fetchVmStatuses(deps, [mark.peer], signal)).get(mark.peer);
+    if ((peerVms?.get(id)?.state ?? 'migrating') !== 'migrating') return elsewhere(mark, record);
+    if (record !== undefined && record.node !== node) return { is: 'promised' };
+    if (peerVms !== undefined) return STAYS_HERE;
+    // If the target node was deleted along with the record, the source has the only copy. That copy stays stopped and
+    // gets a new record.
+    return (await deps.nodes(signal)).some(({ name }) => name === mark.peer)
+      ? UNDECIDED
+      : { ...STAYS_HERE, isStale: true };
+  },
+} satisfies Record<
+  MigrationMark['role'],
+  (deps: VmsDeps, request: VerdictRequest, record: VmRecord | undefined) => Promise<MigrationVerdict> | MigrationVerdict
+>;

@@ -1,0 +1,126 @@
+/** The API methods that ask the scheduler without changing anything: explain, plan a rebalance, simulate a failure. */
+import type {
+  ExplainVmOutput,
+  NodeFailure,
+  NodeVerdict,
+  PlanRebalanceInput,
+  RebalancePlan,
+  SimulateNodeFailureInput,
+} from '@quorate/core/api/placement';
+import type { PlacementVm } from '@quorate/core/compute/cluster-load';
+import { simulateNodeFailure } from '@quorate/core/compute/node-failure';
+import {
+  compareEvaluations,
+  findPinReason,
+  isSuitable,
+  listDrawbacks,
+  type NodeEvaluation,
+  type PlacementCluster,
+} from '@quorate/core/compute/placement';
+import { planRebalance } from '@quorate/core/compute/rebalance';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { VmsDeps } from '../state/deps';
+import { getRequirements, type PlacementState, readPlacementState } from './placement-state';
+import { findVm } from '../state/tasks';
+
+const NO_QUORUM_PROBLEM = 'without quorum, HA VMs lose their leases and cannot be restarted';
+
+/** Creates the read-only API methods of the scheduler. */
+export const createPlacementQueries = (deps: VmsDeps) => ({
+  /** Evaluates every node for a VM as if the VM were started now. Throws `NOT_FOUND`. */
+  explain: async (name: string, signal: AbortSignal): Promise<ExplainVmOutput> => {
+    const { spec, node } = (await findVm(deps, name, signal)).value;
+    const state = await readPlacementState(deps, signal);
+    const requirements = getRequirements(spec);
+    const pools = requirements.pools.map((pool) => ({ ...pool, bytes: 0 }));
+    const evaluations = await state.evaluateAll({ ...requirements, pools });
+    const verdicts = [
+      ...evaluations.filter(isSuitable).sort(compareEvaluations).map(toSuitableVerdict),
+      ...evaluations.filter((evaluation) => !isSuitable(evaluation)).map(toRejectedVerdict),
+    ];
+    const chosen = verdicts
+      .filter((entry) => entry.node === node)
+      .map((entry): NodeVerdict => ({ ...entry, verdict: 'chosen' }));
+    return { name, node, nodes: [...chosen, ...verdicts.filter((entry) => entry.node !== node)] };
+  },
+
+  planRebalance: async (input: PlanRebalanceInput, signal: AbortSignal): Promise<RebalancePlan> => {
+    const state = await readPlacementState(deps, signal);
+    const { cluster, getPinReason } = await addNetworkChecks(deps, state, signal);
+    const sharedPools = new Set(state.pools.flatMap(({ place, isShared }) => (isShared ? [place.name] : [])));
+    const findBlocker = (vm: PlacementVm): string | null => {
+      if (deps.store.cache.get(vm.name)?.value.task?.isDone === false)
+        return 'the latest task of the VM is still running or has failed';
+      if (vm.nics.some(({ forwards }) => forwards.length > 0))
+        return 'a migration would change the address of its forwarded ports';
+      if (!input.includeLocalDisks && !vm.pools.every((pool) => sharedPools.has(pool)))
+        return 'its disks are not in a shared pool';
+      return getPinReason(vm.name);
+    };
+    return planRebalance(cluster, { maxMigrations: input.maxMigrations, findBlocker });
+  },
+
+  /** Predicts which VMs would stop and where the HA VMs would restart. Throws `NOT_FOUND` for an unknown node. */
+  simulateFailure: async (input: SimulateNodeFailureInput, signal: AbortSignal): Promise<NodeFailure> => {
+    const state = await readPlacementState(deps, signal);
+    const unknownNode = input.nodes.find((name) => !state.nodes.some((node) => node.name === name));
+    if (unknownNode !== undefined)
+      throw new AppError('NOT_FOUND', {
+        message: `node ${unknownNode} does not exist`,
+        hint: 'Run "quorate node list" to list the nodes.',
+      });
+    const nodes = state.nodes
+      .filter(({ name, isReplica }) => input.nodes.includes(name) || (isReplica && input.replicas.includes(name)))
+      .map(({ name, isReplica }) => ({ name, isReplica }));
+    const failedNodes = nodes.map(({ name }) => name);
+    const running = state.inventory.vms.flatMap(({ value: { spec, node, wanted } }) =>
+      wanted === 'running' ? [{ name: spec.name, node, ha: spec.ha, startOrder: spec.startOrder }] : [],
+    );
+    const vms = input.isQuorumLost
+      ? running
+          .filter(({ ha, node }) => ha || failedNodes.includes(node))
+          .map(({ name, node, ha }) => ({ name, node, ha, restartsOn: null, problem: ha ? NO_QUORUM_PROBLEM : null }))
+      : simulateNodeFailure((await addNetworkChecks(deps, state, signal)).cluster, { failedNodes, vms: running });
+    return { nodes, vms, canRestartAllHaVms: vms.every(({ problem }) => problem === null) };
+  },
+});
+
+const toSuitableVerdict = (evaluation: NodeEvaluation, index: number): NodeVerdict => ({
+  node: evaluation.node,
+  verdict: 'suitable',
+  rank: index + 1,
+  reasons: [
+    ...listDrawbacks(evaluation),
+    `${Math.round(evaluation.memoryShare * 100)}% of the memory is allocated, including this VM`,
+  ],
+});
+
+const toRejectedVerdict = ({ node, rejections }: NodeEvaluation): NodeVerdict => ({
+  node,
+  verdict: 'rejected',
+  rank: null,
+  reasons: rejections.map(({ message }) => message),
+});
+
+/** Adds the checks that `place` performs for one VM, bridges and pinning, to a cluster for planning many VMs. */
+const addNetworkChecks = async (deps: VmsDeps, state: PlacementState, signal: AbortSignal) => {
+  const [networks, getNetworks] = await Promise.all([
+    deps.networks.places(signal),
+    deps.networks.getNetworksByNode(signal),
+  ]);
+  const networksByNode = new Map(state.nodes.map(({ name }) => [name, getNetworks(name)]));
+  const pinReasons = new Map<string, string | null>();
+  const getPinReason = (name: string): string | null => {
+    const record = deps.store.cache.get(name)?.value;
+    if (record !== undefined && !pinReasons.has(name))
+      pinReasons.set(name, findPinReason(record, { pools: state.pools, networks }));
+    return pinReasons.get(name) ?? null;
+  };
+  const checkNode = (vm: PlacementVm, node: string): string | null => {
+    if (deps.store.cache.get(vm.name)?.value.node === node) return null;
+    const missing = vm.nics.find(({ network }) => !networksByNode.get(node)?.includes(network.name));
+    return getPinReason(vm.name) ?? (missing ? `${node} does not have network ${missing.network.name}` : null);
+  };
+  const cluster: PlacementCluster = { ...state.cluster, checkNode };
+  return { cluster, getPinReason };
+};

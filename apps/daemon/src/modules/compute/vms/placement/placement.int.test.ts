@@ -1,0 +1,168 @@
+/** Tests how VMs are placed, against real etcd and with fake nodes. */
+import { createHash } from 'node:crypto';
+import { CreateVmInputSchema } from '@quorate/core/api/vms';
+import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
+import type { z } from 'zod';
+import { createResources } from '../../../../platform/resources/resource-store';
+import { createClaimsStore } from '../leases/claims-store';
+import { createVmsStore } from '../../definitions/vm';
+import { fakeNode, startReplica } from '../testing/fake-nodes';
+
+const { signal } = new AbortController();
+const MIB = 2 ** 20;
+
+let server: TestEtcd;
+beforeAll(async () => {
+  server = await startTestEtcd({ address: '127.0.52.41' });
+});
+afterAll(() => server?.stop());
+beforeEach(() => server.clear());
+
+type Replica = ReturnType<typeof startReplica>;
+const store = () => createVmsStore(createResources({ etcd: server.client }));
+const requestWithKey = (key: string) => {
+  const seed = (label: string) => createHash('sha256').update(`${key} ${label}`).digest();
+  return { actor: { name: 'ada' }, signal, idempotency: { seed, isRetry: false } };
+};
+const create = (replica: Replica, input: z.input<typeof CreateVmInputSchema>) =>
+  replica.vms.create(CreateVmInputSchema.parse({ pool: 'nas', nics: [], ...input }), requestWithKey(input.name));
+const readRecord = async (name: string) => (await store().get(name, signal))?.value;
+const untilApplied = (name: string) =>
+  expect.poll(() => readRecord(name), { timeout: 45_000 }).toMatchObject({ change: { state: 'applied' } });
+const untilIdle = (name: string) =>
+  expect.poll(() => readRecord(name), { timeout: 45_000 }).toMatchObject({ task: { isDone: true } });
+
+describe('creating VMs', () => {
+  const expectNodesFilledExactly = async (vmsPerNode: number): Promise<void> => {
+    const nodes = ['n1', 'n2', 'n3', 'n4'].map(fakeNode);
+    const first = startReplica(server.client, { nodes });
+    const second = startReplica(server.client, { nodes });
+    // Each node has 3,584 MiB for VMs.
+    const memoryBytes = (3_500 / vmsPerNode) * MIB;
+    const requestCount = vmsPerNode * nodes.length;
+    await Promise.all(
+      Array.from({ length: requestCount }, (_, index) =>
+        create(index % 2 === 0 ? first : second, { name: `vm${index}`, memoryBytes, ha: true }),
+      ),
+    );
+    const cache = await store().read(signal);
+    expect(nodes.map(({ name }) => cache.find('node', name).length)).toEqual(nodes.map(() => vmsPerNode));
+    await expect(create(first, { name: 'extra', memoryBytes })).rejects.toMatchObject({ code: 'NODE_UNSCHEDULABLE' });
+    // Without the queue, each request would compete with all the others.
+    expect(first.commitAttempts() + second.commitAttempts()).toBeLessThan(5 * requestCount);
+  };
+
+  it('fills the nodes exactly when 20 requests reach two replicas concurrently', () => expectNodesFilledExactly(5));
+
+  it('fills the nodes exactly with 100 concurrent requests', { tags: ['extended'], timeout: 180_000 }, () =>
+    expectNodesFilledExactly(25),
+  );
+
+  it('rejects a stopped VM that is too large for every node, also in an edit', async () => {
+    const large = { ...fakeNode('large'), memoryBytes: 8_192 * MIB, isAlive: false };
+    const replica = startReplica(server.client, { nodes: [fakeNode('small'), large] });
+    const tooLarge = { name: 'db', memoryBytes: 8_000 * MIB };
+    const message = 'VM db requires 8000 MiB of memory, but the largest node provides 7680 MiB';
+    await expect(create(replica, { ...tooLarge, start: false })).rejects.toThrow(message);
+    await create(replica, { name: 'db', memoryBytes: 7_680 * MIB, start: false });
+    await untilIdle('db');
+    await expect(replica.vms.edit(tooLarge, requestWithKey('grow'))).rejects.toThrow(message);
+    // A VM that has become too large can still be edited.
+    large.memoryBytes = 4_096 * MIB;
+    await replica.vms.edit({ name: 'db', startOrder: 1 }, requestWithKey('reorder'));
+    expect((await readRecord('db'))?.spec).toMatchObject({ memoryBytes: 7_680 * MIB, startOrder: 1 });
+  });
+
+  it('rejects high availability if any node has an unsafe mount of the pool', async () => {
+    const replica = startReplica(server.client, { nodes: [fakeNode('n1'), { ...fakeNode('n2'), haProblem: 'NFS 3' }] });
+    const rejection = { code: 'POOL_UNSAFE_FOR_HA', message: expect.stringContaining('NFS 3') };
+    await expect(create(replica, { name: 'a', ha: true })).rejects.toMatchObject(rejection);
+    await create(replica, { name: 'a', start: false });
+    await untilIdle('a');
+    await expect(replica.vms.edit({ name: 'a', ha: true }, requestWithKey('edit'))).rejects.toMatchObject(rejection);
+  });
+
+  it('asks only the best node for its free space, and other nodes if its pool is full', async () => {
+    const getFreeBytes = vi.fn(() => 2 ** 40);
+    const nodes = ['n1', 'n2', 'n3'].map((name) => ({ ...fakeNode(name), getFreeBytes }));
+    const replica = startReplica(server.client, { nodes });
+    expect(await create(replica, { name: 'a', ha: true })).toMatchObject({ node: 'n1' });
+    expect(getFreeBytes).toHaveBeenCalledOnce();
+    getFreeBytes.mockReturnValueOnce(0);
+    expect(await create(replica, { name: 'b', ha: true })).toMatchObject({ node: 'n3' });
+    getFreeBytes.mockReturnValue(0);
+    await expect(create(replica, { name: 'c' })).rejects.toMatchObject({ code: 'POOL_FULL' });
+  });
+});
+
+describe('placement rules', () => {
+  const labeledNodes = () =>
+    ['n1', 'n2', 'n3', 'n4'].map((name) => ({ ...fakeNode(name), labels: { disk: name === 'n2' ? 'hdd' : 'ssd' } }));
+  const placement = { requiredNodeSelectors: ['disk=ssd'], requiredAntiAffinity: ['app=db'] };
+
+  /** Puts db1 on n1, db2 on n3 and a large VM on n4. Without its rules, db1 would prefer n2 and n3 to n4. */
+  const startCluster = async () => {
+    const nodes = labeledNodes();
+    const replica = startReplica(server.client, { nodes });
+    await create(replica, { name: 'large', ha: true, memoryBytes: 2_048 * MIB, node: 'n4' });
+    expect(await create(replica, { name: 'db1', ha: true, placement })).toMatchObject({ node: 'n1' });
+    await create(replica, { name: 'db2', ha: true, labels: { app: 'db' }, node: 'n3' });
+    await Promise.all(['large', 'db1', 'db2'].map(untilIdle));
+    return { nodes, replica };
+  };
+
+  it('hold at creation and migration, and are explained', async () => {
+    const { replica } = await startCluster();
+    await expect(create(replica, { name: 'db3', labels: { app: 'db' }, node: 'n1' })).rejects.toThrow(
+      'db1 has the anti',
+    );
+    await expect(create(replica, { name: 'db3', placement, node: 'n3' })).rejects.toThrow('n3 has VM db2');
+    await expect(replica.vms.migrate({ name: 'db1', node: 'n2' }, requestWithKey('a'))).rejects.toThrow('disk=ssd');
+    expect((await replica.vms.explain('db1', signal)).nodes).toMatchObject([
+      { node: 'n1', verdict: 'chosen', rank: 1 },
+      { node: 'n4', verdict: 'suitable', rank: 2 },
+      { node: 'n2', verdict: 'rejected', reasons: ['n2 does not match the node selector "disk=ssd"'] },
+      { node: 'n3', verdict: 'rejected', reasons: [expect.stringContaining('n3 has VM db2')] },
+    ]);
+    expect(await replica.vms.migrate({ name: 'db1' }, requestWithKey('b'))).toMatchObject({ node: 'n4' });
+  });
+
+  it('hold when a node is drained', async () => {
+    const { replica } = await startCluster();
+    expect(await replica.drain('n1', requestWithKey('drain'))).toMatchObject([{ name: 'db1', node: 'n4' }]);
+  });
+
+  it('hold at failover, as the simulation predicts', async () => {
+    const { nodes, replica } = await startCluster();
+    expect(
+      await replica.vms.simulateFailure({ nodes: ['n1'], replicas: [], isQuorumLost: false }, signal),
+    ).toMatchObject({
+      vms: [{ name: 'db1', restartsOn: 'n4' }],
+      canRestartAllHaVms: true,
+    });
+    for (const node of nodes) node.isAlive = node.name !== 'n1';
+    const claims = createClaimsStore(server.client);
+    const claim = await claims.get((await readRecord('db1'))?.spec.id ?? '', signal);
+    await server.client.leaseRevoke(claim?.lease ?? 0n);
+    await expect.poll(() => readRecord('db1'), { timeout: 45_000 }).toMatchObject({ node: 'n4' });
+  });
+
+  it('are reported if a later change violates them', async () => {
+    const { replica } = await startCluster();
+    await create(replica, { name: 'cache', ha: true, node: 'n3' });
+    await untilIdle('cache');
+    expect((await replica.vms.get('db2', signal)).placementProblem).toBeUndefined();
+    await replica.vms.edit({ name: 'cache', placement: { requiredAntiAffinity: ['app=db'] } }, requestWithKey('a'));
+    expect((await replica.vms.get('db2', signal)).placementProblem).toContain('cache has the anti-affinity rule');
+  });
+
+  it('can be edited to exclude the current node, which a rebalance then plans to fix', async () => {
+    const { replica } = await startCluster();
+    await replica.vms.edit({ name: 'db1', placement: { requiredNodeSelectors: ['disk=hdd'] } }, requestWithKey('a'));
+    await untilApplied('db1');
+    expect((await replica.vms.get('db1', signal)).placement).toMatchObject({ requiredAntiAffinity: ['app=db'] });
+    const { migrations } = await replica.vms.planRebalance({ maxMigrations: 1, includeLocalDisks: false }, signal);
+    expect(migrations).toMatchObject([{ name: 'db1', from: 'n1', to: 'n2' }]);
+  });
+});

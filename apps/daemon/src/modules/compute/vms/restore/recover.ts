@@ -1,0 +1,224 @@
+/**
+ * Recovers a VM that was lost together with its node, for a site restore. The VM keeps its record, and therefore its
+ * identity and settings. Unlike a failed creation, a failed recovery never deletes the record.
+ */
+import type { SiteRestoreOptions } from '@quorate/core/api/site';
+import { volumeCalls } from '@quorate/core/compute/pool-calls';
+import { seedCalls } from '@quorate/core/compute/seed-calls';
+import {
+  getOwnedVolumes,
+  includesVolume,
+  type PoolLocation,
+  type VmSpec,
+  type Volume,
+  VolumeSchema,
+} from '@quorate/core/compute/vm';
+import { getAllDisks } from '@quorate/core/compute/vm-disks';
+import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { z } from 'zod';
+import { commit } from '../../../../platform/store/txn';
+import { isRetryableVmJobError } from '../../vm-job';
+import { writeNewSeed } from '../lifecycle/cloud-init';
+import type { VmsDeps } from '../state/deps';
+import { withInsertedIsos } from '../lifecycle/isos';
+import { getRequirements, type PlacementState, readPlacementState } from '../placement/placement-state';
+import { defineAndStart } from '../lifecycle/provision';
+import { planRestoredSpec } from './restore-in-place-plan';
+import type { StoredVm, VmRecord } from '../../definitions/vm';
+import {
+  defineTaskHandler,
+  findVm,
+  getPendingJob,
+  isJobActive,
+  type RequestContext,
+  requireNoActiveJob,
+  startTask,
+  type TaskContext,
+  type TaskHandler,
+  type TaskPlan,
+  throwVmNotFound,
+  updateTaskRecord,
+} from '../state/tasks';
+
+/** `backup` is the ID of the backup to restore, or null if the VM has none. */
+type RecoverRequest = SiteRestoreOptions & { readonly name: string; readonly backup: string | null };
+type Planning = { readonly request: RecoverRequest; readonly cluster: PlacementState; readonly signal: AbortSignal };
+/** The volumes to create from a backup, in the backup's order. */
+const SourceSchema = z.object({ backup: z.string(), volumes: z.array(VolumeSchema), includesSeed: z.boolean() });
+
+/** Creates the operations on lost VMs. The caller must have checked that no reachable node has the VM. */
+export const createLostVmOperations = (deps: VmsDeps) => ({
+  /** Marks a VM as lost, so that failover ignores the VM. Skips a VM that has moved or has a running job or a lease. */
+  markLost: async ({ spec: { id, name }, node }: VmRecord, signal: AbortSignal): Promise<void> => {
+    const { claims, generation, store } = deps;
+    const found = await store.get(name, signal);
+    if (found?.value.spec.id !== id || found.value.node !== node) return;
+    const record = found.value;
+    if (record.task?.generation === generation && isJobActive(await getPendingJob(deps, record, signal))) return;
+    const lost = record.lost ?? { wasRunning: record.wanted === 'running' || record.givenUpReason !== undefined };
+    const marked: VmRecord = { ...record, ...WITHOUT_PENDING_WORK, wanted: 'stopped', generation, lost };
+    const compares = [store.unchanged(name, found.modRevision), claims.unclaimed(id)];
+    await commit(deps, { compares, then: [store.put(marked)] }, { signal });
+  },
+  /**
+   * Starts the recovery of a VM that is marked as lost, or returns the recovery that is in progress.
+   *
+   * @returns `changes` has one sentence for each difference from the lost VM.
+   * @throws AppError `NOT_FOUND`, `POOL_UNUSABLE`, `VM_BUSY`, and placement errors.
+   */
+  recover: async (request: RecoverRequest, context: RequestContext) => {
+    const { signal } = context;
+    const pending = await getPendingJob(deps, (await findVm(deps, request.name, signal)).value, signal);
+    let changes: string[] = [];
+    if (isJobActive(pending) && pending.kind === 'vm.recover') return { jobId: pending.id, changes };
+    const plan = async (found: StoredVm | null): Promise<TaskPlan> => {
+      const cluster = await readPlacementState(deps, signal);
+      const planned = await planRecovery(deps, found ?? throwVmNotFound(request.name), { request, cluster, signal });
+      changes = planned.changes;
+      return planned;
+    };
+    const { jobId } = await startTask(deps, { name: request.name, kind: 'vm.recover', plan }, context);
+    return { jobId, changes };
+  },
+});
+
+const WITHOUT_PENDING_WORK = {
+  task: null,
+  change: undefined,
+  move: undefined,
+  restoreVolumes: undefined,
+  restartsMs: undefined,
+  isStranded: undefined,
+  givenUpReason: undefined,
+} satisfies Partial<VmRecord>;
+
+const planRecovery = async (deps: VmsDeps, { value: record, modRevision }: StoredVm, planning: Planning) => {
+  const { request, cluster, signal } = planning;
+  await requireNoActiveJob(deps, record, signal);
+  if (record.lost === undefined)
+    throw new AppError('VM_BUSY', { message: 'the VM changed during the site restore, or still has an HA lease' });
+  const surviving = await findSurvivingVolumes(deps, record.spec, planning);
+  const { spec, source, changes } =
+    surviving.length === getOwnedVolumes(record.spec).length
+      ? { spec: record.spec, source: null, changes: [`VM ${request.name} uses its existing disks, not a backup.`] }
+      : await planFromBackup(deps, record.spec, planning);
+  for (const { name, pool } of surviving.filter((volume) => !includesVolume(getOwnedVolumes(spec), volume)))
+    changes.push(
+      `VM ${spec.name} no longer uses volume ${name}, which has survived in storage pool ${pool.name} and may contain newer data than the backup.`,
+    );
+  const requirements = { ...getRequirements(spec), excludedNodes: request.lostNodes };
+  let wanted: VmRecord['wanted'] = request.start && record.lost.wasRunning ? 'running' : 'stopped';
+  const node = await cluster.place(requirements).catch((error: unknown) => {
+    if (wanted === 'running') changes.push(`VM ${spec.name} was not started: ${toAppError(error).message}`);
+    wanted = 'stopped';
+    return cluster.place({ ...requirements, memoryBytes: 0, nics: [], ignoresRules: true });
+  });
+  const records = [{ value: { ...record, spec, node, wanted }, modRevision }] as const;
+  return { records, payload: { source }, allocationGuard: cluster.inventory.allocationGuard, changes };
+};
+
+/** Returns the VM's volumes that still exist on shared storage. They are newer than any backup. */
+const findSurvivingVolumes = async ({ links }: VmsDeps, spec: VmSpec, { request, cluster, signal }: Planning) => {
+  const surviving: Volume[] = [];
+  for (const volume of getOwnedVolumes(spec)) {
+    const pool = cluster.pools.find(({ place, isShared }) => isShared && place.name === volume.pool.name);
+    const node = pool?.nodes.find((name) => !request.lostNodes.includes(name));
+    if (node === undefined) continue;
+    const found = await links
+      .call({ node, call: volumeCalls.inspect }, { volume }, { signal })
+      .catch((error: unknown) => (isAppError(error, 'POOL_UNUSABLE') ? null : Promise.reject(error)));
+    if (found !== null && found.sizeBytes !== null) surviving.push(volume);
+  }
+  return surviving;
+};
+
+const planFromBackup = async (deps: VmsDeps, current: VmSpec, planning: Planning) => {
+  const { request, cluster, signal } = planning;
+  const { backup, name } = request;
+  if (backup === null) throw new AppError('NOT_FOUND', { message: 'the object store has no backup of the VM' });
+  const template = await deps.backups.getVmTemplate(backup, signal);
+  // A repeated recovery from the same backup gets the same names, and keeps the volumes that are already complete.
+  const suffix = `g${deps.generation}-${backup.slice(-6)}`;
+  const restored = planRestoredSpec(current, template, suffix);
+  const fallbacks = await findFallbackPools(deps, current, planning);
+  const relocate = (volume: Volume): Volume => ({ ...volume, pool: fallbacks.get(volume.pool.name) ?? volume.pool });
+  const keepIfRestored = (volume?: Volume) =>
+    volume && restored.volumes.includes(volume) ? relocate(volume) : undefined;
+  const { includesSeed } = template;
+  const format = includesSeed ? 'qcow2' : 'raw';
+  const seedName = `${name}-${current.id.slice(0, 8)}-seed-${suffix}.${format}`;
+  const seed = current.seed && relocate({ pool: current.seed.pool, name: seedName, format });
+  const spec: VmSpec = {
+    ...restored.spec,
+    disks: restored.spec.disks.map((disk) => ({ ...disk, volume: relocate(disk.volume) })),
+    unusedDisks: undefined,
+    firmwareVars: keepIfRestored(restored.spec.firmwareVars),
+    tpmState: keepIfRestored(restored.spec.tpmState),
+    seed,
+    ha: current.ha && [...fallbacks.values()].every((pool) => cluster.pool(pool.name).isShared),
+    // The guest must notice that its disks went back in time.
+    revertedBy: suffix,
+  };
+  const lostDisks = getAllDisks(current).filter(({ slot }) => !spec.disks.some((disk) => disk.slot === slot));
+  const changes = [
+    ...[...fallbacks].map(([from, to]) => `VM ${name} uses storage pool ${to.name} instead of ${from}.`),
+    ...(current.ha && !spec.ha ? [`VM ${name} no longer has high availability, because its pool is not shared.`] : []),
+    ...lostDisks.map(({ slot }) => `VM ${name} has lost disk ${slot}, which is not in the backup.`),
+    ...restored.warnings.map(({ message }) => `VM ${name}: ${message}`),
+  ];
+  const volumes = [...restored.volumes.map(relocate), ...(includesSeed && seed !== null ? [seed] : [])];
+  return { spec, source: { backup, volumes, includesSeed }, changes };
+};
+
+/** Returns the replacement for each of the VM's pools that no node can use, by the name of that pool. */
+const findFallbackPools = async ({ links }: VmsDeps, spec: VmSpec, { request, cluster, signal }: Planning) => {
+  const fallbacks = new Map<string, PoolLocation>();
+  for (const [name, volume] of new Map(getOwnedVolumes(spec).map((owned) => [owned.pool.name, owned]))) {
+    const nodes = cluster.pool(name).nodes.filter((node) => !request.lostNodes.includes(node));
+    const checks = nodes.map((node) => links.call({ node, call: volumeCalls.inspect }, { volume }, { signal }));
+    if (await Promise.any(checks).catch(() => null)) continue;
+    if (request.fallbackPool === undefined)
+      throw new AppError('POOL_UNUSABLE', {
+        message: `no node can use storage pool ${name}; provide its storage on the new nodes, or use --fallback-pool`,
+      });
+    fallbacks.set(name, cluster.pool(request.fallbackPool).place);
+  }
+  return fallbacks;
+};
+
+/** Creates the handler of `vm.recover` jobs. */
+export const createRecoverHandler = (deps: VmsDeps): TaskHandler =>
+  defineTaskHandler(deps, {
+    kind: 'vm.recover',
+    shape: { source: SourceSchema.nullable() },
+    work: async ({ source }, task) => {
+      const { record, run } = task;
+      const update = (fields: Partial<VmRecord>) =>
+        updateTaskRecord(deps, { name: record.spec.name, run }, (current) => ({ ...current, ...fields }));
+      // An earlier attempt may have started the guest, so its volumes must not be written again.
+      if (record.lost === undefined) return void (await defineAndStart(deps, task, record.spec));
+      const spec = await provideVolumes(deps, task, source).catch(async (error: unknown) => {
+        if (!isRetryableVmJobError(toAppError(error))) await update({ wanted: 'stopped' });
+        throw error;
+      });
+      await update({ spec, lost: undefined });
+      return void (await defineAndStart(deps, task, spec));
+    },
+  });
+
+/** Restores the VM's volumes and copies its ISO images to its pool. Returns the spec with those ISO images. */
+const provideVolumes = async (deps: VmsDeps, task: TaskContext, source: z.infer<typeof SourceSchema> | null) => {
+  const { record, run, call } = task;
+  const { node, spec } = record;
+  if (source !== null) {
+    if (!source.includesSeed) await writeNewSeed(task);
+    await deps.backups.restoreDisks({ id: source.backup, node, volumes: source.volumes }, run);
+    if (spec.seed !== null) await call(seedCalls.update, spec);
+  }
+  const isos = { iso: spec.iso?.image, secondIso: spec.secondIso?.image };
+  return withInsertedIsos(deps, task, isos).catch((error: unknown): VmSpec => {
+    run.signal.throwIfAborted();
+    run.log(`The CD drives stay empty: ${toAppError(error).message}`, 'note');
+    return { ...spec, iso: null, secondIso: undefined };
+  });
+};

@@ -1,0 +1,270 @@
+/**
+ * Restores a backup into the stopped VM that the backup was created from. The job writes new volumes, and one
+ * transaction switches the VM to those volumes. See "Restore in place" in DESIGN.md.
+ */
+import type { RestoreInPlaceInput, RestoreInPlacePlan } from '@quorate/core/api/vm-restore-in-place';
+import type { VmChange, VmTask } from '@quorate/core/api/vms';
+import { requireUnprotected } from '@quorate/core/compute/deletion-protection';
+import { volumeCalls } from '@quorate/core/compute/pool-calls';
+import { getOwnedVolumes, includesVolume, type VmSpec, type Volume, VolumeSchema } from '@quorate/core/compute/vm';
+import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { randomHex } from '@quorate/kit/ids';
+import { z } from 'zod';
+import { commit } from '../../../../platform/store/txn';
+import type { JobRun } from '../../../jobs/job-kind';
+import { writeNewSeed } from '../lifecycle/cloud-init';
+import type { VmsDeps } from '../state/deps';
+import { hasLostItsNode, planOnAnotherNode } from '../ha/failover';
+import { createOperationFactory, type Plan } from '../state/operation';
+import { getRequirements, readPlacementState } from '../placement/placement-state';
+import { validateDisks } from '../lifecycle/plan-disks';
+import { requireStopped } from '../state/queries';
+import { planRestoredSpec } from './restore-in-place-plan';
+import { requireNotRunningElsewhere } from '../state/running-elsewhere';
+import type { VmRecord } from '../../definitions/vm';
+import {
+  defineTaskHandler,
+  findVm,
+  type RequestContext,
+  supersededError,
+  type TaskContext,
+  type TaskHandler,
+  updateTaskRecord,
+  withReservedDiskSpace,
+} from '../state/tasks';
+import { waitForChange } from '../state/wait-for-change';
+
+type Template = Awaited<ReturnType<VmsDeps['backups']['getVmTemplate']>>;
+type StartVm = (input: { readonly name: string }, context: RequestContext) => Promise<VmChange>;
+
+const KIND = 'vm.restore-in-place';
+const PayloadSchema = z.object({
+  backup: z.string(),
+  volumeSuffix: z.string(),
+  /** The volume that replaces a lost cloud-init seed, or null. */
+  seed: VolumeSchema.nullable(),
+  start: z.boolean(),
+});
+/** Limits the size of a VM's record while its node cannot delete volumes. */
+const MAX_PENDING_CLEANUPS = 8;
+const APPLY_TIMEOUT_MS = 60_000;
+
+/** Creates the API methods. Both throw `NOT_FOUND` if the backup or its VM does not exist. */
+export const createRestoreInPlaceOperations = (deps: VmsDeps) => ({
+  /** Returns what a restore would change, and changes nothing. */
+  planRestoreInPlace: async (id: string, signal: AbortSignal): Promise<RestoreInPlacePlan> => {
+    const { record, template } = await findOriginal(deps, id, signal);
+    const { changes, warnings } = planRestoredSpec(record.spec, template, '');
+    const snapshots = record.spec.snapshots.map(({ name }) => name);
+    return { vm: record.spec.name, isStopped: record.wanted === 'stopped', disks: changes, snapshots, warnings };
+  },
+  /**
+   * Enqueues the restore.
+   *
+   * @throws AppError `CONFIRMATION_REQUIRED`, `VM_STATE` if the VM is not stopped, `VM_BUSY`, `QUOTA_EXCEEDED` or
+   *   `POOL_FULL`.
+   */
+  restoreInPlace: async (input: RestoreInPlaceInput, context: RequestContext): Promise<VmTask> => {
+    const { signal } = context;
+    const { record: original, template } = await findOriginal(deps, input.id, signal);
+    const submit = createOperationFactory(deps)(KIND, (record) => planTask(deps, { record, template, input }, signal));
+    return submit({ name: original.spec.name }, context);
+  },
+});
+
+/**
+ * Creates the job handler. The task ends with the switch. The job then waits until the node has the new spec, and
+ * starts the VM if the user requested a start.
+ */
+export const createRestoreInPlaceHandler = (deps: VmsDeps, startVm: StartVm): TaskHandler => {
+  const task = defineTaskHandler(deps, {
+    kind: KIND,
+    shape: PayloadSchema.shape,
+    work: (payload, context) => restoreAndSwitch(deps, payload, context),
+  });
+  return {
+    kind: KIND,
+    run: async (payload, run) => {
+      const { name } = payload;
+      const isSwitched = (await findVm(deps, name, run.signal)).value.spec.revertedBy === run.id;
+      if (!isSwitched) await task.run(payload, run);
+      deps.failpoint('restore-in-place.switched');
+      await finishRestore(deps, { name, startVm: PayloadSchema.parse(payload).start ? startVm : null }, run);
+    },
+  };
+};
+
+const originalNotFoundError = ({ name }: Template): AppError =>
+  new AppError('NOT_FOUND', {
+    message: `the VM ${name} from which this backup was created no longer exists`,
+    hint: 'Restore the backup as a new VM: run "quorate vm backup restore" without --in-place.',
+  });
+
+/** Finds the VM by its ID, because another VM may have taken the name of a deleted original. */
+const findOriginal = async ({ backups, store }: VmsDeps, backupId: string, signal: AbortSignal) => {
+  const template = await backups.getVmTemplate(backupId, signal);
+  const [found] = (await store.read(signal)).find('id', template.id);
+  if (found === undefined) throw originalNotFoundError(template);
+  return { record: found.value, template };
+};
+
+const requireConfirmation = ({ name, snapshots }: VmSpec, { confirm, deleteSnapshots }: RestoreInPlaceInput): void => {
+  if (snapshots.length > 0 && !deleteSnapshots)
+    throw new AppError('CONFIRMATION_REQUIRED', {
+      message: `an in-place restore deletes these snapshots of VM ${name}: ${snapshots.map((entry) => entry.name).join(', ')}`,
+      hint: 'Add --delete-snapshots (deleteSnapshots in the API), or restore the backup as a new VM.',
+    });
+  if (confirm !== name)
+    throw new AppError('CONFIRMATION_REQUIRED', {
+      message: `an in-place restore destroys the current data of VM ${name}, and requires confirmation`,
+      hint: `Send the request again with confirm=${name}.`,
+    });
+};
+
+/** Returns the record of the stopped VM. A stopped HA VM whose node is lost is assigned to another node. */
+const planStoppedRecord = async (
+  deps: VmsDeps,
+  record: VmRecord,
+  signal: AbortSignal,
+): Promise<Plan & { readonly record: VmRecord }> => {
+  if (record.wanted === 'stopped' && (await hasLostItsNode(deps, record, signal)))
+    return planOnAnotherNode(deps, { record, memoryBytes: 0 }, signal);
+  await requireStopped(deps, { record, to: 'restore it in place' }, signal);
+  // Failover must not restart a crashed HA VM during the restore.
+  return { record: { ...record, wanted: 'stopped' } };
+};
+
+type Request = { readonly record: VmRecord; readonly template: Template; readonly input: RestoreInPlaceInput };
+
+const planTask = async (deps: VmsDeps, { record, template, input }: Request, signal: AbortSignal): Promise<Plan> => {
+  if (record.spec.id !== template.id) throw originalNotFoundError(template);
+  requireUnprotected(record.spec, 'replace the disks of');
+  const stopped = await planStoppedRecord(deps, record, signal);
+  requireConfirmation(record.spec, input);
+  if ((record.restoreVolumes?.length ?? 0) >= MAX_PENDING_CLEANUPS)
+    throw new AppError('VM_BUSY', {
+      message: `the volumes of earlier restores of VM ${record.spec.name} have not been deleted yet`,
+      hint: 'Check the storage pools with "quorate pool list", and retry in two minutes.',
+    });
+  const { node } = stopped.record;
+  const cluster = await readPlacementState(deps, signal);
+  const volumeSuffix = randomHex(4);
+  const { spec, volumes, warnings } = planRestoredSpec(record.spec, template, volumeSuffix);
+  validateDisks(spec, spec.disks);
+  const pools = [...new Set(volumes.map(({ pool }) => pool.name))].map((name) => ({ name, bytes: 0 }));
+  const { id: backup, start } = input;
+  const withoutStart = { memoryBytes: 0, nics: [], ignoresRules: true };
+  await cluster.place({ ...getRequirements(spec), pools, node, ...(start ? {} : withoutStart) });
+  const seed = await planSeed(deps, { record: stopped.record, template, volumeSuffix }, signal);
+  return {
+    ...stopped,
+    payload: { backup, seed, volumeSuffix, start },
+    warnings,
+    plannedSpec: spec,
+  };
+};
+
+/** Returns a new volume for the seed if the VM's seed is lost, because the VM could not start without it. */
+const planSeed = async (
+  { links }: VmsDeps,
+  { record: { spec, node }, template, volumeSuffix }: Omit<Request, 'input'> & { readonly volumeSuffix: string },
+  signal: AbortSignal,
+): Promise<Volume | null> => {
+  if (spec.seed === null) return null;
+  const { sizeBytes } = await links.call({ node, call: volumeCalls.inspect }, { volume: spec.seed }, { signal });
+  if (sizeBytes !== null) return null;
+  const format = template.includesSeed ? 'qcow2' : 'raw';
+  return { pool: spec.seed.pool, name: `${spec.name}-${spec.id.slice(0, 8)}-seed-${volumeSuffix}.${format}`, format };
+};
+
+const restoreAndSwitch = async (
+  deps: VmsDeps,
+  payload: z.output<typeof PayloadSchema>,
+  task: TaskContext,
+): Promise<'done'> => {
+  const { record, run, call, fenced } = task;
+  const { node } = record;
+  const template = await deps.backups.getVmTemplate(payload.backup, run.signal);
+  const { seed, volumeSuffix } = payload;
+  const planned = planRestoredSpec(record.spec, template, volumeSuffix);
+  const spec = { ...planned.spec, seed: seed ?? record.spec.seed };
+  const volumes = [...planned.volumes, ...(seed === null ? [] : [seed])];
+  await updateTaskRecord(deps, { name: spec.name, run }, (current) => {
+    const { restoreVolumes = [] } = current;
+    if (restoreVolumes.some(({ jobId }) => jobId === run.id)) return current;
+    const entry = { jobId: run.id, node, volumes, deleteUntilMs: null };
+    return { ...current, restoreVolumes: [...restoreVolumes, entry] };
+  });
+  deps.failpoint('restore-in-place.recorded');
+  await withReservedDiskSpace(deps, { ...task, plannedSpec: spec }, () =>
+    deps.backups.restoreDisks({ id: payload.backup, node, volumes }, run),
+  );
+  if (seed !== null && !template.includesSeed) await writeNewSeed({ ...task, record: { ...record, spec } });
+  deps.failpoint('restore-in-place.written');
+  await requireNotRunningElsewhere(deps, record, run.signal);
+  // The fencing token of this call makes the node reject a delayed start.
+  await call(vmCalls.define, { ...fenced, spec: record.spec });
+  await requireStopped(deps, { record, to: 'restore it in place' }, run.signal);
+  await switchVolumes(deps, { spec: { ...spec, revertedBy: run.id }, backup: payload.backup }, run);
+  return 'done';
+};
+
+/** Commits the restore. The node gets the new spec as a change, so the restore no longer depends on the job. */
+const switchVolumes = async (
+  deps: VmsDeps,
+  { spec, backup }: { readonly spec: VmSpec; readonly backup: string },
+  { id: jobId, signal }: JobRun,
+): Promise<void> => {
+  const { events, store } = deps;
+  const { name } = spec;
+  for (;;) {
+    const inventory = await store.inventory(signal);
+    const { value: current, metadata, modRevision } = await findVm(deps, name, signal);
+    if (current.spec.revertedBy === jobId) return;
+    const { task, restoreVolumes = [] } = current;
+    const staged = restoreVolumes.find((entry) => entry.jobId === jobId && entry.deleteUntilMs === null);
+    if (task?.jobId !== jobId || staged === undefined) throw supersededError(name);
+    const replaced = getOwnedVolumes(current.spec).filter((volume) => !includesVolume(getOwnedVolumes(spec), volume));
+    const put = store.put({
+      ...current,
+      spec,
+      lost: undefined,
+      task: { ...task, isDone: true },
+      change: { id: jobId, generation: metadata.generation + 1, power: null, state: 'pending', error: null },
+      restoreVolumes: restoreVolumes.map((entry) =>
+        entry === staged ? { ...entry, volumes: replaced, deleteUntilMs: 0 } : entry,
+      ),
+    });
+    const detail = `VM ${name} was restored in place from backup ${backup}`;
+    const event = await events.toPut({ type: 'vm.restored', subject: name, detail }, signal);
+    const { compares, then } = inventory.allocationGuard;
+    const txn = { compares: [store.unchanged(name, modRevision), ...compares], then: [put, event, ...then] };
+    if ((await commit(deps, txn, { signal })).ok) return;
+  }
+};
+
+const finishRestore = async (
+  deps: VmsDeps,
+  { name, startVm }: { readonly name: string; readonly startVm: StartVm | null },
+  { id: jobId, signal, progress }: JobRun,
+): Promise<void> => {
+  const { change, task } = (await findVm(deps, name, signal)).value;
+  // The job must not start the VM after a later request, or after a cluster restore.
+  if (change?.id !== jobId || task?.jobId !== jobId || task.generation !== deps.generation) return;
+  const wait = (generation: number) => waitForChange(deps, { name, generation, waitMs: APPLY_TIMEOUT_MS }, { signal });
+  const { state } = await wait(change.generation);
+  if (startVm === null || state === 'superseded') return;
+  progress({ percent: null, words: 'starting the VM' });
+  const prefix = `VM ${name} was restored, but has not started`;
+  const { generation } = await startVm({ name }, { actor: { name: 'quorate' }, signal }).catch((thrown: unknown) => {
+    const { code, message, hint } = toAppError(thrown);
+    throw new AppError(code, { message: `${prefix}: ${message}`, hint, cause: thrown });
+  });
+  const started = await wait(generation);
+  if (started.state === 'failed' || started.state === 'pending')
+    throw new AppError('VM_STATE', {
+      message: `${prefix}: ${started.message}`,
+      hint: `Check the VM with "quorate vm show ${name}".`,
+    });
+};

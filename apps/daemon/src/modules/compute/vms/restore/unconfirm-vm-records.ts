@@ -1,0 +1,59 @@
+/**
+ * Updates the VM records after a quorum recovery is undone. The cluster then returns to its old data and its old
+ * generation number, although the VMs may have changed in the meantime.
+ */
+import type { EtcdClient } from '@quorate/etcd/api';
+import { createResources } from '../../../../platform/resources/resource-store';
+import { commit } from '../../../../platform/store/txn';
+import { createClaimsStore } from '../leases/claims-store';
+import { createVmsStore, type VmRecord } from '../../definitions/vm';
+
+/** No cluster has this generation, so a record or task that names it is never treated as current. */
+const NO_GENERATION = 0;
+
+type UndoneRecovery = {
+  /** The generation that serves again. */
+  readonly generation: number;
+  /** When the undone recovery began, in milliseconds since the epoch. */
+  readonly recoveredAtMs: number;
+  /** The TTL of an HA claim's lease, in seconds. */
+  readonly claimSeconds: number;
+};
+
+/**
+ * Treats the VM records as restored ones, because the VMs may have been migrated, resized or started while the
+ * recovered cluster served. Each record is compared with the nodes before its next task, and no HA VM starts until the
+ * claims of the recovered cluster have expired. This function is idempotent.
+ */
+export const unconfirmVmRecords = async (
+  etcd: EtcdClient,
+  { generation, recoveredAtMs, claimSeconds }: UndoneRecovery,
+  signal: AbortSignal,
+): Promise<void> => {
+  const store = createVmsStore(createResources({ etcd }));
+  await createClaimsStore(etcd).close(claimSeconds, signal);
+  // The recovered cluster issued fencing tokens that start at its start time in microseconds.
+  const trueUpToFence = String(BigInt(Math.floor(recoveredAtMs)) * 1_000n);
+
+  for (const { value } of (await store.inventory(signal)).vms) {
+    const { name } = value.spec;
+    for (
+      let found = await store.get(name, signal);
+      found?.value.generation === generation;
+      found = await store.get(name, signal)
+    ) {
+      const task = found.value.task && { ...found.value.task, generation: NO_GENERATION };
+      const record: VmRecord = { ...found.value, generation: NO_GENERATION, task, trueUpToFence };
+      if (
+        (
+          await commit(
+            { etcd },
+            { compares: [store.unchanged(name, found.modRevision)], then: [store.put(record)] },
+            { signal },
+          )
+        ).ok
+      )
+        break;
+    }
+  }
+};

@@ -1,0 +1,101 @@
+/**
+ * Checks the write of a VM's record against the cluster's quota and the limits of the VM's project. `tasks.ts` and
+ * `changes.ts` call this file for every request and every job, so operations need no checks of their own. See
+ * ../projects/DESIGN.md.
+ */
+import type { ProjectSpec } from '@quorate/core/api/projects';
+import { unsafeForHaError } from '@quorate/core/compute/pool-file-system';
+import { getVmDemand, getVmUsage, needsMore } from '@quorate/core/compute/project-limits';
+import type { VmSpec } from '@quorate/core/compute/vm';
+import { getAllDisks } from '@quorate/core/compute/vm-disks';
+import { AppError } from '@quorate/core/errors/app-error';
+import { getProjectOf } from '@quorate/core/resources/names';
+import type { Txn } from '../../../../platform/store/txn';
+import { admitToProject } from '../../admission/admission';
+import { requireProject } from '../../definitions/project';
+import { getCountedUsage, mayBeRunning } from '../../admission/usage';
+import type { VmsDeps } from './deps';
+import { getRecordedUsage, requireQuota } from '../../admission/vm-quota';
+import type { VmRecord } from '../../definitions/vm';
+
+type VmWrite = {
+  /** Undefined for a new VM. */
+  readonly before: VmRecord | undefined;
+  readonly after: VmRecord;
+  /** The spec that a job will record later. It is checked instead of the spec in `after`. */
+  readonly plannedSpec?: VmSpec | undefined;
+  /** Set for the write of a running job, whose pools, bridges and ports were checked with its request. */
+  readonly checksOnlyQuota?: boolean;
+  readonly allocationGuard?: Txn | undefined;
+};
+
+/**
+ * Admits a write. A write that needs nothing new always passes.
+ *
+ * @returns The record to write, and the guard that its transaction must include in place of `allocationGuard`.
+ * @throws AppError `NOT_FOUND` for the project, `PROJECT_RESTRICTED`, `QUOTA_EXCEEDED`, `POOL_UNSAFE_FOR_HA`, or
+ *   `CONFLICT` if a new VM has the ID of another VM.
+ */
+export const admitVm = async (
+  { config, pools, resources, store }: VmsDeps,
+  { before, after, plannedSpec: spec = after.spec, checksOnlyQuota, allocationGuard }: VmWrite,
+  signal: AbortSignal,
+): Promise<{ readonly record: VmRecord; readonly guard: Txn }> => {
+  const newHaPools = listHaPools(spec).filter((name) => !listHaPools(before?.spec).includes(name));
+  if (!checksOnlyQuota) await requireHaSupport({ pools }, newHaPools, signal);
+  const statuses = before?.runningSize === undefined ? store.cache : await store.read(signal);
+  const counted = before && getCountedUsage(before, statuses);
+  const needed = getVmUsage(spec);
+  const change = checksOnlyQuota
+    ? { before: counted, after: needed }
+    : { before: before && { ...getVmDemand(before.spec), ...counted }, after: getVmDemand(spec) };
+  const growsInCluster = needsMore({ before: before && getRecordedUsage(before), after: needed });
+  const inventory = growsInCluster && allocationGuard === undefined ? await store.inventory(signal) : undefined;
+  let guard = allocationGuard ?? inventory?.allocationGuard;
+  if (needsMore(change)) {
+    const request = { ...change, project: getProjectOf(spec.name), vm: spec.name, allocationGuard: guard };
+    guard = await admitToProject(resources, request, signal);
+  }
+  // The cache is at least as recent as the guard.
+  if (before === undefined) requireUnusedId(store, spec);
+  if (growsInCluster) requireQuota(config, { vms: store.cache.all() }, spec);
+
+  const { cpus, memoryBytes } = counted ?? needed;
+  const isDownsized = cpus > spec.cpus || memoryBytes > spec.memoryBytes;
+  const runningSize = isDownsized && before && mayBeRunning(before, statuses) ? { cpus, memoryBytes } : undefined;
+  return { record: { ...after, runningSize }, guard: guard ?? { compares: [], then: [] } };
+};
+
+/** Returns the pool name of each disk of an HA VM, and no names for any other VM. */
+export const listHaPools = (spec: VmSpec | undefined): string[] =>
+  spec?.ha ? getAllDisks(spec).map(({ volume }) => volume.pool.name) : [];
+
+/** Throws `POOL_UNSAFE_FOR_HA` if a node has mounted one of these pools in a way that is unsafe for a failover. */
+export const requireHaSupport = async (
+  { pools }: Pick<VmsDeps, 'pools'>,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<void> => {
+  if (names.length === 0) return;
+  for (const pool of (await pools.known(signal)).filter(({ place }) => names.includes(place.name))) {
+    const problem = await pools.findHaProblem(pool);
+    if (problem !== null) throw unsafeForHaError(pool.place.name, problem);
+  }
+};
+
+/** Nodes identify a VM by its ID, so an operation on one of two VMs with the same ID would also affect the other. */
+const requireUnusedId = (store: VmsDeps['store'], { id, name }: VmSpec): void => {
+  // A record with the same name is the work of a concurrent attempt, which the transaction detects.
+  if (store.cache.find('id', id).every((other) => other.name === name)) return;
+  throw new AppError('CONFLICT', {
+    message: `cannot create VM ${name}, because another VM has the ID ${id}`,
+    hint: 'Send the request again with a new idempotency key.',
+  });
+};
+
+/** Returns the limits of the project of the VM with this full name. Throws `NOT_FOUND`. */
+export const readProjectLimits = async (
+  { resources }: Pick<VmsDeps, 'resources'>,
+  name: string,
+  signal: AbortSignal,
+): Promise<ProjectSpec> => (await requireProject(resources, getProjectOf(name), signal)).spec;

@@ -1,0 +1,135 @@
+/**
+ * Confirms VM records after a restore or a recovery. Such a record can be outdated, because the VM may have different
+ * disks or a different node by now. No task starts on a VM until its record has been compared with what the nodes
+ * report.
+ */
+
+import { hasProcess, type VmStatus } from '@quorate/core/compute/vm';
+import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { AppError } from '@quorate/core/errors/app-error';
+import { withTimeout } from '@quorate/kit/abort';
+import { commit } from '../../../../platform/store/txn';
+import { createFenceOffsetStore } from '../../../jobs/fencing/store';
+import { failRestoredChange } from './change-state';
+import type { VmsDeps } from './deps';
+import { LOCATE_TIMEOUT_MS } from './locator';
+import { isLarger } from '../../admission/vm-quota';
+import type { StoredVm, VmRecord } from '../../definitions/vm';
+
+/** Returns the desired state that matches a VM's actual status. */
+export const toDesiredState = ({ state }: VmStatus): VmRecord['wanted'] => (hasProcess(state) ? 'running' : 'stopped');
+
+/** Returns true if the record was written or confirmed in the current generation. */
+export const isConfirmed = ({ generation }: Pick<VmsDeps, 'generation'>, record: VmRecord): boolean =>
+  record.generation === generation;
+
+/** Returns the highest fencing token that the cluster can have issued before an unconfirmed record was written. */
+export const getLastFenceBefore = async (
+  { etcd }: Pick<VmsDeps, 'etcd'>,
+  { value, modRevision }: StoredVm,
+  signal: AbortSignal,
+): Promise<bigint> => {
+  if (value.trueUpToFence !== undefined) return BigInt(value.trueUpToFence);
+  const { byGeneration } = await createFenceOffsetStore(etcd).read(signal);
+  return modRevision + (byGeneration.get(value.generation ?? 1) ?? 0n);
+};
+
+/**
+ * Returns true if a node's copy of the VM may be newer than the record. A stopped copy on another node is a leftover if
+ * its fencing token is not above `lastFence`, which comes from `getLastFenceBefore`.
+ */
+export const mayBeNewerThanRecord = (
+  record: VmRecord,
+  { node, status, fence }: { node: string; status: VmStatus; fence: string },
+  lastFence: bigint,
+): boolean => node === record.node || hasProcess(status.state) || BigInt(fence) > lastFence;
+
+/** Returns the nodes that have a copy of the VM, and the nodes that do not respond. */
+export const locateOnAllNodes = async (deps: VmsDeps, { node, spec }: VmRecord, signal: AbortSignal) => {
+  const knownNodes = (await deps.nodes(signal)).map(({ name }) => name);
+  return deps.locateVm(spec.id, [...new Set([node, ...deps.links.connectedNodes(), ...knownNodes])]);
+};
+
+/** Builds the error for a restored record whose VM may be on one of the `unreachable` nodes. */
+export const notLocatedError = (name: string, unreachable: readonly string[]): AppError =>
+  new AppError('NODE_UNREACHABLE', {
+    message: `cannot locate VM ${name} after the cluster was restored or recovered, because these nodes have not reported their VMs yet: ${unreachable.join(', ')}`,
+  });
+
+/**
+ * Updates the record with the node and the spec of the copy that has the highest fencing token. Tokens keep increasing
+ * across restores. The caller must read the record again, because another replica may have written it first.
+ *
+ * @throws AppError `NODE_UNREACHABLE` if no node has the VM and a node does not respond, or `VM_BUSY` if the VM is
+ *   being migrated or is still claimed on its recorded node.
+ */
+export const confirmRecord = async (
+  deps: VmsDeps,
+  { value: record, modRevision }: StoredVm,
+  signal: AbortSignal,
+): Promise<void> => {
+  const { claims, events, generation, links, store } = deps;
+  const { id, name, createdAt, createdBy } = record.spec;
+  const queryNode = async (node: string) => {
+    const response = await links
+      .call({ node, call: vmCalls.specs }, { id }, { signal: withTimeout(signal, LOCATE_TIMEOUT_MS) })
+      .catch(() => null);
+    return { node, isUnreachable: response === null, copy: response?.vms.find(({ spec }) => spec.id === id) };
+  };
+  const located = await locateOnAllNodes(deps, record, signal);
+  const responses = await Promise.all(located.holders.map(queryNode));
+  signal.throwIfAborted();
+  const lastFence = await getLastFenceBefore(deps, { value: record, modRevision }, signal);
+  const holders = responses.flatMap(({ node, copy }) =>
+    copy !== undefined && mayBeNewerThanRecord(record, { node, ...copy }, lastFence) ? [{ node, ...copy }] : [],
+  );
+  if (holders.some(({ status }) => status.state === 'migrating'))
+    throw new AppError('VM_BUSY', {
+      message: `VM ${name} is being migrated`,
+      hint: 'Retry when the migration has finished.',
+    });
+  const [newest] = holders.sort((a, b) => Number(BigInt(b.fence) - BigInt(a.fence)));
+  const unreachable = [
+    ...located.unreachable,
+    ...responses.flatMap(({ node, isUnreachable }) => (isUnreachable ? [node] : [])),
+  ];
+  // An HA VM must not wait for a lost node, and its claim prevents it from running twice.
+  if (newest === undefined && unreachable.length > 0 && !record.spec.ha) throw notLocatedError(name, unreachable);
+
+  const isStoppedHaVm = newest?.spec.ha && !hasProcess(newest.status.state);
+  const update = newest && {
+    node: newest.node,
+    spec: { ...newest.spec, name, createdAt, createdBy },
+    wanted: isStoppedHaVm ? record.wanted : toDesiredState(newest.status),
+  };
+  const adopted = newest !== undefined && isLarger(newest.spec, record.spec) ? { isAdopted: true } : {};
+  const change = failRestoredChange(record);
+  // An in-place restore may have finished since the record was written, so the VM may use the listed volumes.
+  const outdated = { trueUpToFence: undefined, restoreVolumes: undefined };
+  const hasChangedNode = update !== undefined && update.node !== record.node;
+  const event = hasChangedNode
+    ? [
+        await events.toPut(
+          {
+            type: 'vm.adopted',
+            subject: name,
+            detail: `VM ${name} was found on node ${update.node} instead of ${record.node}, and its record was updated`,
+          },
+          signal,
+        ),
+      ]
+    : [];
+  const compares = [store.unchanged(name, modRevision), ...(hasChangedNode ? [claims.unclaimed(id)] : [])];
+  const { ok } = await commit(
+    deps,
+    {
+      compares,
+      then: [store.put({ ...record, ...update, ...adopted, change, generation, ...outdated }), ...event],
+    },
+    { signal },
+  );
+  if (!ok && (await store.get(name, signal))?.modRevision === modRevision)
+    throw new AppError('VM_BUSY', {
+      message: `VM ${name} is still running under an HA lease held by node ${record.node}`,
+    });
+};

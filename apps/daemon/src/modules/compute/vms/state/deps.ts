@@ -1,0 +1,70 @@
+/** The dependency types that the files of the VM service share. */
+
+import type { NodeLinks } from '@quorate/agent/client/links';
+import type { ServiceContext } from '../../../../platform/context';
+import type { FilesService } from '../../../data/files/service';
+import type { Fencing } from '../../../jobs/fencing/service';
+import type { JobQueue } from '../../../jobs/queue/service';
+import type { VmBackupsService } from '../../backups/service';
+import type { CatalogsService } from '../../catalogs/service';
+import type { NetworksService } from '../../networks/service';
+import type { NodesService } from '../../nodes/service';
+import type { NodesStore } from '../../definitions/node';
+import type { PoolsService } from '../../pools/service';
+import type { SshKeysService } from '../../ssh-keys/service';
+import type { Allocations } from './allocations';
+import type { Claims } from '../leases/claims';
+import type { VmLocator } from './locator';
+import type { VmStatuses } from './status';
+import type { VmsStore } from '../../definitions/vm';
+import type { UsageCache } from './usage';
+
+/** The part of the service context that the VM service uses. */
+export type VmsContext = Pick<
+  ServiceContext,
+  | 'clock'
+  | 'clusterKey'
+  | 'config'
+  | 'etcd'
+  | 'resources'
+  | 'events'
+  | 'failpoint'
+  | 'gate'
+  | 'generation'
+  | 'logger'
+  | 'signal'
+  | 'untilServing'
+>;
+
+export type UsableImage = Awaited<ReturnType<PoolsService['image']>>;
+
+/** The other services that the VM service uses. */
+export type VmsServiceDeps = {
+  readonly links: NodeLinks;
+  readonly nodes: NodesService['all'];
+  readonly fencing: Pick<Fencing, 'raiseAbove'>;
+  readonly pools: Pick<
+    PoolsService,
+    'transferVolume' | 'importDisk' | 'image' | 'pools' | 'provideImage' | 'known' | 'getFreeBytes' | 'findHaProblem'
+  >;
+  readonly catalogs: Pick<CatalogsService, 'find' | 'provideBuild' | 'suggest'>;
+  readonly networks: Pick<
+    NetworksService,
+    'findServiceError' | 'getBridges' | 'getNetworksByNode' | 'places' | 'planNics'
+  >;
+  readonly sshKeys: Pick<SshKeysService, 'getKeyLines'>;
+  readonly files: Pick<FilesService['internalApi'], 'drop' | 'find' | 'read'>;
+  readonly backups: VmBackupsService['forVms'];
+  readonly queue: Pick<JobQueue, 'jobs' | 'jobFactory'>;
+};
+
+export type VmsDeps = VmsContext &
+  VmsServiceDeps & {
+    readonly store: VmsStore;
+    readonly claims: Claims;
+    readonly allocations: Allocations;
+    readonly statuses: VmStatuses;
+    readonly usage: UsageCache;
+    readonly locateVm: VmLocator;
+    readonly nodeRecords: Pick<NodesStore, 'cache' | 'read' | 'subscribe'>;
+  };

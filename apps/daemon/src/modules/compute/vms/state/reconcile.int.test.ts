@@ -1,0 +1,249 @@
+/** Tests how VM records are reconciled with what nodes report, against real etcd and with stubbed nodes. */
+
+import { randomUUID } from 'node:crypto';
+import { NO_PLACEMENT_RULES } from '@quorate/core/compute/placement-rules';
+import type { VmSpec } from '@quorate/core/compute/vm';
+import { ConfigSchema } from '@quorate/core/config/schema';
+import type { Op } from '@quorate/etcd/api';
+import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { systemClock } from '@quorate/kit/clock';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { createResources } from '../../../../platform/resources/resource-store';
+import { createFenceOffsetStore } from '../../../jobs/fencing/store';
+import { unconfirmVmRecords } from '../restore/unconfirm-vm-records';
+import { createAllocations } from './allocations';
+import { createClaimsStore } from '../leases/claims-store';
+import type { VmsDeps } from './deps';
+import { createVmLocator } from './locator';
+import { getUsedAmounts, requireQuota } from '../../admission/vm-quota';
+import { reconcile } from './reconcile';
+import { createVmsStore, type StoredVm, type VmRecord } from '../../definitions/vm';
+import { type RequestContext, startTask } from './tasks';
+
+const { signal } = new AbortController();
+const GENERATION = 2;
+let server: TestEtcd;
+beforeAll(async () => {
+  server = await startTestEtcd({ address: '127.0.52.11' });
+});
+afterAll(() => server?.stop());
+
+const buildSpec = (name: string): VmSpec => {
+  const rest = {
+    iso: null,
+    seed: null,
+    nics: [],
+    ha: false,
+    startOrder: 100,
+    snapshots: [],
+    createdAt: '2026-01-01T00:00:00.000Z',
+    createdBy: 'ada',
+  };
+  return { id: randomUUID(), name, cpus: 1, memoryBytes: 2 ** 24, disks: [], ...rest };
+};
+const storeVm = (spec: VmSpec, node: string, generation: number) => {
+  const record: VmRecord = { v: 1, spec, node, wanted: 'running', task: null, generation };
+  return server.client.txn(
+    { compares: [], then: [createVmsStore(createResources({ etcd: server.client })).put(record)] },
+    { signal },
+  );
+};
+
+const withLocator = (stubs: object): VmsDeps => {
+  const deps = stubs as VmsDeps;
+  const links = { ...deps.links, onConnected: () => undefined };
+  const clock = systemClock as VmsDeps['clock'];
+  return { ...deps, clock, locateVm: createVmLocator({ clock, links }) };
+};
+
+/**
+ * Reconciles `node`. `vmsByNode` lists the VMs that each node reports, and unlisted nodes do not respond. Returns "NODE
+ * ID" for each `vm.undefine` call.
+ */
+const reconcileNode = async (
+  node: string,
+  vmsByNode: Readonly<Record<string, readonly VmSpec[]>>,
+  state = 'running',
+): Promise<string[]> => {
+  const undefineCalls: string[] = [];
+  const call = async (to: { node: string; call: { name: string } }, { id }: { id?: string }) => {
+    const reported = vmsByNode[to.node]?.map((spec) => ({
+      spec,
+      status: { id: spec.id, state },
+      fence: String(1e9 + spec.cpus),
+    }));
+    if (reported === undefined) throw new Error('silent');
+    if (to.call.name === 'vm.undefine') undefineCalls.push(`${to.node} ${id}`);
+    return { vms: to.call.name === 'vm.list' ? reported.map(({ status }) => status) : reported };
+  };
+  const events = { toPut: async () => ({ kind: 'put', key: 'told', value: Buffer.alloc(0) }) };
+  const deps = {
+    etcd: server.client,
+    store: createVmsStore(createResources({ etcd: server.client })),
+    generation: GENERATION,
+    signal,
+    events,
+    fencing: { raiseAbove: async () => 0n },
+    claims: createClaimsStore(server.client),
+    nodes: async () => [],
+    links: { call, connectedNodes: () => Object.keys(vmsByNode) },
+  };
+  await reconcile(withLocator(deps), node);
+  return undefineCalls;
+};
+const readNodeName = async (name: string) =>
+  (await createVmsStore(createResources({ etcd: server.client })).get(name, signal))?.value.node;
+
+describe('VMs that a node reports', () => {
+  it('get records, with a new name if theirs is taken', async () => {
+    const first = buildSpec('twin');
+    const second = buildSpec('twin');
+    await reconcileNode('n1', { n1: [first, second] });
+    expect([await readNodeName('twin'), await readNodeName(`twin-${second.id.slice(0, 8)}`)]).toEqual(['n1', 'n1']);
+  });
+
+  it('keep their placement rules when they are adopted', async () => {
+    const placement = { ...NO_PLACEMENT_RULES, requiredAntiAffinity: ['app=db'] };
+    await reconcileNode('n9', { n9: [{ ...buildSpec('with-rules'), placement }] });
+    const adopted = await createVmsStore(createResources({ etcd: server.client })).get('with-rules', signal);
+    expect(adopted?.value).toMatchObject({ isAdopted: true, spec: { placement } });
+  });
+
+  it('cannot name a user as their creator or use up the quota, whether they are new or restored', async () => {
+    const planted = { ...buildSpec('planted'), cpus: 500 };
+    const restored = buildSpec('inflated');
+    await storeVm(restored, 'n3', GENERATION - 1);
+    await reconcileNode('n3', { n3: [planted, { ...restored, cpus: 500, createdBy: 'grace' }] });
+    const inventory = await createVmsStore(createResources({ etcd: server.client })).inventory(signal);
+    const specs = inventory.vms.filter(({ value }) => value.node === 'n3').map(({ value }) => value.spec);
+    expect(specs).toMatchObject([
+      { name: 'inflated', createdBy: 'ada', cpus: 500 },
+      { name: 'planted', createdBy: 'node:n3', cpus: 500 },
+    ]);
+    const config = ConfigSchema.parse({ vms: { quota_count: 1, quota_cpus: 1 } });
+    const nodeInventory = { ...inventory, vms: inventory.vms.filter(({ value }) => value.node === 'n3') };
+    expect(() => requireQuota(config, nodeInventory, buildSpec('new'))).not.toThrow();
+    expect(() => requireQuota(config, nodeInventory, { ...planted, cpus: 499 })).not.toThrow();
+    expect(() => requireQuota(config, nodeInventory, { ...planted, cpus: 501 })).toThrow(
+      expect.objectContaining({ code: 'QUOTA_EXCEEDED' }),
+    );
+  });
+
+  it('count toward the quota once a user starts them, but not after a failover', async () => {
+    const store = createVmsStore(createResources({ etcd: server.client }));
+    await reconcileNode('n4', { n4: [buildSpec('accepted')] });
+    const enqueue = async ({ ops }: { ops: (id: string) => Op[] }) =>
+      server.client.txn({ compares: [], then: ops('job1') }, { signal }).then(() => 'job1');
+    const queue = { jobFactory: { prepare: async () => ({ enqueue }) } };
+    const deps = {
+      store,
+      generation: GENERATION,
+      queue,
+      allocations: createAllocations(store),
+    } as unknown as VmsDeps;
+    const countAfterStart = async (context: RequestContext) => {
+      await startTask(
+        deps,
+        { name: 'accepted', kind: 'vm.start', plan: async (found) => ({ records: [found as StoredVm] }) },
+        context,
+      );
+      return getUsedAmounts(
+        (await store.inventory(signal)).vms.map(({ value }) => value).filter(({ node }) => node === 'n4'),
+      ).vms;
+    };
+    expect(await countAfterStart({ actor: { name: 'quorate' }, signal })).toBe(0);
+    expect(
+      await countAfterStart({
+        actor: { name: 'ada' },
+        idempotency: { seed: () => Buffer.alloc(32), isRetry: false },
+        signal,
+      }),
+    ).toBe(1);
+  });
+
+  it('do not take over a confirmed record from another node', async () => {
+    const spec = buildSpec('theirs');
+    await storeVm(spec, 'n1', GENERATION);
+    await reconcileNode('n2', { n1: [], n2: [spec] });
+    expect(await readNodeName('theirs')).toBe('n1');
+  });
+
+  it('give a restored record the node and spec with the highest fencing token', async () => {
+    const spec = { ...buildSpec('moved'), ha: true };
+    await storeVm(spec, 'n1', GENERATION - 1);
+    expect(await reconcileNode('n1', { n1: [spec], n2: [{ ...spec, cpus: 2 }] }, 'stopped')).toEqual([`n1 ${spec.id}`]);
+    const { value } = (await createVmsStore(createResources({ etcd: server.client })).get('moved', signal)) ?? {};
+    expect(value).toMatchObject({ node: 'n2', spec: { cpus: 2 }, generation: GENERATION });
+  });
+
+  it('block tasks on a restored record while a node that may have the VM does not respond', async () => {
+    await storeVm(buildSpec('hidden'), 'n1', GENERATION - 1);
+    const links = {
+      connectedNodes: () => ['n1'],
+      call: async ({ node }: { node: string }) => (node === 'n1' ? { vms: [] } : Promise.reject(new Error('silent'))),
+    };
+    const deps = {
+      etcd: server.client,
+      store: createVmsStore(createResources({ etcd: server.client })),
+      generation: GENERATION,
+      links,
+      nodes: async () => [{ name: 'n2' }],
+    };
+    const request = {
+      name: 'hidden',
+      kind: 'vm.delete',
+      plan: () => Promise.reject(new Error('it was planned')),
+    } as const;
+    await expect(startTask(withLocator(deps), request, { actor: { name: 'ada' }, signal })).rejects.toThrow(
+      'cannot locate VM hidden after the cluster was restored or recovered, because these nodes have not reported their VMs yet: n2',
+    );
+  });
+
+  it('are undefined exactly once on a node that has a leftover copy', async () => {
+    const spec = buildSpec('left');
+    await storeVm(spec, 'n1', GENERATION);
+    expect(await reconcileNode('n2', { n1: [spec], n2: [spec] }, 'stopped')).toEqual([`n2 ${spec.id}`]);
+  });
+
+  it('are not compared with a record that was written after the node was queried', async () => {
+    const spec = { ...buildSpec('failed-over'), ha: true };
+    const store = createVmsStore(createResources({ etcd: server.client }));
+    const calls: string[] = [];
+    const call = async (to: { call: { name: string } }) => {
+      calls.push(to.call.name);
+      await storeVm(spec, 'n1', GENERATION);
+      await store.read(signal);
+      return { vms: [{ spec, status: { id: spec.id, state: 'stopped' }, fence: '1' }] };
+    };
+    const deps = { store, generation: GENERATION, signal, fencing: { raiseAbove: async () => 0n }, links: { call } };
+    await expect(reconcile(deps as unknown as VmsDeps, 'n2')).rejects.toMatchObject({ code: 'CONFLICT' });
+    expect(calls).toEqual(['vm.specs']);
+  });
+
+  it('do not take over a restored record if their fencing token is older than the record', async () => {
+    const offsets = createFenceOffsetStore(server.client);
+    await offsets.replace(
+      await offsets.read(signal),
+      { generation: GENERATION - 1, offset: 2_000_000_000n, floor: 2_000_000_000n },
+      signal,
+    );
+    await offsets.replace(
+      await offsets.read(signal),
+      { generation: GENERATION, offset: 1n, floor: 3_000_000_000n },
+      signal,
+    );
+    const spec = { ...buildSpec('left-before'), ha: true };
+    await storeVm(spec, 'n1', GENERATION - 1);
+    await reconcileNode('n2', { n2: [spec] }, 'stopped');
+    expect(await readNodeName('left-before')).toBe('n1');
+  });
+
+  it('update their record after an undone recovery during which they were migrated', async () => {
+    const spec = buildSpec('moved-meanwhile');
+    await storeVm(spec, 'n1', GENERATION);
+    await unconfirmVmRecords(server.client, { generation: GENERATION, recoveredAtMs: 1_000, claimSeconds: 60 }, signal);
+    await reconcileNode('n2', { n1: [], n2: [spec] }, 'stopped');
+    expect(await readNodeName('moved-meanwhile')).toBe('n2');
+    expect(await createClaimsStore(server.client).isClosed(signal)).toBe(true);
+  });
+});

@@ -1,0 +1,352 @@
+/**
+ * Starts and runs VM tasks. A task is the one job that may currently change a VM. The job is enqueued in the same
+ * transaction as the VM record that names it. Its handler does nothing unless the record still names the job, and the
+ * node uses fencing tokens to reject superseded attempts.
+ */
+import type { Job } from '@quorate/core/api/jobs';
+import type { VmTask } from '@quorate/core/api/vms';
+import type { Warning } from '@quorate/core/api/warnings';
+import type { NodeCall } from '@quorate/core/compute/link';
+import { getVmUsage } from '@quorate/core/compute/project-limits';
+import { hasTaskTrait, type TaskKindName } from '@quorate/core/compute/task-kinds';
+import type { VmSpec } from '@quorate/core/compute/vm';
+import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { isJobSettled } from '@quorate/core/jobs/phase';
+import { z } from 'zod';
+import { commit, type MutationContext, type Txn } from '../../../../platform/store/txn';
+import type { JobRun } from '../../../jobs/job-kind';
+import { buildVmJob, isRetryableVmJobError } from '../../vm-job';
+import { admitVm } from './admission';
+import { getOpenChange, withoutOpenChange } from './change-state';
+import { confirmRecord, isConfirmed } from './confirm-restored-records';
+import type { VmsDeps } from './deps';
+import type { StoredVm, VmRecord, VmResource } from '../../definitions/vm';
+
+/** The tasks whose plans use the allocation guard. They take turns, because only one concurrent plan could commit. */
+const GUARDED_KINDS: readonly TaskKindName[] = [
+  'vm.create',
+  'vm.clone',
+  'vm.restore',
+  'vm.recover',
+  'vm.import',
+  'vm.edit',
+  'vm.grow',
+  'vm.add-disk',
+  'vm.start',
+  'vm.move',
+];
+
+/** Reads a VM's record. Throws `NOT_FOUND`. */
+export const findVm = async (
+  { store }: Pick<VmsDeps, 'store'>,
+  name: string,
+  signal: AbortSignal,
+): Promise<VmResource> => (await store.get(name, signal)) ?? throwVmNotFound(name);
+
+/** Throws `NOT_FOUND` for a VM. */
+export const throwVmNotFound = (name: string): never => {
+  throw new AppError('NOT_FOUND', {
+    message: `VM ${name} does not exist`,
+    hint: 'Run "quorate vm list" to list the VMs.',
+    data: { name },
+  });
+};
+
+/** Returns the job of the VM's unfinished task, or null if the task is done or the job no longer exists. */
+export const getPendingJob = (
+  { queue }: Pick<VmsDeps, 'queue'>,
+  { task }: VmRecord,
+  signal: AbortSignal,
+): Promise<Job | null> =>
+  task === null || task.isDone
+    ? Promise.resolve(null)
+    : queue.jobs
+        .show(task.jobId, signal)
+        .catch((error: unknown) => (isAppError(error, 'NOT_FOUND') ? null : Promise.reject(error)));
+
+/** Returns true if the job exists and has not reached a final phase. */
+export const isJobActive = (job: Job | null): job is Job => job !== null && !isJobSettled(job.phase);
+
+/** Throws `VM_BUSY` if an active job is working on the VM. */
+export const requireNoActiveJob = async (
+  deps: Pick<VmsDeps, 'queue'>,
+  record: VmRecord,
+  signal: AbortSignal,
+): Promise<void> => {
+  const job = await getPendingJob(deps, record, signal);
+  if (!isJobActive(job)) return;
+  throw new AppError('VM_BUSY', {
+    message: `VM ${record.spec.name} is busy with job ${job.id} (${job.kind})`,
+    hint: `Wait for the job with "quorate job wait ${job.id}", or cancel the job.`,
+    data: { jobId: job.id },
+  });
+};
+
+/** Throws `VM_BUSY` if an active job is working on the VM, or if its node has not tried its latest change yet. */
+export const requireIdle = async (
+  deps: Pick<VmsDeps, 'queue'>,
+  record: VmRecord,
+  signal: AbortSignal,
+): Promise<void> => {
+  await requireNoActiveJob(deps, record, signal);
+  if (getOpenChange(record)?.state !== 'pending') return;
+  const { name } = record.spec;
+  throw new AppError('VM_BUSY', {
+    message: `VM ${name} is busy, because node ${record.node} has not applied its latest start, stop or edit yet`,
+    hint: `Check the progress with "quorate vm show ${name}", and retry when the change has been applied.`,
+  });
+};
+
+/** The records and the payload that are written when a task starts. */
+export type TaskPlan = {
+  /**
+   * The VM's new record, followed by the records of other VMs that the job locks. Each has the revision that was read,
+   * or 0 for a new record.
+   */
+  readonly records: readonly [StoredVm, ...StoredVm[]];
+  readonly payload?: Job['payload'];
+  /** The payload fields that are hidden from users. */
+  readonly secrets?: string[];
+  /** Problems that the response reports to the caller. */
+  readonly warnings?: Warning[];
+  /** The guard of the inventory that the plan is based on. It is required if the task allocates a shared resource. */
+  readonly allocationGuard?: Txn;
+  /** The spec that the job will record, if it adds disk space. That space is reserved when the task starts. */
+  readonly plannedSpec?: VmSpec;
+};
+type TaskRequest = {
+  readonly name: string;
+  readonly kind: TaskKindName;
+  /**
+   * Plans the task from the current record, and throws to reject the request. It runs again after a concurrent change.
+   */
+  readonly plan: (found: StoredVm | null) => Promise<TaskPlan>;
+};
+
+/** The origin of a request: an API caller, or Quorate itself, which has no idempotency context. */
+export type RequestContext = Pick<MutationContext, 'actor' | 'signal'> & Partial<Pick<MutationContext, 'idempotency'>>;
+
+/**
+ * Writes the VM's record and enqueues its job in one transaction. If the record already names the job of the same
+ * request, that job is returned, so a request can be retried on any replica.
+ *
+ * @throws The errors of `plan`, and those of an etcd write.
+ */
+export const startTask = (deps: VmsDeps, request: TaskRequest, context: RequestContext): Promise<VmTask> =>
+  takeTurn(deps, { kind: request.kind, write: () => writeTask(deps, request, context) }, context);
+
+/** Returns the ID that all retries of a request share, or an empty string for a request of Quorate itself. */
+export const getRequestId = (name: string, { idempotency }: RequestContext): string =>
+  idempotency?.seed(`task of ${name}`).toString('hex', 0, 8) ?? '';
+
+/**
+ * Runs `write`, which plans and commits a request once, until it no longer returns `retry`. A request that uses the
+ * allocation guard waits for its turn before each attempt. Retries outside the queue would cause further conflicts.
+ */
+export const takeTurn = async <T>(
+  { allocations }: Pick<VmsDeps, 'allocations'>,
+  { kind, write }: { readonly kind: TaskKindName; readonly write: () => Promise<T | 'retry'> },
+  { idempotency, signal }: Pick<RequestContext, 'idempotency' | 'signal'>,
+): Promise<T> => {
+  // Quorate's own requests do not wait for those of users.
+  const isUrgent = idempotency === undefined;
+  for (;;) {
+    const result = await (GUARDED_KINDS.includes(kind) ? allocations.enqueue(write, { isUrgent, signal }) : write());
+    if (result !== 'retry') return result;
+  }
+};
+
+const writeTask = async (
+  deps: VmsDeps,
+  { name, kind, plan }: TaskRequest,
+  context: RequestContext,
+): Promise<VmTask | 'retry'> => {
+  const { actor, idempotency, signal } = context;
+  const { generation, store } = deps;
+  const requestId = getRequestId(name, context);
+  const found = await store.get(name, signal);
+  if (requestId !== '' && found?.value.task?.asked === requestId)
+    return { name, node: found.value.node, jobId: found.value.task.jobId };
+  if (found !== null && !isConfirmed(deps, found.value)) {
+    await confirmRecord(deps, found, signal);
+    return 'retry';
+  }
+  const { records, payload, secrets, warnings, allocationGuard, plannedSpec } = await plan(found);
+  const [{ value: after }, ...locked] = records;
+  // A site restore recreates a VM that the project already has, in whichever pool is left.
+  const before = kind === 'vm.recover' ? after : found?.value;
+  const { record, guard } = await admitVm(deps, { before, after, plannedSpec, allocationGuard }, signal);
+  const reservedDiskBytes = plannedSpec && getVmUsage(plannedSpec).diskBytes;
+  const job = { ...buildVmJob(kind, { ...payload, name }), secrets };
+  const { enqueue } = await deps.queue.jobFactory.prepare(job, actor.name);
+  const unchanged = records.map(({ value, modRevision }) => store.unchanged(value.spec.name, modRevision));
+  // Failover and cleanup have no idempotency context. A node can trigger them, so they must not make an adopted VM
+  // count toward the quota.
+  const accepted = idempotency !== undefined && hasTaskTrait(kind, 'acceptsAdoptedVm') ? { isAdopted: undefined } : {};
+  const jobId = await enqueue({
+    compares: [...unchanged, ...guard.compares],
+    ops: (id) => {
+      const task = { jobId: id, kind, isDone: false, asked: requestId, generation, reservedDiskBytes };
+      const puts = [record, ...locked.map(({ value }) => value)]
+        .map((value) => (hasTaskTrait(kind, 'setsPowerState') ? withoutOpenChange(value) : value))
+        .map((value) => store.put({ ...value, ...accepted, generation, task }));
+      return [...puts, ...guard.then];
+    },
+  });
+  if (jobId === null) return 'retry';
+  return { name, node: records[0].value.node, jobId, ...(warnings?.length ? { warnings } : {}) };
+};
+
+/** The context that a task's handler receives. */
+export type TaskContext = {
+  /** The VM's record at the start of this attempt. */
+  readonly record: VmRecord;
+  readonly run: JobRun;
+  /** The VM's ID and the attempt's fencing token, for use in node calls. */
+  readonly fenced: { readonly id: string; readonly fence: string };
+  /** Calls the VM's node. `step` names a long operation, which continues on the node even if this replica dies. */
+  readonly call: <I extends z.ZodType, O extends z.ZodType>(
+    call: NodeCall<I, O>,
+    input: z.input<I>,
+    step?: string,
+  ) => Promise<z.output<O>>;
+};
+/**
+ * A handler's result: an update that is applied when the task is marked as done, undefined for no update, `removed` if
+ * the handler has deleted the record, or `done` if the handler has marked the task as done.
+ */
+type Outcome = ((record: VmRecord) => VmRecord) | 'removed' | 'done' | undefined;
+
+/**
+ * Updates a VM's record if it still names this job.
+ *
+ * @throws AppError `JOB_LEASE_LOST` if another job has taken over the VM, or `QUOTA_EXCEEDED`.
+ */
+export const updateTaskRecord = async (
+  deps: VmsDeps,
+  { name, run, plannedSpec }: { readonly name: string; readonly run: JobRun; readonly plannedSpec?: VmSpec },
+  change: (record: VmRecord) => VmRecord,
+) => {
+  const { store } = deps;
+  for (;;) {
+    const found = await store.get(name, run.signal);
+    if (found?.value.task?.jobId !== run.id) throw supersededError(name);
+    const write = { before: found.value, after: change(found.value), plannedSpec, checksOnlyQuota: true };
+    const { record, guard } = await admitVm(deps, write, run.signal);
+    const txn = {
+      compares: [store.unchanged(name, found.modRevision), ...guard.compares],
+      then: [store.put(record), ...guard.then],
+    };
+    if ((await commit(deps, txn, { signal: run.signal })).ok) return;
+  }
+};
+
+/**
+ * Runs the part of a job that gives a VM the disks of `plannedSpec`. The request has normally reserved their space. A
+ * final failure releases the space, so a job that a user retries must reserve it again.
+ *
+ * @throws AppError `QUOTA_EXCEEDED` before `work` runs, and the errors of `work`.
+ */
+export const withReservedDiskSpace = async <T>(
+  deps: VmsDeps,
+  { record, run, plannedSpec }: TaskContext & { readonly plannedSpec: VmSpec },
+  work: () => Promise<T>,
+): Promise<T> => {
+  const { name } = plannedSpec;
+  const reserve = (reservedDiskBytes: number | undefined) => (current: VmRecord) => ({
+    ...current,
+    task: current.task && { ...current.task, reservedDiskBytes },
+  });
+  if (record.task?.reservedDiskBytes === undefined)
+    await updateTaskRecord(deps, { name, run, plannedSpec }, reserve(getVmUsage(plannedSpec).diskBytes));
+  try {
+    return await work();
+  } catch (error) {
+    if (!run.signal.aborted && !isRetryableVmJobError(toAppError(error)))
+      await updateTaskRecord(deps, { name, run }, reserve(undefined)).catch(() => undefined);
+    throw error;
+  }
+};
+
+/** Returns the record with its task marked as done. */
+export const markTaskDone = (record: VmRecord): VmRecord => ({
+  ...record,
+  task: record.task && { ...record.task, isDone: true },
+});
+
+/** The definition of a task kind. */
+export type TaskDefinition<Shape extends z.ZodRawShape, Result = Outcome> = {
+  readonly kind: TaskKindName;
+  /** The zod shape of the payload, without the VM's name. */
+  readonly shape: Shape;
+  /** Performs the task. It must be safe to repeat from the start. */
+  readonly work: (payload: z.output<z.ZodObject<Shape>>, task: TaskContext) => Promise<Result>;
+};
+export type TaskHandler = {
+  readonly kind: TaskKindName;
+  readonly run: (payload: { readonly name: string }, run: JobRun) => Promise<void>;
+};
+
+/**
+ * Builds the job handler for a task kind. The handler checks that the job still owns the VM, runs `work`, stores the
+ * VM's status, and marks the task as done.
+ */
+export const defineTaskHandler = <Shape extends z.ZodRawShape>(
+  deps: VmsDeps,
+  { kind, shape, work }: TaskDefinition<Shape>,
+): TaskHandler => ({
+  kind,
+  run: async ({ name, ...payload }, run) => {
+    const record = (await deps.store.get(name, run.signal))?.value;
+    if (kind === 'vm.delete' && record?.task?.jobId !== run.id) return;
+    if (record?.task?.jobId !== run.id) throw supersededError(name);
+    if (record.task.isDone) return;
+    // The VM may have kept running since the cluster backup was taken, so a restored task such as a revert or a stop
+    // must not run again.
+    if (record.task.generation !== deps.generation)
+      throw new AppError('CONFLICT', {
+        message:
+          'the cluster was restored or recovered after this operation was requested; request the operation again',
+      });
+    if (record.spec.ha && !hasTaskTrait(kind, 'opensNoDisk'))
+      await deps.claims.requirePreviousClaimsExpired(name, run.signal);
+    const outcome = await work(z.object(shape).parse(payload), createTaskContext(deps, record, run)).catch(
+      async (error: unknown) => {
+        // A failed task can also have changed the VM's state.
+        if (!run.signal.aborted) await storeStatus(deps, { name }, run.signal).catch(() => undefined);
+        throw error;
+      },
+    );
+    if (outcome === 'removed' || outcome === 'done') return;
+    await storeStatus(deps, { name, finishedJobId: run.id }, run.signal);
+    await updateTaskRecord(deps, { name, run }, (current) => markTaskDone(outcome?.(current) ?? current));
+  },
+});
+
+/** Stores the VM's current status, so that every replica shows the result of a task as soon as the task has ended. */
+export const storeStatus = async (
+  { statuses, store }: VmsDeps,
+  { name, finishedJobId }: { readonly name: string; readonly finishedJobId?: string },
+  signal: AbortSignal,
+): Promise<void> => {
+  // The record is read again, because a migration changes the VM's node.
+  const record = (await store.get(name, signal))?.value;
+  if (record !== undefined)
+    await statuses.refreshIfReachable({ node: record.node, ids: [record.spec.id], finishedJobId }, signal);
+};
+
+const createTaskContext = ({ links }: VmsDeps, record: VmRecord, run: JobRun): TaskContext => ({
+  record,
+  run,
+  fenced: { id: record.spec.id, fence: run.fence },
+  call: (call, input, step) =>
+    links.call({ node: record.node, call }, input, {
+      signal: run.signal,
+      onProgress: (progress) => run.progress(progress),
+      ...(step === undefined ? {} : { operation: `${run.id}/${step}` }),
+    }),
+});
+
+/** Builds the error of a job whose VM now belongs to another job. */
+export const supersededError = (name: string): AppError =>
+  new AppError('JOB_LEASE_LOST', { message: `another job has taken over VM ${name}`, data: { isFinal: true } });
