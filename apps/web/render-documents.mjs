@@ -70,8 +70,8 @@ function paletteEntries() {
       const headings = [...stripCodeBlocks(text).matchAll(/^## (.*)$/gm)].map(([, heading]) =>
         heading.replaceAll('`', ''),
       );
-      const words = file.startsWith('docs/reference/') ? 'reference' : headings.join(' ');
-      return { path: urlBelowDocs(file), title: extractTitle(text), words };
+      const keywords = file.startsWith('docs/reference/') ? 'reference' : headings.join(' ');
+      return { path: urlBelowDocs(file), title: extractTitle(text), keywords };
     });
 }
 

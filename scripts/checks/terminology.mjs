@@ -1,4 +1,5 @@
-// Fails if a document, a user-facing string, a comment, a test title or a name contains a term that STYLE.md bans.
+// Fails if a document, a user-facing string, a comment, a test title, a name or a string value contains a term that
+// STYLE.md bans.
 // Usage: node scripts/checks/terminology.mjs [PATH_PREFIX...]
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,6 +9,7 @@ import {
   createTermFinder,
   parseWordList,
   passagesOfCode,
+  passagesOfData,
   passagesOfMarkdown,
   passagesOfSource,
 } from '../lib/terminology.mjs';
@@ -24,12 +26,14 @@ const isSelected = ([path]) => prefixes.length === 0 || prefixes.some((prefix) =
 const styleGuide = readFileSync(join(root, 'STYLE.md'), 'utf8');
 const findInText = createTermFinder(parseWordList(styleGuide));
 const findInCode = createTermFinder(parseWordList(styleGuide, 'Words to avoid in code'));
+const findInData = createTermFinder(parseWordList(styleGuide, 'Words to avoid in data'));
 
 const termsByFile = new Map();
 for (const [path, source] of [...readFiles(SOURCE_FILE)].filter(isSelected)) {
   const isUserFacing = USER_FACING_SOURCE.test(path) && !TEST_CODE.test(path);
   const termsInStrings = isUserFacing ? passagesOfSource(path, source).flatMap(findInText) : [];
-  termsByFile.set(path, [...termsInStrings, ...passagesOfCode(path, source).flatMap(findInCode)]);
+  const termsInData = isUserFacing ? passagesOfData(path, source).flatMap(findInData) : [];
+  termsByFile.set(path, [...termsInStrings, ...termsInData, ...passagesOfCode(path, source).flatMap(findInCode)]);
 }
 for (const [path, markdown] of [...readDocuments()].filter(isSelected)) {
   if (path === 'STYLE.md') continue; // The style guide quotes banned terms as examples.

@@ -1,5 +1,6 @@
-// Finds banned terms for `scripts/checks/terminology.mjs`. STYLE.md has two lists: "Word list" applies to documents and
-// user-facing strings, and "Words to avoid in code" applies to comments, test titles and names.
+// Finds banned terms for `scripts/checks/terminology.mjs`. STYLE.md has three lists: "Word list" applies to documents
+// and user-facing strings, "Words to avoid in code" to comments, test titles and names, and "Words to avoid in data" to
+// property names and string values.
 import { parseSync, Visitor } from 'oxc-parser';
 
 /** A comment with this marker exempts its own line and the next line. */
@@ -84,6 +85,31 @@ export function passagesOfCode(path, source) {
   }).visit(program);
   for (const { start, text } of joinComments(comments, source)) add(start, blankInlineCode(text));
   return [{ line: 1, text: splitIntoWords(path) }, ...withoutIgnored(passages, source)];
+}
+
+/**
+ * Returns the property names and the string values of a JavaScript or TypeScript file, split into words. A value is a
+ * string without spaces, such as a phase, a job kind or an etcd key. Import paths and command-line options are not
+ * included.
+ *
+ * @returns {Passage[]}
+ */
+export function passagesOfData(path, source) {
+  const passages = [];
+  const lineStarts = [0, ...[...source.matchAll(/\n/g)].map(({ index }) => index + 1)];
+  const add = (start, name) => {
+    if (typeof name !== 'string' || /\s|^\.\.?\/|^[@-]/.test(name)) return;
+    passages.push({ line: lineStarts.findLastIndex((offset) => offset <= start) + 1, text: splitIntoWords(name) });
+  };
+  const addKey = ({ key, computed }) => computed || add(key.start, key.name);
+  new Visitor({
+    Property: addKey,
+    PropertyDefinition: addKey,
+    TSPropertySignature: addKey,
+    Literal: ({ start, value }) => add(start, value),
+    TemplateLiteral: ({ start, quasis }) => add(start, quasis.map(({ value }) => value.raw).join('_')),
+  }).visit(parseSync(path, source).program);
+  return withoutIgnored(passages, source);
 }
 
 /**

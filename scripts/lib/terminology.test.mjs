@@ -6,6 +6,7 @@ import {
   createTermFinder,
   parseWordList,
   passagesOfCode,
+  passagesOfData,
   passagesOfMarkdown,
   passagesOfSource,
 } from './terminology.mjs';
@@ -103,4 +104,19 @@ describe('the terminology check for code', () => {
   it('skips only the line below an ignore comment', () => {
     expect(checkCode('// terminology-ignore: A reason.', 'let room;', 'let crew;')).toEqual(['3: crew']);
   });
+});
+
+it('checks property names and string values, but not import paths or sentences', () => {
+  const findInData = createTermFinder({ banned: [{ term: 'asked', replacement: 'requested' }], allowed: [] });
+  const source = [
+    "import { a } from './asked';",
+    'type Request = { readonly askedAtMs: number };',
+    "const request = { phase: 'restore:asked', message: 'it was asked for' };",
+    'const key = { [a]: `${a}/asked/${a}` };',
+    'const isAsked = { isAsked: true };',
+  ].join('\n');
+  const lines = passagesOfData('x.ts', source)
+    .flatMap(findInData)
+    .map(({ line }) => line);
+  expect(lines).toEqual([2, 3, 4, 5]);
 });

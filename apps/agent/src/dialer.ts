@@ -32,7 +32,7 @@ type Credentials = {
   readonly trustPem: string;
   readonly generation: number;
   /** The serial numbers of the revoked certificates of removed members. */
-  readonly endedSerials?: readonly string[];
+  readonly revokedSerials?: readonly string[];
 };
 
 /** Provides the node's credentials, and stores what the agent learns about the cluster. */
@@ -111,7 +111,7 @@ export const createDialer = (
   const revokedSerials = new Set<string>();
   let newestGeneration = 0;
   let isRemoved = false;
-  const isWanted = (url: string): boolean => isListed(links.get(), url);
+  const isNeeded = (url: string): boolean => isListed(links.get(), url);
 
   /**
    * Returns to an older replica's generation if that replica reports that the newer one was undone. The agent never
@@ -136,7 +136,7 @@ export const createDialer = (
   /** Connects to one replica and serves its calls until the connection closes. */
   const runLink = async (url: string): Promise<void> => {
     const stored = await membership.credentials();
-    const credentials = { ...stored, endedSerials: [...revokedSerials, ...(stored.endedSerials ?? [])] };
+    const credentials = { ...stored, revokedSerials: [...revokedSerials, ...(stored.revokedSerials ?? [])] };
     const { socket, generation, serial } = await connect(url, credentials).catch(async (error: unknown) => {
       isRemoved ||= isAppError(error, 'CERTIFICATE_REVOKED');
       // A failed generation request is ignored, because the next connection attempt repeats it.
@@ -153,11 +153,11 @@ export const createDialer = (
       const serve: DialerOptions['dispatch'] = async (request, handlerContext) => {
         if (request.name !== nodeCalls.brief.name) return dispatch(request, handlerContext);
         const clusterInfo = parseMessage(nodeCalls.brief.input, request.input, request.name);
-        for (const revoked of clusterInfo.endedSerials) revokedSerials.add(revoked);
+        for (const revoked of clusterInfo.revokedSerials) revokedSerials.add(revoked);
         for (const other of links.get()) if (revokedSerials.has(other.serial)) other.wire.close();
         link.knownUrls = clusterInfo.replicaUrls;
         dial(link.knownUrls);
-        await membership.onClusterInfo({ ...clusterInfo, replicaUrls: [...dialedUrls].filter(isWanted) }, callReplica);
+        await membership.onClusterInfo({ ...clusterInfo, replicaUrls: [...dialedUrls].filter(isNeeded) }, callReplica);
         return {};
       };
       const toConnectionError = (cause: unknown) =>
@@ -184,7 +184,7 @@ export const createDialer = (
     for (const url of urls) {
       if (dialedUrls.has(url)) continue;
       dialedUrls.add(url);
-      void keepConnected(context, url, { runLink, isWanted }).then(() => dialedUrls.delete(url));
+      void keepConnected(context, url, { runLink, isNeeded }).then(() => dialedUrls.delete(url));
     }
   };
   return {
@@ -202,12 +202,12 @@ const keepConnected = async (
   url: string,
   {
     runLink,
-    isWanted,
-  }: { readonly runLink: (url: string) => Promise<void>; readonly isWanted: (url: string) => boolean },
+    isNeeded,
+  }: { readonly runLink: (url: string) => Promise<void>; readonly isNeeded: (url: string) => boolean },
 ): Promise<void> => {
   const backoff = createBackoff(RECONNECT_BACKOFF);
   const failures = createFailureLog(logger, `connection to ${url}`, clock);
-  for (let failedAttempts = 0; !signal.aborted && (failedAttempts === 0 || isWanted(url)); ) {
+  for (let failedAttempts = 0; !signal.aborted && (failedAttempts === 0 || isNeeded(url)); ) {
     const startedAtMs = clock.monotonic();
     try {
       await runLink(url);
@@ -226,11 +226,11 @@ const keepConnected = async (
 };
 
 /** Returns TLS options that accept the replicas of this cluster, but no removed member. */
-const buildTlsOptions = (url: string, { certPem, keyPem, trustPem, endedSerials = [] }: Credentials) => {
+const buildTlsOptions = (url: string, { certPem, keyPem, trustPem, revokedSerials = [] }: Credentials) => {
   const pinned = pinnedTlsOptions(trustPem);
   const checkServerIdentity = (host: string, certificate: PeerCertificate): Error | undefined =>
     pinned.checkServerIdentity(host, certificate) ??
-    (endedSerials.includes(getSerial(certificate)) ? removedReplicaError(url) : undefined);
+    (revokedSerials.includes(getSerial(certificate)) ? removedReplicaError(url) : undefined);
   return { ...pinned, checkServerIdentity, cert: certPem, key: keyPem };
 };
 

@@ -29,7 +29,7 @@ const setUp = () => {
   const finish = createLatch<number>();
   link.context.handle(call, async (_input, run) => {
     runs.push(run);
-    run.progress({ percent: 50, words: 'half' });
+    run.progress({ percent: 50, message: 'half' });
     return { n: await finish.wait(run.signal) };
   });
   const sendCall = (options: Partial<Parameters<typeof link.links.call>[2]> = {}) =>

@@ -41,7 +41,7 @@ const NodeIdentitySchema = z.object({
   trustPem: z.string(),
   replicaUrls: z.array(z.string()),
   /** The serial numbers of the revoked certificates of removed members. */
-  endedSerials: z.array(z.string()).optional(),
+  revokedSerials: z.array(z.string()).optional(),
 });
 /** The contents of `node.json`. */
 export type NodeIdentity = z.infer<typeof NodeIdentitySchema>;
@@ -215,11 +215,11 @@ export const createNodeMembership = (
     revertGeneration: (generation) => update(() => ({ generation })),
     onClusterInfo: async (clusterInfo, callReplica) => {
       const mergeRevokedSerials = () =>
-        [...new Set([...(identity.endedSerials ?? []), ...clusterInfo.endedSerials])].slice(-MAX_REVOKED_SERIALS);
+        [...new Set([...(identity.revokedSerials ?? []), ...clusterInfo.revokedSerials])].slice(-MAX_REVOKED_SERIALS);
       await update(() => ({
         trustPem: clusterInfo.trustPem,
         replicaUrls: clusterInfo.replicaUrls.toSorted(),
-        endedSerials: mergeRevokedSerials(),
+        revokedSerials: mergeRevokedSerials(),
       }));
       ({ caPem } = clusterInfo);
       renewalLoop?.wake();

@@ -84,7 +84,7 @@ const browse: BrowseService = {
       throw new AppError('SNAPSHOT_NOT_LOCAL', { message: 'this replica has no copy; n2 has one' });
     return {
       found: { name: input.name, record: recordHead(input.path) },
-      searched: [{ name: input.name, outcome: 'there' }],
+      searched: [{ name: input.name, outcome: 'found' }],
       nextName: null,
     };
   },

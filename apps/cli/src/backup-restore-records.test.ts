@@ -34,7 +34,7 @@ const plan: RecordRestorePlan = {
     record('schedules/a', { action: 'change', fields: ['timing.cron', 'isPaused'] }),
     record('schedules/\u001bb', { action: 'refused', reason: 'is not in the snapshot' }),
   ],
-  refusedKinds: [{ kind: 'access/sessions', records: 2, reason: 'never' }],
+  rejectedKinds: [{ kind: 'access/sessions', records: 2, reason: 'never' }],
   onlyLive: 3,
 };
 const restore: RecordRestore = {

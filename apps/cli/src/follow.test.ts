@@ -51,7 +51,7 @@ it('an idle watch over the admin socket passes its health checks and is not repo
   const follow: FakeServices['events']['follow'] = async function* () {
     yield { id: '1', message: { kind: 'reset', events: [event('e1')] } };
     await vi.waitUntil(() => probes > 1, { timeout: 15_000 });
-    yield { id: '2', message: { kind: 'news', events: [event('e2')] } };
+    yield { id: '2', message: { kind: 'events', events: [event('e2')] } };
   };
   fake = { ...fake, events: { ...fake.events, follow } };
   const { status, out, err } = await quorate(['cluster', 'events', '--follow', '--json'], {
@@ -67,7 +67,7 @@ it('--follow prints the latest events oldest first, then each new event once, ev
   const stop = new AbortController();
   const follow: FakeServices['events']['follow'] = async function* () {
     yield { id: '1', message: { kind: 'reset', events: [event('e3'), event('e2'), event('e1')] } };
-    yield { id: '2', message: { kind: 'news', events: [event('e4'), event('e5', 'n3')] } };
+    yield { id: '2', message: { kind: 'events', events: [event('e4'), event('e5', 'n3')] } };
     yield { id: '3', message: { kind: 'reset', events: [event('e6'), event('e5', 'n3'), event('e4')] } };
   };
   fake = { ...fake, events: { ...fake.events, follow } };

@@ -58,9 +58,9 @@ const recover = (args: readonly string[], options?: CommandOptions) =>
 const completedStatus = recoveryStatus({
   generation: 2,
   lostForMs: null,
-  refusal: 'there is a quorum',
+  rejection: 'there is a quorum',
   recovery: recovered(),
-  undoRefusal: null,
+  undoRejection: null,
   undoConfirmation: 'n1-g2',
 });
 
@@ -105,7 +105,7 @@ describe('quorate recover status', () => {
 
 describe('quorate recover apply', () => {
   it('shows the plan, accepts --confirm, and follows the recovery through the restart', async () => {
-    const inProgress = recoveryStatus({ recovery: recovered({ outcome: 'open', phase: 'begun' }) });
+    const inProgress = recoveryStatus({ recovery: recovered({ outcome: 'open', phase: 'started' }) });
     statuses = [inProgress, new AppError('STARTING', { message: 'it starts' }), completedStatus];
     const { out, status } = await recover(['apply', '--confirm', 'n1-g2']);
     expect(status).toBe(0);

@@ -99,9 +99,9 @@ describe('quorate cluster-key', () => {
         ...fake.clusterKey,
         rotation: async () => ({
           rotation: keyRotation({
-            phase: 'hand-out',
+            phase: 'distribute',
             now: 'waits for n1',
-            replicas: [{ memberId: '6e31', name: 'n1', holdsNew: false, usesNew: false, isStepComplete: false }],
+            replicas: [{ memberId: '6e31', name: 'n1', hasNewKey: false, usesNewKey: false, isStepComplete: false }],
           }),
         }),
       },

@@ -91,7 +91,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
         .map(({ id }) => id);
     const pauseAndWait = async (name: string): Promise<void> => {
       await outputOf(`vm backup policy pause ${name}`);
-      await expect.poll(() => outputOf('job list --queue machines'), POLL).not.toMatch(/running|queued|retrying/);
+      await expect.poll(() => outputOf('job list --queue vms'), POLL).not.toMatch(/running|queued|retrying/);
       await expect.poll(async () => (await getPolicy(name)).status.lastRun?.pending, POLL).toBe(0);
     };
     const withUnmountedVault = async (use: () => Promise<void>): Promise<void> => {

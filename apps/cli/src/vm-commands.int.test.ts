@@ -297,9 +297,9 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
     await rm(path, { recursive: true });
     expect(await errorOutput('vm create other --pool gone --network none')).toContain('error POOL_UNUSABLE');
     expect(await listVmNames()).toEqual(['web']);
-    await outputOf('queue pause machines');
+    await outputOf('queue pause vms');
     await outputOf(`job cancel ${(await outputOf(`vm create never ${SMALL_VM} --no-wait`)).trim()}`);
-    await outputOf('queue resume machines');
+    await outputOf('queue resume vms');
     await expect.poll(listVmNames).toEqual(['web']);
   });
 

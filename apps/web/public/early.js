@@ -36,4 +36,5 @@ const prefetch = async () => {
   return { session, status };
 };
 // Documentation pages need only the theme.
-if (document.currentScript.dataset.for !== 'documents') window.quorateEarlyAnswers = prefetch().catch(() => null);
+if (document.currentScript.dataset.for !== 'documents')
+  window.quoratePrefetchedResponses = prefetch().catch(() => null);

@@ -163,7 +163,7 @@ const createSteps = (cluster: Cluster, nodes: Nodes, workload: Workload) => {
     backUpTwice: async (name: string, node: keyof Nodes): Promise<Costs> => {
       const vm = `to-${node}`;
       await createVm(vm, true);
-      const vmDir = path.join(nodes.source.dir, 'node/machines', (await getVm(vm)).id);
+      const vmDir = path.join(nodes.source.dir, 'node/vms', (await getVm(vm)).id);
       const first = await backUp(vm, node);
       await withSpareMonitor(vmDir, async (qmp) => {
         for (const command of workload.change.map(toQemuIoCommand))

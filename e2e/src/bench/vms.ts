@@ -1,5 +1,5 @@
 /**
- * The "machine-start" and "machines" benchmarks measure VM operations on the first of three replicas, and compare them
+ * The "vm-start" and "vms" benchmarks measure VM operations on the first of three replicas, and compare them
  * with running QEMU's tools directly. Each VM is a minimal emulated guest with one NIC in the `default` network.
  */
 import { execFile, spawn } from 'node:child_process';
@@ -59,11 +59,11 @@ const defineVmBenchmark = (
   },
 });
 
-export const vmStartBenchmark = defineVmBenchmark('machine-start', (cluster, context) =>
+export const vmStartBenchmark = defineVmBenchmark('vm-start', (cluster, context) =>
   measureStarts(cluster.replica(0), context),
 );
 
-export const vmOperationsBenchmark = defineVmBenchmark('machines', async (cluster, context) => {
+export const vmOperationsBenchmark = defineVmBenchmark('vms', async (cluster, context) => {
   const replica = cluster.replica(0);
   return [
     await measureScan(replica, context),
@@ -141,7 +141,7 @@ const measureStarts = async (replica: Replica, { rounds, dir, log }: BenchContex
     string,
     string
   >;
-  const vmsDir = path.join(replica.dataDir, 'node/machines');
+  const vmsDir = path.join(replica.dataDir, 'node/vms');
 
   const startWithQuorate = async (round: number): Promise<StartTimes> => {
     const before = readdirSync(vmsDir);

@@ -282,7 +282,7 @@ const lostQuorum: readonly Step[] = [
   joinReplica(3),
   ...[1, 2, 3].map((host) => setUp(host, STOP)),
   run(0, ['quorate recover status', 'quorate recover plan', 'quorate recover apply'], {
-    before: `keep WORD quorate-0-g2; soon 'quorate recover status --json | jq -e ".refusal == null"'`,
+    before: `keep WORD quorate-0-g2; soon 'quorate recover status --json | jq -e ".rejection == null"'`,
     after: 'voters 1',
   }),
   run(0, 'quorate recover undo', { after: `soon '${STATUS} | grep "of 4"'` }),

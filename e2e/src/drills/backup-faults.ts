@@ -223,7 +223,7 @@ const createFaults = ({ replica, vms, source, destination, state, writeInGuest }
     await startDaemon();
     const { jobs } = z
       .object({ jobs: z.array(JobSchema.pick({ id: true, createdAt: true, createdBy: true })) })
-      .parse(await replica().query('jobs.list', { queue: 'machines' }));
+      .parse(await replica().query('jobs.list', { queue: 'vms' }));
     const requested = jobs.filter(({ createdBy }) => createdBy !== 'quorate');
     return requested.sort((a, b) => b.createdAt.localeCompare(a.createdAt))[0]?.id ?? '';
   };

@@ -162,7 +162,7 @@ describe('a worker that is interrupted in the middle of a batch', () => {
     expect(ids.filter((id) => !started.has(id))).not.toEqual([]);
     for (const { id, attempts, history } of await waitForSuccess(ids)) {
       const outcomes = history.filter((item) => item.replica === worker.name).map(({ outcome }) => outcome);
-      expect([attempts, outcomes.at(-1)]).toEqual([1, started.has(id) ? 'succeeded' : 'handed-back']);
+      expect([attempts, outcomes.at(-1)]).toEqual([1, started.has(id) ? 'succeeded' : 'released']);
     }
   });
 

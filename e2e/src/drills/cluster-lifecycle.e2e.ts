@@ -60,7 +60,7 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
     pids.set(name, (await vms().vm(name)).pid ?? 0);
   };
   const fenceOnNode = async (name: string): Promise<bigint> => {
-    const record = path.join(getCluster().dir, NODE, 'node/machines', (await vms().vm(name)).id, 'machine.json');
+    const record = path.join(getCluster().dir, NODE, 'node/vms', (await vms().vm(name)).id, 'record.json');
     return BigInt(JSON.parse(readFileSync(record, 'utf8')).fence);
   };
 

@@ -188,7 +188,7 @@ describe('leadership preferences and maintenance', () => {
 
 /** Each function slows down the process until the signal aborts. */
 const slowdowns = {
-  processor: async (pid: number, signal: AbortSignal) => {
+  cpu: async (pid: number, signal: AbortSignal) => {
     while (!signal.aborted) {
       process.kill(pid, 'SIGSTOP');
       await sleep(300);

@@ -238,7 +238,7 @@ describe.runIf(hasOpenTofu() && hasQemu() && canRunOverlay())('OpenTofu', { time
   it('creates each kind once if the replica is killed between the change and its response', async () => {
     await replica(2).stop();
     for (const address of addresses) {
-      replica(2).start(dieAt('once:ran'));
+      replica(2).start(dieAt('mutation:ran'));
       await replica(2).waitReady();
       expect(await tofu().run(`apply -target=${address}`)).toContain('1 added, 0 changed, 0 destroyed');
       expect(describeExit(replica(2).exit()), address).toBe('SIGKILL');

@@ -79,7 +79,7 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('private netwo
   const backendHealth = async (name: string) => (await balancer(name)).backends.map(({ health }) => health);
   const locate = async (name: string) => {
     const vm = await vms().vm(name);
-    vmDirs.set(name, path.join(hosts.get(vm.node)?.dir ?? '', 'node/machines', vm.id));
+    vmDirs.set(name, path.join(hosts.get(vm.node)?.dir ?? '', 'node/vms', vm.id));
     return vm;
   };
   const guest = (name: string, command: string) => runInGuest(vmDirs.get(name) ?? '', command);

@@ -49,7 +49,7 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
   };
   const guest = async (name: string, command: string) => {
     const { node, id } = await vms().vm(name);
-    return runInGuest(path.join(getCluster().dir, node, 'node/machines', id), command);
+    return runInGuest(path.join(getCluster().dir, node, 'node/vms', id), command);
   };
   const serveName = (name: string) => guest(name, `echo ${name} >/tmp/index.html; httpd -h /tmp`);
   const getPage = (from: string, host: string) =>

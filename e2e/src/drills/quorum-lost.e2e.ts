@@ -17,7 +17,7 @@ import { waitFor } from '../harness/wait-for';
 import { createWriteLog, type WriteLog } from '../traffic/token-writes';
 import { dieAt } from './failpoints';
 
-const STEPS = ['begun', 'replayed', 'proven', 'clearing', 'cleared', 'installed', 'done'].map(
+const STEPS = ['started', 'replayed', 'verified', 'clearing', 'cleared', 'installed', 'done'].map(
   (step) => `recover:${step}`,
 );
 const UNDO_STEPS = ['undoing', 'returning', 'returned'].map((step) => `recover:${step}`);
@@ -84,7 +84,7 @@ describe('quorum recovery', () => {
     expect(JSON.parse(plan.stdout)).toMatchObject({
       fromGeneration: 1,
       toGeneration: 2,
-      freshest: 'quorate-0',
+      mostRecent: 'quorate-0',
       missing: ['quorate-1', 'quorate-2'],
       blockers: [],
     });

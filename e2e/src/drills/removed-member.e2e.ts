@@ -65,8 +65,8 @@ describe('a removed member', { timeout: 180_000 }, () => {
       .poll(() => remaining.map((replica) => countConnectionChecks(replica) > 0), POLL)
       .toEqual([true, true, true]);
     expect(remaining.map((replica) => replica.etcdPid())).toEqual(pids);
-    const { endedSerials } = JSON.parse(readFileSync(path.join(node.dir, 'node/node.json'), 'utf8'));
-    expect(endedSerials).toContain(serialNumber.toLowerCase().replace(/^0+/, ''));
+    const { revokedSerials } = JSON.parse(readFileSync(path.join(node.dir, 'node/node.json'), 'utf8'));
+    expect(revokedSerials).toContain(serialNumber.toLowerCase().replace(/^0+/, ''));
     await node.kill();
   });
 

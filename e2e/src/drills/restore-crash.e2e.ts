@@ -19,7 +19,7 @@ const REPLICA_NAMES = ['quorate-0', 'quorate-1', 'quorate-2'];
  * frozen replica is resumed after the others have finished, and continues unaware of the pause.
  */
 const CASES = [
-  { points: 'asked', victim: 0, outcome: 'aborted' },
+  { points: 'requested', victim: 0, outcome: 'aborted' },
   { points: 'prepared', victim: 0, outcome: 'aborted' },
   { points: 'freeze:prepared', victim: 0, outcome: 'aborted' },
   { points: 'received', victim: 1, outcome: 'aborted' },

@@ -99,7 +99,7 @@ describe('a session', () => {
       description: 'the live event',
     });
     expect(created()).toEqual([...missed, live.token.id]);
-    expect(new Set(after.messages.map(({ kind }) => kind))).toEqual(new Set(['news']));
+    expect(new Set(after.messages.map(({ kind }) => kind))).toEqual(new Set(['events']));
     after.stop();
     first.start();
     await first.waitReady();

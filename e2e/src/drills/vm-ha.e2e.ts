@@ -219,7 +219,7 @@ describe.runIf(canRun)('HA VMs', { timeout: 120_000 }, () => {
     hostAt(0).start();
     await allReady();
     const leftoverFiles = () =>
-      readdirSync(path.join(hostAt(0).dir, 'node/machines'), { recursive: true }).filter((name) =>
+      readdirSync(path.join(hostAt(0).dir, 'node/vms'), { recursive: true }).filter((name) =>
         String(name).endsWith('console.log'),
       );
     await expect.poll(leftoverFiles, { timeout: 20_000 }).toEqual([]);
@@ -250,7 +250,7 @@ describe.runIf(canRun)('HA VMs', { timeout: 120_000 }, () => {
 
   it('stay off after a guest shutdown, and otherwise stop without quorum and restart when it returns', async () => {
     const { node, id } = await vmApi().vm('zdb');
-    const dir = path.join(getCluster().dir, node, 'node/machines', id);
+    const dir = path.join(getCluster().dir, node, 'node/vms', id);
     // A guest that is still booting ignores the power button, so press it repeatedly.
     const isOff = async () =>
       (await sendQmpCommand(dir, 'system_powerdown').catch(() => null)) === null &&

@@ -26,7 +26,7 @@ describe.skipIf(!hasQemu())('VM migration', () => {
   const vmDirs = () => findNodeProcesses(getCluster().dir).flatMap(({ dir, isVm }) => (isVm ? [dir] : []));
   const nodesWithVmFiles = () =>
     [0, 1, 2].flatMap((index) =>
-      ['machines', 'pools/local']
+      ['vms', 'pools/local']
         .map((part) => path.join(replicaAt(index).dataDir, 'node', part))
         .flatMap((dir) => (existsSync(dir) ? readdirSync(dir) : []))
         .flatMap((name) => (/^web-|part|^[0-9a-f-]{36}$/.test(name) ? [replicaAt(index).name] : [])),
@@ -125,7 +125,7 @@ describe.skipIf(!hasQemu())('VM migration', () => {
   });
 
   const crashMigrationAt = async (point: string, to: string) => {
-    await restartJobRunner(`move.${point}`);
+    await restartJobRunner(`migration.${point}`);
     await expect.poll(async () => (await runCli('node list')).match(/ ready/g)?.length, POLL).toBe(3);
     const { jobId } = VmTaskSchema.parse(await replicaAt(0).mutate('vms.migrate', { name: 'web', node: to }));
     expect(await replicaAt(JOB_RUNNER).exited()).toMatchObject({ signal: 'SIGKILL' });
@@ -133,7 +133,7 @@ describe.skipIf(!hasQemu())('VM migration', () => {
   };
   const otherNode = (node: string): string => (node === 'quorate-0' ? 'quorate-1' : 'quorate-0');
 
-  it.each(['marked', 'prepared', 'mirrored', 'brought', 'decided', 'let-go'])(
+  it.each(['marked', 'prepared', 'mirrored', 'transferred', 'decided', 'source-released'])(
     'is finished by the next attempt after a crash at "%s"',
     { tags: ['extended'] },
     async (point) => {
@@ -147,7 +147,7 @@ describe.skipIf(!hasQemu())('VM migration', () => {
 
   it.each([
     ['mirrored', false],
-    ['brought', false],
+    ['transferred', false],
     ['decided', true],
   ])(
     'is resolved by the nodes alone when its job is canceled after a crash at "%s"',
@@ -166,7 +166,7 @@ describe.skipIf(!hasQemu())('VM migration', () => {
     ['the target', 'quorate-2'],
     ['the source', 'quorate-0'],
   ])('is finished when the daemon that crashes after the transfer is also %s', async (_, to) => {
-    const jobId = await crashMigrationAt('brought', to);
+    const jobId = await crashMigrationAt('transferred', to);
     await restartJobRunner();
     await runCli(`job wait ${jobId}`);
     await expectVmIntact(to);

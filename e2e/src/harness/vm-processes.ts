@@ -39,7 +39,7 @@ export const findNodeProcesses = (root: string): readonly NodeProcess[] => {
   return readdirSync('/proc').flatMap((pid) => {
     try {
       const dir = /^\d+$/.test(pid) ? readlinkSync(`/proc/${pid}/cwd`) : '';
-      if (!dir.startsWith(rootPrefix) || !/\/node\/(machines|networks|claims|proofs)\b/.test(dir)) return [];
+      if (!dir.startsWith(rootPrefix) || !/\/node\/(vms|networks|claims|boot-tests)\b/.test(dir)) return [];
       const binary = readlinkSync(`/proc/${pid}/exe`);
       // The unpacked QEMU 10 is an argument of its own dynamic loader. See scripts/lib/qemu-10.mjs.
       const isLoader = path.basename(binary).startsWith('ld-linux');

@@ -25,7 +25,7 @@ export const checkTransfersUnderSystemd = async ({ replica, replicaNode, agent }
   const writeInGuest = async (host: SystemdHost): Promise<void> => {
     count += 1;
     await host.runOrThrow(
-      `cd ${NODE_DIR}/machines/${(await getVm()).id} && until grep -q button console.log; do sleep 0.2; done && ` +
+      `cd ${NODE_DIR}/vms/${(await getVm()).id} && until grep -q button console.log; do sleep 0.2; done && ` +
         `(printf CW; until grep -q 'disk ${count}' console.log; do sleep 0.2; done) | nc -q 0 -U serial.sock`,
     );
   };

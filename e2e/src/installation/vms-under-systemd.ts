@@ -151,7 +151,7 @@ export const checkVmsUnderSystemd = async ([replica, agent]: readonly [SystemdHo
   await step('the host reboots while its daemon is stopped, and then loses its power', async () => {
     await replica.runOrThrow('systemctl disable --now --quiet quorated', WAIT);
     const order = expectOrder(findVmNames(await rebootAndReadJournal(replica), 'Stopped'), VM_NAMES.toReversed());
-    const qemuLog = await replica.runOrThrow('cat /var/lib/quorate/node/machines/*/qemu.log');
+    const qemuLog = await replica.runOrThrow('cat /var/lib/quorate/node/vms/*/qemu.log');
     assertTrue(!qemuLog.includes('signal'), `a guest was not shut down through ACPI: ${qemuLog}`);
     await replica.runOrThrow('systemctl enable --now --quiet quorated', WAIT);
     await waitForBootCount(3);

@@ -13,12 +13,12 @@ describe('lab state', () => {
 
   it('returns null before the first run, and the saved state afterwards', () => {
     expect(readLabState(dir)).toBeNull();
-    writeLabState(dir, { v: 1, wanted: 5 });
-    expect(readLabState(dir)).toEqual({ v: 1, wanted: 5 });
+    writeLabState(dir, { v: 1, desired: 5 });
+    expect(readLabState(dir)).toEqual({ v: 1, desired: 5 });
   });
 
   it('rejects an invalid state file', () => {
-    writeFileSync(path.join(dir, 'lab.json'), '{"wanted":"many"}');
+    writeFileSync(path.join(dir, 'lab.json'), '{"desired":"many"}');
     expect(() => readLabState(dir)).toThrow('--fresh');
   });
 

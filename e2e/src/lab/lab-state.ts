@@ -12,7 +12,7 @@ import { LabError } from './lab-error';
 const LabStateSchema = z.object({
   v: z.literal(1),
   /** The requested number of replicas. */
-  wanted: z.number().int().positive(),
+  desired: z.number().int().positive(),
 });
 export type LabState = z.infer<typeof LabStateSchema>;
 

@@ -53,7 +53,7 @@ export const runLab = async (options: LabOptions): Promise<number> => {
     const state = planState(options, dir);
     const cluster = await createCluster({
       dir,
-      count: state.wanted,
+      count: state.desired,
       block: 0,
       wholeLoopback: await hasWholeLoopback(),
       overlay: checkOverlaySupport(progress),
@@ -83,13 +83,13 @@ const planState = (options: LabOptions, dir: string): LabState => {
     ])
       rmSync(path.join(dir, name), { recursive: true, force: true });
   const existing = countReplicas(dir, MAX_REPLICAS);
-  const requested = options.replicas ?? readLabState(dir)?.wanted ?? DEFAULT_REPLICAS;
+  const requested = options.replicas ?? readLabState(dir)?.desired ?? DEFAULT_REPLICAS;
   if (requested < existing) {
     throw new LabError(
       `cannot shrink the lab from ${existing} replicas to ${requested}. Use --replicas ${existing}, or create a new cluster with --fresh --replicas ${requested}.`,
     );
   }
-  const state: LabState = { v: 1, wanted: requested };
+  const state: LabState = { v: 1, desired: requested };
   writeLabState(dir, state);
   return state;
 };
@@ -122,9 +122,9 @@ type LabContext = {
 
 const runUntilStopped = async ({ cluster, state, dir, progress }: LabContext): Promise<number> => {
   const stopping = onStopSignals(progress, cluster);
-  const warning = evenCountWarning(state.wanted);
+  const warning = evenCountWarning(state.desired);
   progress.print(
-    `Quorate lab: ${state.wanted} ${state.wanted === 1 ? 'replica' : 'replicas'} in ${path.relative(process.cwd(), dir) || dir}${warning ? `\n${warning}` : ''}\n`,
+    `Quorate lab: ${state.desired} ${state.desired === 1 ? 'replica' : 'replicas'} in ${path.relative(process.cwd(), dir) || dir}${warning ? `\n${warning}` : ''}\n`,
   );
   const building = new AbortController();
   const clusterReady = startClusterAndVms({ cluster, progress }, building.signal);

@@ -68,14 +68,14 @@ export const ALL_PAGES: readonly PageSpec[] = [
     writeAction: { button: /^Upload file/, role: 'operator' },
   },
   {
-    name: 'machines',
+    name: 'vms',
     path: '/vms',
     heading: /^VMs$/,
     title: /^VMs · /,
     writeAction: { button: /^Create VM/, role: 'operator' },
   },
   {
-    name: 'machine',
+    name: 'vm',
     path: '/vms?name=db1',
     heading: /^db1$/,
     title: /^db1 · /,
@@ -89,14 +89,14 @@ export const ALL_PAGES: readonly PageSpec[] = [
     writeAction: { button: /^Add image/, role: 'operator' },
   },
   {
-    name: 'machine-backups',
+    name: 'vm-backups-tab',
     path: '/vms?name=web1&tab=backups',
     heading: /^web1$/,
     title: /^web1 · /,
     writeAction: { button: /^Back up now/, role: 'operator' },
   },
   {
-    name: 'machine-hardware',
+    name: 'vm-hardware',
     path: '/vms?name=db1&tab=hardware',
     heading: /^db1$/,
     title: /^db1 · /,

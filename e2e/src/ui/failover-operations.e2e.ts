@@ -62,7 +62,7 @@ test.describe('dashboard operations during replica failures', () => {
     await expectKilled(learner);
     // This failpoint crashes the replica after its first write, which is the eviction that the page requests.
     await failingReplica.stop();
-    failingReplica.start(dieAt('once:ran'));
+    failingReplica.start(dieAt('mutation:ran'));
     await failingReplica.waitReady();
     const { page, dashboard, failover } = await openDashboard(
       openPage,

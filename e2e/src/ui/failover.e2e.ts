@@ -88,7 +88,7 @@ test.describe('dashboard failover', () => {
     const failingReplica = cluster.replica(1);
     await failingReplica.stop();
     // This failpoint crashes the replica after its first write, which is the token that the page creates.
-    failingReplica.start({ env: { QUORATE_FAILPOINT: 'once:ran' } });
+    failingReplica.start({ env: { QUORATE_FAILPOINT: 'mutation:ran' } });
     await failingReplica.waitReady();
     const session = await openPage();
     const secondDashboard = createDashboardPage(session.page);

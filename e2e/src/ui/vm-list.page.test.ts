@@ -10,7 +10,7 @@ import { test } from './testing/page-fixtures';
 
 const VM_COUNT = 10_000;
 const NO_CHANGES: VmsMessage = { isReset: false, isSynced: true, vms: [], deleted: [] };
-const TASK = { name: 'web1', node: 'quorate-0', jobId: '01jobofphase2runn', kind: 'vm.move' };
+const TASK = { name: 'web1', node: 'quorate-0', jobId: '01jobofphase2runn', kind: 'vm.migrate' };
 const CHANGE = { name: 'db1', node: 'quorate-1', jobId: null, kind: 'vm.stop' };
 
 /** Copies a VM. One copy in a thousand has the label `app=db`. */

@@ -27,7 +27,7 @@ const guestWait = { timeout: 180_000 };
 
 test.use({
   clusterOptions: {
-    name: 'machines-page',
+    name: 'vms-page',
     count: 3,
     founders: 3,
     block: 164,

@@ -97,7 +97,7 @@ test.describe('the VM and node pages', () => {
       await expect(page.getByRole('button', { name: 'Create your first VM' })).toHaveAccessibleDescription(
         /No node is ready/,
       );
-      await expectAccessibleAndResponsive(page, 'machines-no-host');
+      await expectAccessibleAndResponsive(page, 'vms-no-host');
       await showPage(page, '/vms', {
         isEmpty: true,
         nodes: (allNodes) => allNodes.slice(0, 2).map((node) => ({ ...node, qemuVersion: null, accel: null })),
@@ -115,7 +115,7 @@ test.describe('the VM and node pages', () => {
       await vmsPage.press('Create your first VM');
       const password = await page.getByLabel('Password').inputValue();
       await page.getByText('Advanced options').click();
-      await expectAccessibleAndResponsive(page, 'machine-new');
+      await expectAccessibleAndResponsive(page, 'vm-new');
       await vmsPage.press('Create and start');
       await expect(vmsPage.terminal).toContainText('vm-1 login:');
       expect(recordedInputs.at(-1)).toMatchObject({
@@ -131,7 +131,7 @@ test.describe('the VM and node pages', () => {
       await expect(page.getByText('to release the keyboard')).toBeFocused();
       // The Content Security Policy must not block the terminal's styles.
       await expect(vmsPage.terminal.getByText('OK')).toHaveCSS('color', 'rgb(78, 154, 6)');
-      await expectAccessibleAndResponsive(page, 'machine-console');
+      await expectAccessibleAndResponsive(page, 'vm-console');
       expect(problems).toEqual([]);
     });
 
@@ -153,7 +153,7 @@ test.describe('the VM and node pages', () => {
       await vmsPage.vncConsole.click();
       await page.keyboard.press('Control+]');
       await expect(page.getByText('to release the keyboard')).toBeFocused();
-      await expectAccessibleAndResponsive(page, 'machine-screen');
+      await expectAccessibleAndResponsive(page, 'vm-screen');
       await vmsPage.openTab('Events');
       expect(problems).toEqual([]);
     });
@@ -162,14 +162,16 @@ test.describe('the VM and node pages', () => {
       page,
       vmsPage,
     }) => {
-      await showPage(page, '/vms?name=web1&tab=snapshots', { vm: { task: { jobId: RUNNING_JOB, kind: 'vm.move' } } });
+      await showPage(page, '/vms?name=web1&tab=snapshots', {
+        vm: { task: { jobId: RUNNING_JOB, kind: 'vm.migrate' } },
+      });
       await expect(page.getByRole('progressbar', { name: 'Migrating' })).toHaveAttribute('aria-valuenow', '62');
       await expect(await openAction(page, 'web1', 'Delete…')).toHaveAccessibleDescription(
         /The VM is busy \(migrating\)/,
       );
       await expect(page.getByRole('menuitem', { name: 'Power off…' })).toBeEnabled();
       await page.keyboard.press('Escape');
-      await expectAccessibleAndResponsive(page, 'machine-busy');
+      await expectAccessibleAndResponsive(page, 'vm-busy');
       await vmsPage.press('Cancel: Migrating');
       await expect.poll(() => recordedInputs.at(-1)).toBe(RUNNING_JOB);
     });
@@ -204,7 +206,7 @@ test.describe('the VM and node pages', () => {
       await showPage(page, '/vms?name=old&tab=console', { vm: { state: 'unknown' } });
       await expectText(page, 'Waiting for node quorate-2');
       await expectText(page, 'Port 2222 is taken.');
-      await expectAccessibleAndResponsive(page, 'machine-broken');
+      await expectAccessibleAndResponsive(page, 'vm-broken');
     });
 
     test('says why an HA VM of a lost node is not restarted', { tag: '@extended' }, async ({ page }) => {

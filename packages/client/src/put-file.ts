@@ -79,7 +79,7 @@ const waitForReplication = async ({ getStatus, sleep }: PutFilePorts): Promise<S
 
 const noMajorityError = ({ name, copies, replicas }: StoredFile): AppError => {
   const reasons = replicas.flatMap(({ replica, has, problem }) =>
-    has === 'all' ? [] : [`${replica}: ${problem ?? (has === 'no-answer' ? 'no response' : 'no complete copy')}`],
+    has === 'all' ? [] : [`${replica}: ${problem ?? (has === 'no-response' ? 'no response' : 'no complete copy')}`],
   );
   return new AppError('FILE_UNAVAILABLE', {
     message: `${name} is stored on only ${copies} of ${replicas.length} replicas, which is not a majority (${reasons.join('; ')})`,

@@ -38,9 +38,9 @@ describe('readEtcdData', () => {
   });
 
   it('throws DATA_DIR_CORRUPT for a corrupt database', async () => {
-    const file = databaseFilePath(join(directory, 'damaged'));
+    const file = databaseFilePath(join(directory, 'corrupt'));
     await mkdir(dirname(file), { recursive: true });
     await writeFile(file, Buffer.alloc(32_768, 0x5a));
-    await expect(readEtcdData(join(directory, 'damaged'))).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT' });
+    await expect(readEtcdData(join(directory, 'corrupt'))).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT' });
   });
 });

@@ -67,13 +67,15 @@ const restoreArguments = (target: RestoreTarget): string[] => [
   ...(target.bumpRevision === undefined ? [] : [`--bump-revision=${target.bumpRevision}`, '--mark-compacted']),
 ];
 
-/** Converts etcdutl's stderr to an AppError, ignoring log lines and stack traces. `data.words` is etcdutl's message. */
+/**
+ * Converts etcdutl's stderr to an AppError, ignoring log lines and stack traces. `data.message` is etcdutl's message.
+ */
 export const toRestoreError = (
   { file, dataDir }: Pick<RestoreTarget, 'file' | 'dataDir'>,
   stderr: string,
 ): AppError => {
   const reason = extractErrorMessage(stderr);
-  const data = { file, words: reason };
+  const data = { file, message: reason };
   if (/no space left on device/.test(stderr))
     return new AppError('NO_SPACE', {
       message: `the disk containing ${dataDir} is full`,

@@ -13,7 +13,7 @@ const MAX_ADDRESSES_PER_NAME = 1_024;
 type Entry = {
   readonly seenAtMs: Map<string, number>;
   readonly createdAtMs: number;
-  hasAnswer: boolean;
+  hasResponse: boolean;
   lookedUpAtMs: number;
   pending: Promise<void> | null;
 };
@@ -43,9 +43,9 @@ export const createAddressHistory = (
       }
       for (const [address, atMs] of seenAtMs)
         if (seenAtMs.size > MAX_ADDRESSES_PER_NAME || clock.monotonic() - atMs > KEEP_MS) seenAtMs.delete(address);
-      entry.hasAnswer = true;
+      entry.hasResponse = true;
     } catch (error) {
-      entry.hasAnswer ||= (error as NodeJS.ErrnoException).code === 'ENOTFOUND';
+      entry.hasResponse ||= (error as NodeJS.ErrnoException).code === 'ENOTFOUND';
     }
     entry.lookedUpAtMs = clock.monotonic();
     entry.pending = null;
@@ -54,7 +54,7 @@ export const createAddressHistory = (
     const entry = entries.get(name) ?? {
       seenAtMs: new Map(),
       createdAtMs: clock.monotonic(),
-      hasAnswer: false,
+      hasResponse: false,
       lookedUpAtMs: Number.NEGATIVE_INFINITY,
       pending: null,
     };
@@ -64,6 +64,6 @@ export const createAddressHistory = (
     // A lookup cannot be aborted. A late answer is used by the next call.
     if (entry.pending !== null)
       await raceAbort(entry.pending, withTimeout(signal, waitMs)).catch(() => signal.throwIfAborted());
-    return entry.hasAnswer ? [...entry.seenAtMs.keys()].sort() : null;
+    return entry.hasResponse ? [...entry.seenAtMs.keys()].sort() : null;
   };
 };

@@ -19,7 +19,7 @@ const addNic = async (name: string, address: string, isPhysical = true): Promise
   await writeRootFile(`sys/class/net/${name}/addr_assign_type`, isPhysical ? '0' : '3');
   if (isPhysical) await writeRootFile(`sys/class/net/${name}/device/vendor`, '0x1af4');
 };
-const read = async (): Promise<HostFingerprint> => (await readHostFingerprint(root)) ?? { id: 'none', cards: [] };
+const read = async (): Promise<HostFingerprint> => (await readHostFingerprint(root)) ?? { id: 'none', macs: [] };
 
 describe('the host fingerprint', () => {
   it('consists of hashes of the machine ID and the physical MAC addresses', async () => {
@@ -29,7 +29,7 @@ describe('the host fingerprint', () => {
     const fingerprint = await read();
     expect(fingerprint).toEqual({
       id: expect.stringMatching(/^[0-9a-f]{16}$/),
-      cards: [expect.stringMatching(/^[0-9a-f]{16}$/)],
+      macs: [expect.stringMatching(/^[0-9a-f]{16}$/)],
     });
     expect(JSON.stringify(fingerprint)).not.toMatch(/aaaa|52:54/);
   });
@@ -41,14 +41,14 @@ describe('the host fingerprint', () => {
   });
 
   it('indicates another host if the machine ID differs or no MAC address matches', () => {
-    const original: HostFingerprint = { id: 'a', cards: ['1', '2'] };
-    expect(isDifferentHost(original, { id: 'b', cards: ['1', '2'] })).toBe(true);
-    expect(isDifferentHost(original, { id: 'a', cards: ['3'] })).toBe(true);
+    const original: HostFingerprint = { id: 'a', macs: ['1', '2'] };
+    expect(isDifferentHost(original, { id: 'b', macs: ['1', '2'] })).toBe(true);
+    expect(isDifferentHost(original, { id: 'a', macs: ['3'] })).toBe(true);
     // These are the same host: one NIC was replaced, no NIC is present yet, or the machine ID is unknown.
     for (const current of [
-      { id: 'a', cards: ['2', '3'] },
-      { id: 'a', cards: [] },
-      { id: null, cards: ['1'] },
+      { id: 'a', macs: ['2', '3'] },
+      { id: 'a', macs: [] },
+      { id: null, macs: ['1'] },
     ])
       expect(isDifferentHost(original, current)).toBe(false);
   });

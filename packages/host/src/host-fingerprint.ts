@@ -9,10 +9,10 @@ import { join } from 'node:path';
 import { z } from 'zod';
 
 /**
- * `id` is a hash of /etc/machine-id, which must be kept confidential (machine-id(5)). `cards` contains hashes of the
+ * `id` is a hash of /etc/machine-id, which must be kept confidential (machine-id(5)). `macs` contains hashes of the
  * MAC addresses of the physical NICs.
  */
-export const HostFingerprintSchema = z.object({ id: z.string().nullable(), cards: z.array(z.string()) });
+export const HostFingerprintSchema = z.object({ id: z.string().nullable(), macs: z.array(z.string()) });
 export type HostFingerprint = z.output<typeof HostFingerprintSchema>;
 
 /** Files that Docker, Podman and Kubernetes create in a container. */
@@ -44,7 +44,7 @@ export const readHostFingerprint = async (root = '/'): Promise<HostFingerprint |
       macHashes.push(digest(address));
   }
   // The file contains "uninitialized" until systemd has generated an ID.
-  return { id: id !== null && /^[0-9a-f]{32}$/.test(id) ? digest(id) : null, cards: macHashes.sort() };
+  return { id: id !== null && /^[0-9a-f]{32}$/.test(id) ? digest(id) : null, macs: macHashes.sort() };
 };
 
 /**
@@ -53,9 +53,9 @@ export const readHostFingerprint = async (root = '/'): Promise<HostFingerprint |
 export const isDifferentHost = (previous: HostFingerprint, current: HostFingerprint): boolean => {
   if (previous.id !== null && current.id !== null && previous.id !== current.id) return true;
   return (
-    previous.cards.length > 0 &&
-    current.cards.length > 0 &&
-    !previous.cards.some((macHash) => current.cards.includes(macHash))
+    previous.macs.length > 0 &&
+    current.macs.length > 0 &&
+    !previous.macs.some((macHash) => current.macs.includes(macHash))
   );
 };
 

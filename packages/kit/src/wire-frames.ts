@@ -9,11 +9,22 @@ import { formatBytes } from '@quorate/core/text/format';
 /**
  * The frame types. A type is encoded as its index, so the order must not change.
  *
- * `open` starts a request, `progress` reports on it, and `answer` or `fail` completes it. `cancel` asks the peer to
+ * `open` starts a request, `progress` reports on it, and `response` or `fail` completes it. `cancel` asks the peer to
  * stop the work, while `leave` only says that the sender is no longer listening. `data`, `end` and `credit` carry a
  * stream and its flow control.
  */
-const FRAME_TYPES = ['ping', 'open', 'progress', 'answer', 'fail', 'cancel', 'leave', 'data', 'end', 'credit'] as const;
+const FRAME_TYPES = [
+  'ping',
+  'open',
+  'progress',
+  'response',
+  'fail',
+  'cancel',
+  'leave',
+  'data',
+  'end',
+  'credit',
+] as const;
 export type FrameType = (typeof FRAME_TYPES)[number];
 export type Frame = { readonly type: FrameType; readonly id: number; readonly body: Buffer };
 

@@ -21,10 +21,10 @@ const RequestSchema = z.object({
   operation: z.string().max(256).optional(),
 });
 export type WireRequest = z.infer<typeof RequestSchema>;
-/** A progress report. `words` is the status message. */
+/** A progress report. */
 const ProgressSchema = z.object({
   percent: z.number().nullable(),
-  words: z.string().transform((message) => message.slice(0, 256)),
+  message: z.string().transform((message) => message.slice(0, 256)),
 });
 const ResponseSchema = z.object({ output: z.unknown().optional(), isStream: z.boolean().optional() });
 const FailureSchema = z.object({
@@ -155,7 +155,7 @@ const sendRequest = (
     };
     const receive = (frame: Frame): void => {
       if (frame.type === 'progress') onProgress?.(ProgressSchema.parse(JSON.parse(frame.body.toString())));
-      if (frame.type !== 'answer') return;
+      if (frame.type !== 'response') return;
       const { output, isStream } = ResponseSchema.parse(JSON.parse(frame.body.toString()));
       cleanUp();
       resolve(isStream ? attachStream(connection, id, signal) : output);
@@ -189,9 +189,9 @@ const serveRequest = async (
     });
     if (signal.aborted) return void (output instanceof Duplex && output.destroy());
     connection.exchanges.delete(id);
-    if (!(output instanceof Duplex)) return connection.send('answer', id, encode({ output }));
+    if (!(output instanceof Duplex)) return connection.send('response', id, encode({ output }));
     const stream = attachStream(connection, id, null);
-    connection.send('answer', id, encode({ isStream: true }));
+    connection.send('response', id, encode({ isStream: true }));
     joinStreams(stream, output);
     output.once('close', () => controller.abort(new AppError('CANCELLED', { message: 'the stream was closed' })));
   } catch (error) {

@@ -88,7 +88,7 @@ describe('the certificate revocation list', () => {
       isLost: false,
     });
     expect(await readFile(revocationFile(dir))).toEqual(original);
-    await writeFile(join(dir, 'ended.json'), '{');
+    await writeFile(join(dir, 'revoked.json'), '{');
     expect(await loadRevocationList(ca, dir)).toMatchObject({ saved: { ended: [] }, isLost: true });
     expect(await parseRevocationList(await readFile(revocationFile(dir)), ca.certPem)).toEqual([]);
   });

@@ -1,7 +1,7 @@
 /**
  * Maintains the certificate revocation list (CRL, RFC 5280). The CRL is sent to other replicas and written to
- * `ended.crl`, which etcd reads for each new connection. Its contents are also stored in `ended.json`, so that startup
- * does not need to load a CRL parser. In file and field names, "ended" means revoked.
+ * `revoked.crl`, which etcd reads for each new connection. Its contents are also stored in `revoked.json`, so that
+ * startup does not need to load a CRL parser. In file and field names, "ended" means revoked.
  */
 import { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
@@ -29,7 +29,7 @@ const PARSER_LIMITS = { maxDepth: 16, maxNodes: 100_000 };
 const NEXT_UPDATE_MS = 10 * 366 * 86_400_000;
 
 /** Returns the path of the CRL file that etcd reads. */
-export const revocationFile = (pkiDir: string): string => join(pkiDir, 'ended.crl');
+export const revocationFile = (pkiDir: string): string => join(pkiDir, 'revoked.crl');
 
 /** Returns the serial number of a certificate in the form that the revocation list uses. */
 export const getSerial = ({ serialNumber }: { readonly serialNumber: string }): string => normalizeSerial(serialNumber);
@@ -140,7 +140,7 @@ const SavedRevocationListSchema = z.object({
 /** The stored revocation list. `ended` lists the revoked certificates. */
 export type SavedRevocationList = Omit<z.output<typeof SavedRevocationListSchema>, 'v'>;
 
-const savedFile = (pkiDir: string): string => join(pkiDir, 'ended.json');
+const savedFile = (pkiDir: string): string => join(pkiDir, 'revoked.json');
 
 /** Signs a CRL and writes both the JSON file and the file that etcd reads. */
 export const saveRevocationList = async (

@@ -112,7 +112,7 @@ const parseEncryptedBody = (encrypted: string, keyId: string): Buffer => {
   if (usedKeyId !== keyId)
     throw new AppError('DECRYPTION_FAILED', {
       message: 'a secret was encrypted with a different cluster key',
-      data: { keyId, sealedWith: (usedKeyId ?? '').slice(0, 16) },
+      data: { keyId, encryptedWith: (usedKeyId ?? '').slice(0, 16) },
     });
   return body;
 };

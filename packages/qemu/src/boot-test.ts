@@ -49,10 +49,10 @@ const BlockStatsSchema = z.array(
 );
 
 /** Test processes run in this subdirectory of the agent's directory, where a restarted agent finds and kills them. */
-export const BOOT_TEST_DIR = 'proofs';
+export const BOOT_TEST_DIR = 'boot-tests';
 
 /** Returns the run name of a boot test, by which a restarted agent can kill a leftover test VM. */
-export const bootTestRunName = (id: string): string => `quorate-proof-${id}`;
+export const bootTestRunName = (id: string): string => `quorate-boot-test-${id}`;
 
 /**
  * Boots the VM and reports the result. The QEMU process is always killed afterwards.
@@ -66,7 +66,7 @@ export const runBootTest = async (
   const { system, accel } = selectEmulator(qemu, spec);
   const command = [
     system,
-    ...buildQemuArguments({ spec, accel, getPath, firmware, network: [], board: null, isIncoming: false }),
+    ...buildQemuArguments({ spec, accel, getPath, firmware, network: [], machineType: null, isIncoming: false }),
     ...(getVmSettings(spec).firmware === 'bios' ? BIOS_ARGUMENTS : []),
   ];
   const process = await launchQemu(launcher, { spec, name, dir, command, disks: [], others: [], signal });

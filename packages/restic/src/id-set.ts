@@ -15,14 +15,14 @@ type Table = { slots: Uint32Array; count: number };
 /** Creates an empty set. Every ID must have 64 hexadecimal digits. */
 export const createIdSet = () => {
   const tables: Table[] = [];
-  const words = new Uint32Array(ID_WORDS);
-  const bytes = Buffer.from(words.buffer);
+  const message = new Uint32Array(ID_WORDS);
+  const bytes = Buffer.from(message.buffer);
   const locate = (id: string) => {
     bytes.write(id, 'hex');
-    const number = (words[1] ?? 0) % TABLE_COUNT;
+    const number = (message[1] ?? 0) % TABLE_COUNT;
     const table = tables[number] ?? { slots: new Uint32Array(16 * ID_WORDS), count: 0 };
     tables[number] = table;
-    const offset = findSlot(table.slots, words);
+    const offset = findSlot(table.slots, message);
     return { table, offset, isPresent: !matches(table.slots, offset, EMPTY) };
   };
   return {
@@ -30,7 +30,7 @@ export const createIdSet = () => {
     add: (id: string): void => {
       const { table, offset, isPresent } = locate(id);
       if (isPresent) return;
-      table.slots.set(words, offset);
+      table.slots.set(message, offset);
       table.count += 1;
       if (table.count * ID_WORDS > table.slots.length * MAX_LOAD) table.slots = grow(table.slots);
     },

@@ -89,11 +89,11 @@ const route = async (options: RestOptions, request: IncomingMessage): Promise<Re
 const read = async ({ backend, signal }: RestOptions, file: FileHandle, request: IncomingMessage): Promise<Reply> => {
   const [, first = '0', last] = /^bytes=(\d{1,15})-(\d{1,15})?$/.exec(request.headers.range ?? '') ?? [];
   const offset = Number(first);
-  const isWhole = offset === 0 && last === undefined;
+  const isComplete = offset === 0 && last === undefined;
   const length = last === undefined ? MAX_FILE_BYTES : Number(last) - offset + 1;
-  const body = await backend.load(file, signal, isWhole ? undefined : { offset, length });
+  const body = await backend.load(file, signal, isComplete ? undefined : { offset, length });
   if (body === null) return { status: 404 };
-  if (isWhole) return { status: 200, body };
+  if (isComplete) return { status: 200, body };
   if (body.length === 0) return { status: 416 };
   return { status: 206, body, headers: { 'content-range': `bytes ${offset}-${offset + body.length - 1}/*` } };
 };

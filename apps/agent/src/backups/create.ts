@@ -58,7 +58,7 @@ const writeSnapshot = async (
       onProgress: ({ readBytes, totalBytes }) =>
         progress({
           percent: Math.min(100, Math.floor((100 * readBytes) / Math.max(1, totalBytes))),
-          words: `backing up ${name} (${formatBytes(totalBytes)} to read)`,
+          message: `backing up ${name} (${formatBytes(totalBytes)} to read)`,
         }),
     });
   };

@@ -49,7 +49,7 @@ export const restoreFile = (
       }
       allowedBytes -= data.length;
       for (const { start, end } of findData(data)) await disk.write(data.subarray(start, end), offset + start);
-      progress({ percent, words: `restoring ${name}` });
+      progress({ percent, message: `restoring ${name}` });
     }
   });
 

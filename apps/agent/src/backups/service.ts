@@ -18,7 +18,7 @@ const limitProgress = ({ signal, progress }: CallContext): CallContext => {
   return {
     signal,
     progress: (current) => {
-      if (current.percent !== last?.percent || current.words !== last.words) progress(current);
+      if (current.percent !== last?.percent || current.message !== last.message) progress(current);
       last = current;
     },
   };

@@ -48,7 +48,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('backup veri
     await expect(verify()).rejects.toMatchObject({ code: 'REPOSITORY_MISSING' });
 
     expect(readdirSync(join(node.dir, 'local'))).toEqual(volumes);
-    expect([findQemusUnder(node.dir), readdirSync(join(node.dir, 'proofs'))]).toEqual([[], []]);
+    expect([findQemusUnder(node.dir), readdirSync(join(node.dir, 'boot-tests'))]).toEqual([[], []]);
   });
 
   it('is inconclusive if the boot sector only halts the CPU', { timeout: 200_000 }, async () => {

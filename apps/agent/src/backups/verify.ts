@@ -102,7 +102,7 @@ const requireResources = ({ qemu }: BackupContext, { memoryBytes }: Pick<TestVm,
 /** The seed is not attached, because cloud-init would wait for NICs that the test VM does not have. */
 const buildTestSpec = (id: string, { settings, cpus, memoryBytes, disks, firmwareVars, tpmState }: TestVm): VmSpec => ({
   ...getVmSettings(settings ?? {}),
-  ...{ id, name: 'proof', cpus, memoryBytes, disks, firmwareVars, tpmState },
+  ...{ id, name: 'boot-test', cpus, memoryBytes, disks, firmwareVars, tpmState },
   ...{ iso: null, seed: null, nics: [], ha: false, snapshots: [], createdAt: '', createdBy: '' },
   // This node may have another CPU than the VM's node, and the test VM has only disks to boot from.
   cpuModel: 'host',
@@ -130,7 +130,7 @@ const bootTestVm = async (
     }
     for (const volume of [vm.firmwareVars, vm.tpmState])
       if (volume !== undefined) await copyFile(vm.getSourcePath(volume), getPath(volume));
-    progress({ percent: null, words: 'running the boot test without a network' });
+    progress({ percent: null, message: 'running the boot test without a network' });
     const { prepareRun, releaseTpm } = context.vms.firmware.forTemporaryVm(getPath);
     const { outcome, message, consoleText } = await prepareRun({ spec, dir }, signal)
       .then((firmware) => runBootTest({ qemu, launcher, spec, dir, getPath, firmware }, signal))

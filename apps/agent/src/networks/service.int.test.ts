@@ -295,7 +295,7 @@ describe.skipIf(installedQemu === null || !existsSync(IMAGE))('guest networking'
         agent.links.call(agent.to(vmCalls.stop), { id, fence: '1', waitMs: 60_000, isForced: false }, { signal }),
       ),
     );
-    await expect.poll(() => readdirSync(join(dir, 'networks/cards'))).toEqual([]);
+    await expect.poll(() => readdirSync(join(dir, 'networks/nics'))).toEqual([]);
     if (hasNamespaces) expect(ip('link show')).not.toContain(': qt');
   });
 });

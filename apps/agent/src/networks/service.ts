@@ -48,7 +48,7 @@ export const startNetworkService = async (context: NetworkContext, options: Netw
   const { socketPath, commandPrefix } = location;
   const backend = (socketPath === null ? 'user' : 'overlay') as NetworkBackend;
   const dir = join(context.dir, 'networks');
-  const nicFiles = await openNicFiles(join(dir, 'cards'));
+  const nicFiles = await openNicFiles(join(dir, 'nics'));
   const runTool = createNetworkToolRunner(context.searchPath, commandPrefix);
   const taps = createTapManager(context.dir, runTool, commandPrefix.length > 0 ? 0 : undefined);
   const sync = await startServiceSync(context, { dir, config, socketPath, listPorts: nicFiles.resolvePorts });

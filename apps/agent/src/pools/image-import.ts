@@ -48,7 +48,7 @@ type Import = ImportDeps &
     readonly workspace: Workspace;
     readonly path: string;
     readonly signal: AbortSignal;
-    readonly report: (words: string, percent?: number) => void;
+    readonly report: (label: string, percent?: number) => void;
   };
 type Content = { readonly sizeBytes: number; readonly content: AsyncIterable<Buffer> };
 
@@ -67,9 +67,9 @@ export const registerImageImport = ({ serve }: Pick<AgentContext, 'serve'>, deps
     const send = (message: ImportMessage): void =>
       void (output.writable && output.write(`${JSON.stringify(message)}\n`));
     let lastReport = '';
-    const report = (words: string, percent?: number): void => {
-      if (lastReport !== `${words} ${percent}`) send({ kind: 'progress', words, percent: percent ?? null });
-      lastReport = `${words} ${percent}`;
+    const report = (label: string, percent?: number): void => {
+      if (lastReport !== `${label} ${percent}`) send({ kind: 'progress', message: label, percent: percent ?? null });
+      lastReport = `${label} ${percent}`;
     };
     const run = async (workspace: Workspace): Promise<ImportedImage> => {
       const task = { ...deps, ...request, workspace, path: join(workspace.dir, 'image'), signal, report };
@@ -116,7 +116,7 @@ const storeSource = async (task: Import, input: Readable): Promise<string> => {
   }
 };
 
-const receiveVerified = async (task: Import, { sizeBytes, content }: Content, words: string): Promise<string> => {
+const receiveVerified = async (task: Import, { sizeBytes, content }: Content, label: string): Promise<string> => {
   const { name, workspace } = task;
   if (sizeBytes === 0) throw invalidImageError(name, 'is empty');
   await workspace.claim(sizeBytes);
@@ -128,7 +128,7 @@ const receiveVerified = async (task: Import, { sizeBytes, content }: Content, wo
       sha256.update(chunk);
       sha512?.update(chunk);
       received += chunk.length;
-      task.report(words, Math.min(100, Math.floor((100 * received) / sizeBytes)));
+      task.report(label, Math.min(100, Math.floor((100 * received) / sizeBytes)));
       yield chunk;
       if (received >= sizeBytes) return;
     }

@@ -208,7 +208,7 @@ const copyFileVolume = async (
         message: `volume ${from.name} does not exist in storage pool ${from.pool.name}`,
       });
     const base = await validateDiskHeader({ ...from, path: source.getPath(from.name) });
-    const onPercent = (percent: number) => progress({ percent, words: `copying ${from.name}` });
+    const onPercent = (percent: number) => progress({ percent, message: `copying ${from.name}` });
     await tool.convert(
       { from: { path: source.getPath(from.name), format: from.format }, to: { path, format: to.format }, base },
       { signal, onPercent },
@@ -230,8 +230,8 @@ const convertVolume: typeof copyFileVolume = async (
       message: `volume ${from.name} does not exist in storage pool ${from.pool.name}`,
     });
   if (!isQuiescent) await requireIdleVolume(source, from, signal);
-  const words = `copying ${from.name}`;
-  progress({ percent: null, words });
+  const message = `copying ${from.name}`;
+  progress({ percent: null, message });
   if (from.pool.name === to.pool.name && source.copy !== undefined) {
     await source.copy({ from: from.name, to: to.name }, signal);
     return {};
@@ -240,7 +240,7 @@ const convertVolume: typeof copyFileVolume = async (
   const disk = source.locate(from);
   await getBlockDriver(from).validate({ ...from, ...disk });
   const [sizeBytes, needsBytes] = await Promise.all([tool.readSize(disk, signal), tool.measure(disk, signal)]);
-  const onPercent = (percent: number) => progress({ percent, words });
+  const onPercent = (percent: number) => progress({ percent, message });
   const fill = (target: DiskLocation) =>
     tool.convert({ from: disk, to: target, base: null, isTargetEmpty: true }, { signal, onPercent });
   await getDriver(to.pool).createDisk({ ...to, sizeBytes, needsBytes, fill }, signal);

@@ -66,7 +66,7 @@ export const openTestNode = async (
   overrides: Partial<VmDeps> = {},
   startMoreServices?: (context: AgentContext, vms: VmService) => Promise<void>,
 ) => {
-  const root = mkdtempSync(join(tmpdir(), 'quorate-machines-'));
+  const root = mkdtempSync(join(tmpdir(), 'quorate-vms-'));
   const dir = join(root, `a,b $c %d ${'deep'.repeat(25)}`);
   const getPath = ({ pool, name }: Volume): string => join(dir, pool.name, name);
   const reported: VmStatus[] = [];
@@ -123,7 +123,7 @@ export const openTestNode = async (
     link.links.call({ node: link.node, call: definition }, input, {
       /** A signal that never aborts. */
       signal: callSignal,
-      onProgress: ({ words }) => progress.push(words),
+      onProgress: ({ message }) => progress.push(message),
     });
   const status = async ({ id }: { readonly id: string }) =>
     (await call(vmCalls.list, {})).vms.find((vm) => vm.id === id);
@@ -135,7 +135,7 @@ export const openTestNode = async (
     mkdirSync(join(dir, pool), { recursive: true });
     if (!existsSync(join(dir, pool, BASE))) writeFileSync(join(dir, pool, BASE), tinyGuestImage());
     execFileSync(installedQemu?.img ?? '', ['create', '-q', '-f', 'qcow2', '-F', 'raw', '-b', BASE, disk]);
-    return { id: spec.id, fence: '1', spec, disk, dir: join(dir, 'machines', spec.id) };
+    return { id: spec.id, fence: '1', spec, disk, dir: join(dir, 'vms', spec.id) };
   };
   const serial = async ({ id }: { readonly id: string }) =>
     attachConsole(await link.links.open({ node: link.node, stream: vmStreams.serial }, { id }, signal));

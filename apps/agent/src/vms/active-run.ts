@@ -33,19 +33,19 @@ export const QEMU_STATES: Readonly<Record<string, ObservedState>> = {
   suspended: { state: 'paused', detail: 'the guest has suspended itself to RAM' },
   debug: { state: 'paused', detail: 'a debugger has stopped the guest' },
   colo: { state: 'paused' },
-  'guest-panicked': { state: 'panicked', isNews: true },
-  watchdog: { state: 'panicked', detail: "the guest's watchdog expired", isNews: true },
-  'internal-error': { state: 'panicked', detail: 'the hypervisor could not continue the guest', isNews: true },
+  'guest-panicked': { state: 'panicked', needsReport: true },
+  watchdog: { state: 'panicked', detail: "the guest's watchdog expired", needsReport: true },
+  'internal-error': { state: 'panicked', detail: 'the hypervisor could not continue the guest', needsReport: true },
   inmigrate: { state: 'migrating' },
   'finish-migrate': { state: 'migrating' },
   postmigrate: { state: 'migrating' },
 };
 
-/** A state to record. `isNews` marks a change that nobody requested, which must be reported to a replica. */
+/** A state to record. `needsReport` marks a change that nobody requested, which must be reported to a replica. */
 export type ObservedState = {
   readonly state: ProcessState;
   readonly detail?: string | null;
-  readonly isNews?: boolean;
+  readonly needsReport?: boolean;
 };
 
 /** A QEMU process that the agent is tracking. */
@@ -89,12 +89,12 @@ export const describeDiskError = async (qmp: Qmp, activeRun: ActiveRun | null): 
   const volume = activeRun === null ? undefined : findDisk(activeRun.run.spec, slot)?.volume;
   const reason = activeRun?.diskErrorReason === undefined ? '' : `: ${activeRun.diskErrorReason}`;
   if (volume === undefined)
-    return { state: 'io-error', detail: `one of the VM's files cannot be read${reason}`, isNews: true };
-  if (isFull) return { state: 'out-of-space', detail: `storage pool ${volume.pool.name} is full`, isNews: true };
+    return { state: 'io-error', detail: `one of the VM's files cannot be read${reason}`, needsReport: true };
+  if (isFull) return { state: 'out-of-space', detail: `storage pool ${volume.pool.name} is full`, needsReport: true };
   return {
     state: 'io-error',
     detail: `I/O error on volume ${volume.name} in storage pool ${volume.pool.name}${reason}`,
-    isNews: true,
+    needsReport: true,
   };
 };
 
@@ -130,7 +130,7 @@ export const releaseRunResources = async (
 ): Promise<void> => {
   const { networks, claims, firmware, logger } = context;
   // The guest of an HA VM may never have run, if an agent died during the start. Its first synchronization tells.
-  const hasGuestRun = !spec.ha && transientState !== 'starting' && record.move?.role !== 'target';
+  const hasGuestRun = !spec.ha && transientState !== 'starting' && record.migration?.role !== 'target';
   const steps = [
     // The TPM's state is saved while the claim is still held. Unresponsive storage must not block the other steps.
     () =>

@@ -37,8 +37,8 @@ export const waitForDiskLocks = async (
     const pool = volume.pool.name;
     const timer = setTimeout(() => {
       logger.info({ vm: spec.name, pool, volume: volume.name }, 'waiting for the lock on a disk');
-      const words = `waiting for storage pool ${pool} to release the disk lock; an NFS server keeps a failed node's locks for its lease time (90 s by default)`;
-      progress?.({ percent: null, words });
+      const message = `waiting for storage pool ${pool} to release the disk lock; an NFS server keeps a failed node's locks for its lease time (90 s by default)`;
+      progress?.({ percent: null, message });
     }, REPORT_AFTER_MS);
     try {
       while (await tool.isWriteBlocked(getPath(volume), signal)) {
@@ -53,5 +53,5 @@ export const waitForDiskLocks = async (
       clearTimeout(timer);
     }
   }
-  progress?.({ percent: null, words: 'starting the VM' });
+  progress?.({ percent: null, message: 'starting the VM' });
 };

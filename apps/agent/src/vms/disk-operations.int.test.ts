@@ -110,7 +110,7 @@ describe.skipIf(installedQemu === null)('VM snapshots', () => {
     const vm = await node.boot();
     await node.call(vmCalls.pause, vm);
     await node.restart(() => {
-      const file = join(vm.dir, 'machine.json');
+      const file = join(vm.dir, 'record.json');
       const record = JSON.parse(readFileSync(file, 'utf8'));
       const run = { ...record.run, isPausedForSnapshot: true };
       writeFileSync(file, JSON.stringify({ ...record, run, state: 'running' }));

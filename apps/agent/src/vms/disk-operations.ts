@@ -63,6 +63,7 @@ export const openDisk = async (vm: ManagedVm, disk: SlottedDisk) => {
 
 /** Returns the exact machine type that a QEMU process emulates, such as "pc-q35-7.2". */
 export const queryMachineType = async (qmp: Qmp): Promise<string> =>
+  // terminology-ignore: this is a path in QEMU's object model.
   String(await qmp.run('qom-get', { path: '/machine', property: 'type' })).replace(/-machine$/, '');
 
 /**

@@ -30,10 +30,10 @@ export const startFirmwareSync = (vm: ManagedVm, activeRun: ActiveRun): void => 
   const sync = async (): Promise<void> => {
     const { qmp } = activeRun;
     // During a migration, the volumes are being copied or belong to the other node.
-    if (qmp === null || vm.record.move !== null) return;
+    if (qmp === null || vm.record.migration !== null) return;
     if (settings.firmware === 'uefi') await flushVariableStore(qmp);
     if (!settings.tpm || (await vm.refreshState(signal)) === 'prelaunch') return;
-    await firmware.saveTpm(toFirmwareVm(vm), vm.record.move === null);
+    await firmware.saveTpm(toFirmwareVm(vm), vm.record.migration === null);
     await clock.sleep(MIN_SYNC_INTERVAL_MS, signal);
     // swtpm also exits just before QEMU does, so QEMU must still respond afterward.
     if (existsSync(`/proc/${swtpmPid}`) || vm.record.detail !== null || activeRun.requestedExit !== null) return;

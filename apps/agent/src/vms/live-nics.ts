@@ -61,7 +61,7 @@ export const tryApplyNics = (vm: ManagedVm, signal: AbortSignal, releaseWaitMs =
  */
 export const retryNicsInBackground = (vm: ManagedVm): void => {
   const { activeRun, context, record } = vm;
-  if (activeRun === null || !vm.isIdle || record.move !== null) return;
+  if (activeRun === null || !vm.isIdle || record.migration !== null) return;
   if (isDeepStrictEqual(activeRun.run.spec.nics, record.spec.nics)) return;
   void vm.withLock(null, context.signal, (signal) => tryApplyNics(vm, signal, 0)).catch(() => undefined);
 };

@@ -56,7 +56,7 @@ export const applyInitialDiskLimits = async (qmp: Qmp, spec: VmSpec): Promise<vo
  */
 export const applyStorage = async (vm: ManagedVm, signal: AbortSignal): Promise<void> => {
   const { activeRun, dir, context } = vm;
-  if (!activeRun?.qmp || vm.record.move !== null) return;
+  if (!activeRun?.qmp || vm.record.migration !== null) return;
   const target = { vm, activeRun, qmp: activeRun.qmp, dir, getPath: context.getPath, signal };
   try {
     await applyDisks(target);
@@ -98,12 +98,12 @@ const updateRunSpec = (target: Target, changes: Partial<VmSpec>): Promise<void> 
 const applyDisks = async (target: Target): Promise<void> => {
   const { vm, activeRun, qmp, signal } = target;
   const { spec } = vm.record;
-  const wanted = getAttachedDisks(spec);
+  const desired = getAttachedDisks(spec);
   let present = await recordPresentDisks(target);
 
   const requested: string[] = [];
   for (const disk of present) {
-    const isUnwanted = !wanted.some(({ slot }) => slot === disk.slot);
+    const isUnwanted = !desired.some(({ slot }) => slot === disk.slot);
     if (isUnwanted && getDiskBus(activeRun.run.spec, disk) === 'virtio' && (await requestDiskRemoval(qmp, disk.slot)))
       requested.push(diskNode(disk.slot));
   }
@@ -112,7 +112,7 @@ const applyDisks = async (target: Target): Promise<void> => {
     present = await recordPresentDisks(target);
   }
 
-  for (const disk of wanted) {
+  for (const disk of desired) {
     const current = present.find(({ slot }) => slot === disk.slot);
     if (current === undefined && (getDiskBus(spec, disk) === 'sata' || !canOpen(target, disk.volume))) continue;
     signal.throwIfAborted();
@@ -179,19 +179,19 @@ const applyCd = async (target: Target, drive: 0 | 1): Promise<void> => {
   const { vm, activeRun, qmp } = target;
   const getIso = (spec: VmSpec) => (drive === 0 ? spec.iso : spec.secondIso) ?? null;
   const record = (iso: VmIso | null) => updateRunSpec(target, drive === 0 ? { iso } : { secondIso: iso ?? undefined });
-  const wanted = getIso(vm.record.spec);
-  if (wanted?.image === getIso(activeRun.run.spec)?.image) {
+  const desired = getIso(vm.record.spec);
+  if (desired?.image === getIso(activeRun.run.spec)?.image) {
     const hasBootIso = drive === 0 && activeRun.run.bootIso !== undefined;
-    if (wanted === null && !hasBootIso) await ejectCd(qmp, drive);
+    if (desired === null && !hasBootIso) await ejectCd(qmp, drive);
     return;
   }
   // The drive is recorded as empty first, so that an interrupted change is repeated whichever image is wanted next.
   if (drive === 0) await updateRun(target, { bootIso: undefined });
   await record(null);
   await ejectCd(qmp, drive);
-  if (wanted === null || !canOpen(target, wanted.volume)) return;
+  if (desired === null || !canOpen(target, desired.volume)) return;
   await vm.context.activation.requireNotFull(vm.record.spec);
-  await resolveBacking({ volume: wanted.volume, image: null }, target.getPath);
-  await insertCd(target, drive, wanted.volume);
-  await record(wanted);
+  await resolveBacking({ volume: desired.volume, image: null }, target.getPath);
+  await insertCd(target, drive, desired.volume);
+  await record(desired);
 };

@@ -31,7 +31,7 @@ const losePool = async (pools: readonly string[], ha = true, savedRun?: object) 
   const spec = { id: 'web', ha, disks: pools.map((name) => ({ volume: { pool: { name } } })) };
   const terminate = vi.fn(async () => undefined);
   const activeRun = { run: { spec }, requestedExit: null };
-  const record = { spec, run: savedRun ?? activeRun.run, move: null };
+  const record = { spec, run: savedRun ?? activeRun.run, migration: null };
   const trySave = async (change: object) => Object.assign(record, change);
   const vm = { context, record, activeRun, interrupt: vi.fn(), terminate, trySave };
   const table = { list: () => [vm], find: () => vm } as unknown as VmTable;

@@ -80,7 +80,7 @@ const findFailoverCause = (vm: ManagedVm): string | undefined => {
   // This call also keeps the pools watched while no replica asks about them, such as during a restart after a reboot.
   const pools = record.run === null ? [] : trackPools(vm);
   if (!activeRun?.run.spec.ha || activeRun.requestedExit !== null) return undefined;
-  if (record.move !== null || record.state === 'paused') return undefined;
+  if (record.migration !== null || record.state === 'paused') return undefined;
   return listFencingPools(vm).length === pools.length ? pools.find(({ lost }) => lost.aborted)?.name : undefined;
 };
 
@@ -91,7 +91,7 @@ const powerOff = async (vm: ManagedVm, activeRun: ActiveRun, pool: string): Prom
   vm.interrupt(reason);
   // A killed process may be unable to exit until the storage returns. Its guest no longer runs.
   await vm
-    .terminate({ state: 'crashed', detail: `the VM ${reason}`, isNews: true })
+    .terminate({ state: 'crashed', detail: `the VM ${reason}`, needsReport: true })
     .catch(() => vm.handleExit(activeRun));
 };
 

@@ -80,14 +80,14 @@ export class ManagedVm {
   }
 
   status(): VmStatus {
-    const { spec, state, since, detail, move } = this.record;
-    const reportedState = move === null ? (this.transientState ?? state) : 'migrating';
+    const { spec, state, since, detail, migration } = this.record;
+    const reportedState = migration === null ? (this.transientState ?? state) : 'migrating';
     return {
       id: spec.id,
       state: reportedState,
       since,
       pid: this.activeRun?.process.pid ?? null,
-      detail: reportedState === state || (move !== null && state === 'crashed') ? detail : null,
+      detail: reportedState === state || (migration !== null && state === 'crashed') ? detail : null,
       ...compareWithRun(this.activeRun, spec, this.context),
       change: this.record.change,
       guestAgent: this.activeRun?.guestAgent?.getReport(),
@@ -191,16 +191,16 @@ export class ManagedVm {
     await this.writeLock(async () => {
       await this.context.records.undefine(this.record.spec.id, this.record.fence);
       this.savedRecord = null;
-      this.record = { ...this.record, state: 'stopped', detail: null, isNews: false, move: null };
+      this.record = { ...this.record, state: 'stopped', detail: null, needsReport: false, migration: null };
     }, NEVER_ABORTED);
   }
 
   /** Returns the record fields for a state that starts now. */
-  stateFields({ state, detail = null, isNews = false }: ObservedState) {
-    return { state, detail, isNews, since: new Date(this.context.clock.now()).toISOString() };
+  stateFields({ state, detail = null, needsReport = false }: ObservedState) {
+    return { state, detail, needsReport, since: new Date(this.context.clock.now()).toISOString() };
   }
 
-  /** Records a new state, and reports it to a replica if `isNews` is set. */
+  /** Records a new state, and reports it to a replica if `needsReport` is set. */
   async setState(observed: ObservedState, changes: Partial<LocalVmRecord> = {}): Promise<void> {
     this.context.logger.info(
       { vm: this.record.spec.name, state: observed.state, detail: observed.detail },
@@ -216,11 +216,11 @@ export class ManagedVm {
    * superseded in the meantime is not reported.
    */
   reportState(): void {
-    if (this.isReporting || !this.record.isNews || this.record.move !== null) return;
+    if (this.isReporting || !this.record.needsReport || this.record.migration !== null) return;
     this.isReporting = true;
     const { callReplica, clock, signal } = this.context;
     const reportLoop = async (): Promise<void> => {
-      while (this.record.isNews) {
+      while (this.record.needsReport) {
         const { since, state, detail } = this.record;
         try {
           await callReplica(
@@ -228,7 +228,7 @@ export class ManagedVm {
             { status: { ...this.status(), state, detail } },
             withTimeout(signal, 10_000),
           );
-          if (this.record.since === since) await this.trySave({ isNews: false });
+          if (this.record.since === since) await this.trySave({ needsReport: false });
         } catch {
           await clock.sleep(5_000, signal);
         }
@@ -311,7 +311,8 @@ export class ManagedVm {
     if (activeRun === null || this.activeRun !== activeRun || activeRun.exitHandled !== null) return status;
     if (this.transientState === 'unresponsive') this.setTransientState(null);
     if (status === 'paused' && this.record.run?.isPausedForSnapshot) return status;
-    if (status === 'shutdown') await this.terminate(activeRun.requestedExit ?? { state: 'powered-off', isNews: true });
+    if (status === 'shutdown')
+      await this.terminate(activeRun.requestedExit ?? { state: 'powered-off', needsReport: true });
     else if (observed !== undefined && observed.state !== this.record.state) await this.setState(observed);
     if (observed?.state === 'panicked') this.context.onPanic(this.record.spec.id);
     return status;
@@ -383,7 +384,7 @@ export class ManagedVm {
 
   /** Returns the `crashed` state, with the reason, for a process that exited unexpectedly. */
   async describeCrash(run: string, aliveAtBytes: number | null): Promise<ObservedState> {
-    return { state: 'crashed', detail: await describeExit(this.dir, { run, aliveAtBytes }), isNews: true };
+    return { state: 'crashed', detail: await describeExit(this.dir, { run, aliveAtBytes }), needsReport: true };
   }
 
   /**

@@ -123,7 +123,7 @@ export const registerTransferCalls = (
 
   serve(migrationStreams.in, async (input) => {
     const { vm, signal } = findAttempt(input);
-    const savedMemory = vm.record.move?.savedMemory;
+    const savedMemory = vm.record.migration?.savedMemory;
     if (savedMemory !== undefined) return destroyOnAbort(signal, openMemoryWriter(vm, savedMemory));
     const socketName = input.disk === null ? FILES.incoming : EXPORT_SOCKET;
     return destroyOnAbort(signal, await connectSocket(join(vm.dir, socketName)));
@@ -139,12 +139,13 @@ const prepareTarget = async (
   input: z.output<typeof migrationCalls.prepare.input>,
   { vm, getMonitor, signal }: Step,
 ): Promise<void> => {
-  const { isRunning, isPaused, process, consoleLog } = input.luggage;
-  const { move, spec } = vm.record;
-  await vm.save({ move: move && { ...move, isRunning, isPaused } });
+  const { isRunning, isPaused, process, consoleLog } = input.handover;
+  const { migration, spec } = vm.record;
+  await vm.save({ migration: migration && { ...migration, isRunning, isPaused } });
   writeFileSync(join(vm.dir, FILES.consoleLog), Buffer.from(consoleLog, 'base64'), { mode: 0o600 });
   if (process === null || vm.activeRun !== null) return;
-  if (move?.savedMemory !== undefined) return loadSavedMemory(vm, { volume: move.savedMemory, ...process }, signal);
+  if (migration?.savedMemory !== undefined)
+    return loadSavedMemory(vm, { volume: migration.savedMemory, ...process }, signal);
   if (!input.isDirect) {
     mkdirSync(join(vm.dir, EXPORT_DIR), { recursive: true });
     chmodSync(join(vm.dir, EXPORT_DIR), 0o777);

@@ -2,7 +2,7 @@
  * Implements a node's part in a VM migration, as the source, the target or both. `compute/migration-calls.ts` in
  * `@quorate/core` describes the order of the steps.
  *
- * During a migration, the VM's record has a migration mark (the field `move`). The node keeps the mark until it has
+ * During a migration, the VM's record has a migration mark. The node keeps the mark until it has
  * applied the cluster's verdict on where the VM belongs.
  */
 
@@ -38,7 +38,7 @@ const VERDICT_POLL_MS = 3_000;
 const VERDICT_TIMEOUT_MS = 10_000;
 const CONSOLE_LOG_TRANSFER_BYTES = 32 * 1_024;
 
-type Mark = NonNullable<LocalVmRecord['move']>;
+type Mark = NonNullable<LocalVmRecord['migration']>;
 
 /** Returns the VM's QMP monitor, or throws if QEMU has exited. */
 export const requireMigrationMonitor = (vm: ManagedVm): Qmp =>
@@ -57,7 +57,7 @@ export const registerMigrationCalls = (
     return {
       accel,
       version,
-      processor: cpus()[0]?.model ?? '',
+      cpuName: cpus()[0]?.model ?? '',
       networkBackend: context.networks.backend,
       networkProblem: problem && { message: problem.message, hint: problem.hint },
       kvmProblem: (accel === 'kvm' ? await findKvmDeviceProblem() : null) ?? undefined,
@@ -82,7 +82,7 @@ export const registerMigrationCalls = (
     const vm = find(id);
     if (vm !== undefined) await settleMigration(vm, signal);
     const resumedAgoMs = vm?.migrationResumedAtMs ? context.clock.monotonic() - vm.migrationResumedAtMs : null;
-    return { isSettled: (vm?.record.move ?? null) === null, resumedAgoMs };
+    return { isSettled: (vm?.record.migration ?? null) === null, resumedAgoMs };
   });
 };
 
@@ -100,7 +100,7 @@ const prepareSource = async (
   if (isRunning) await vm.context.activation.requireNotFull(vm.record.spec);
   const process =
     isRunning && isLive
-      ? { board: await queryMachineType(requireMigrationMonitor(vm)), memoryBytes: vm.processMemoryBytes() }
+      ? { machineType: await queryMachineType(requireMigrationMonitor(vm)), memoryBytes: vm.processMemoryBytes() }
       : undefined;
   const isPaused = isLive && state === 'paused';
   await setMigrationMark(vm, { ...mark, isRunning, isPaused, savedProcess: mark.savedMemory && process }, {});
@@ -131,15 +131,15 @@ const prepareSource = async (
  * decided, or if the VM is not marked for this attempt.
  */
 export const requireActiveMigration = (vm: ManagedVm, attempt: string): AbortSignal => {
-  if (vm.record.move?.attempt !== attempt || vm.migrationAbort.signal.aborted)
+  if (vm.record.migration?.attempt !== attempt || vm.migrationAbort.signal.aborted)
     throw new AppError('JOB_LEASE_LOST', {
       message: `this migration attempt for VM ${vm.record.spec.name} is no longer active`,
     });
   return vm.migrationAbort.signal;
 };
 
-const setMigrationMark = async (vm: ManagedVm, move: Mark, changes: Partial<LocalVmRecord>): Promise<void> => {
-  await vm.save({ ...changes, move });
+const setMigrationMark = async (vm: ManagedVm, migration: Mark, changes: Partial<LocalVmRecord>): Promise<void> => {
+  await vm.save({ ...changes, migration });
   vm.migrationResumedAtMs = null;
   vm.migrationAbort = new AbortController();
   pollMigrationVerdict(vm, VERDICT_POLL_MS);
@@ -151,10 +151,10 @@ const setMigrationMark = async (vm: ManagedVm, move: Mark, changes: Partial<Loca
  */
 export const pollMigrationVerdict = (vm: ManagedVm, firstDelayMs: number): void => {
   const { clock, logger, signal } = vm.context;
-  const attempt = vm.record.move?.attempt;
+  const attempt = vm.record.migration?.attempt;
   const poll = async (): Promise<void> => {
     await clock.sleep(firstDelayMs, signal);
-    while (vm.record.move?.attempt === attempt) {
+    while (vm.record.migration?.attempt === attempt) {
       await settleMigration(vm, signal).catch((err: unknown) =>
         logger.debug({ vm: vm.record.spec.name, err }, 'the outcome of the VM migration is not known yet'),
       );
@@ -169,21 +169,21 @@ export const pollMigrationVerdict = (vm: ManagedVm, firstDelayMs: number): void 
  *
  * - `open`: the migration is undecided, so nothing changes.
  * - `here`: the VM belongs on this node and continues here.
- * - `promised`: the process is terminated, but the mark and the volumes are kept.
+ * - `reserved`: the process is terminated, but the mark and the volumes are kept.
  * - Otherwise, the VM and its unused volumes are removed from this node.
  */
 export const settleMigration = async (vm: ManagedVm, callerSignal: AbortSignal): Promise<void> => {
-  const { move, spec } = vm.record;
-  if (move === null) return;
+  const { migration, spec } = vm.record;
+  if (migration === null) return;
   const { callReplica, signal: agentSignal } = vm.context;
-  const mark: MigrationMark = move;
+  const mark: MigrationMark = migration;
   const verdict = await callReplica(
     migrationRequests.verdict,
     { id: spec.id, mark },
     withTimeout(callerSignal, VERDICT_TIMEOUT_MS),
   );
-  const isStillMarked = (): boolean => vm.record.move?.attempt === move.attempt;
-  if (verdict.is === 'open' || !isStillMarked()) return;
+  const isStillMarked = (): boolean => vm.record.migration?.attempt === migration.attempt;
+  if (verdict.kind === 'open' || !isStillMarked()) return;
   vm.migrationAbort.abort(
     new AppError('CANCELLED', { message: `the migration of VM ${spec.name} is no longer active` }),
   );
@@ -192,9 +192,9 @@ export const settleMigration = async (vm: ManagedVm, callerSignal: AbortSignal):
     if (!isStillMarked()) return;
     rmSync(join(vm.dir, EXPORT_DIR), { recursive: true, force: true });
     deleteMigrationKeyFile(vm.dir);
-    if (verdict.is === 'here') return keepOnThisNode(vm, verdict, signal);
+    if (verdict.kind === 'here') return keepOnThisNode(vm, verdict, signal);
     await vm.terminate({ state: 'stopped' });
-    if (verdict.is === 'promised') return;
+    if (verdict.kind === 'reserved') return;
     await removeVolumes(vm, verdict.unused);
     await vm.undefine();
   });
@@ -215,11 +215,11 @@ const removeVolumes = async ({ context }: ManagedVm, volumes: readonly Volume[])
  */
 const keepOnThisNode = async (
   vm: ManagedVm,
-  { spec, isStale }: Extract<MigrationVerdict, { is: 'here' }>,
+  { spec, isStale }: Extract<MigrationVerdict, { kind: 'here' }>,
   signal: AbortSignal,
 ): Promise<void> => {
-  const { move, state } = vm.record;
-  if (move === null) return;
+  const { migration, state } = vm.record;
+  if (migration === null) return;
   if (spec !== null) await vm.save({ spec });
   let failure: unknown = null;
   const recordCrash = (error: unknown): Promise<void> => {
@@ -228,7 +228,7 @@ const keepOnThisNode = async (
     return vm.setState({
       state: 'crashed',
       detail: `the VM failed to start after the migration: ${errorChain(error)[0]}`,
-      isNews: true,
+      needsReport: true,
     });
   };
   if (isStale === true) await vm.terminate({ state: 'stopped' });
@@ -237,12 +237,12 @@ const keepOnThisNode = async (
     // An agent that died during the start below may not have recorded the Ceph clients or connected the NICs, so the
     // start is repeated.
     if (vm.activeRun?.qmp && (await vm.refreshState(signal)) === 'prelaunch') await vm.terminate({ state: 'stopped' });
-    if (vm.activeRun !== null) await resumeAfterMigration(vm, move, signal);
-    else if (failure === null && move.isRunning && state !== 'powered-off')
+    if (vm.activeRun !== null) await resumeAfterMigration(vm, migration, signal);
+    else if (failure === null && migration.isRunning && state !== 'powered-off')
       await launch(vm, vm.record.spec, { signal }).then(() => announceGuest(requireMigrationMonitor(vm)), recordCrash);
   }
-  await removeUnusedVolumes(vm, move.volumes);
-  await vm.trySave({ move: null });
+  await removeUnusedVolumes(vm, migration.volumes);
+  await vm.trySave({ migration: null });
   vm.reportState();
   if (failure !== null) throw failure;
 };
@@ -261,20 +261,20 @@ const switchToNewPool = async (
   onFailure: (error: unknown) => Promise<void>,
   signal: AbortSignal,
 ): Promise<void> => {
-  const { move, spec } = vm.record;
-  if (move?.savedMemory === undefined || move.savedProcess === undefined) return;
-  const { savedMemory, savedProcess } = move;
+  const { migration, spec } = vm.record;
+  if (migration?.savedMemory === undefined || migration.savedProcess === undefined) return;
+  const { savedMemory, savedProcess } = migration;
   const isCommitted = spec.disks.every(({ volume }) => volume.pool.name === savedMemory.pool.name);
   if (!isCommitted) return;
   await vm.terminate({ state: 'stopped' });
   // The new process needs space in the VM's directory, which can be on the same file system as the full pool.
   await removeUnusedVolumes(
     vm,
-    move.volumes.filter((volume) => !includesVolume([savedMemory], volume)),
+    migration.volumes.filter((volume) => !includesVolume([savedMemory], volume)),
   );
-  if (move.isRunning) await loadSavedMemory(vm, { volume: savedMemory, ...savedProcess }, signal).catch(onFailure);
+  if (migration.isRunning) await loadSavedMemory(vm, { volume: savedMemory, ...savedProcess }, signal).catch(onFailure);
   // This write precedes the guest's first instruction. Loading the memory again after that would corrupt the disks.
-  await vm.save({ move: { ...move, savedProcess: undefined } });
+  await vm.save({ migration: { ...migration, savedProcess: undefined } });
 };
 
 /** Resumes the guest after a migration has completed or failed. A guest that was paused before stays paused. */

@@ -27,7 +27,10 @@ export const restartAfterPanic = (vm: ManagedVm | undefined): void => {
     restartsByRun.set(activeRun, [...recent, clock.monotonic()]);
     await reset(vm, lockSignal);
     if (vm.record.state !== 'running') return;
-    await vm.trySave({ detail: `the VM was restarted because ${record.detail ?? 'the guest panicked'}`, isNews: true });
+    await vm.trySave({
+      detail: `the VM was restarted because ${record.detail ?? 'the guest panicked'}`,
+      needsReport: true,
+    });
     vm.reportState();
   };
   vm.withLock(null, signal, restart).catch((err: unknown) => {

@@ -62,7 +62,7 @@ const takeSample = async (vm: ManagedVm, activeRun: ActiveRun): Promise<void> =>
   const { clock, networks } = vm.context;
   if (activeRun.qmp === null) return;
   void vm.markAlive();
-  if (vm.record.state === 'running' && vm.record.move === null) reserveSpace(vm.dir);
+  if (vm.record.state === 'running' && vm.record.migration === null) reserveSpace(vm.dir);
   const unresponsiveTimer = setTimeout(() => {
     // A busy VM is exempt, because QEMU also does not respond while it saves the guest's memory.
     if (vm.activeRun === activeRun && vm.isIdle) vm.setTransientState(vm.transientState ?? 'unresponsive');

@@ -168,7 +168,7 @@ describe.skipIf(installedQemu === null)('VM lifecycle', () => {
       message: expect.stringContaining('"write" lock'),
     });
     expect([findQemusUnder(node.dir).length, [...node.connected], node.reported]).toEqual([1, ['tiny'], []]);
-    expect(readdirSync(second.dir).sort()).toEqual(['console.log', 'machine.json', 'qemu.log']);
+    expect(readdirSync(second.dir).sort()).toEqual(['console.log', 'qemu.log', 'record.json']);
     expect(await node.status(second)).toMatchObject({ state: 'stopped', pid: null });
     const incapableNode = await openTestNode({ qemu: null });
     await expect(incapableNode.call(vmCalls.start, incapableNode.createVm())).rejects.toMatchObject({
@@ -180,7 +180,7 @@ describe.skipIf(installedQemu === null)('VM lifecycle', () => {
     const realLauncher = detachedLauncher('');
     const recordsAtLaunch: unknown[] = [];
     const launch: Launcher['launch'] = (request) => {
-      recordsAtLaunch.push(JSON.parse(readFileSync(join(request.dir, 'machine.json'), 'utf8')));
+      recordsAtLaunch.push(JSON.parse(readFileSync(join(request.dir, 'record.json'), 'utf8')));
       return realLauncher.launch(request);
     };
     const node = await openTestNode({ launcher: { ...realLauncher, launch } });
@@ -322,7 +322,7 @@ describe.skipIf(installedQemu === null)('agent restart', () => {
       killQemusUnder(node.dir);
       await expect.poll(() => findQemusUnder(node.dir)).toEqual([]);
       renameSync(join(node.dir, 'local'), join(node.dir, 'away'));
-      for (const file of vms.map(({ dir }) => join(dir, 'machine.json')))
+      for (const file of vms.map(({ dir }) => join(dir, 'record.json')))
         writeFileSync(file, readFileSync(file, 'utf8').replace('"boot":"', '"boot":"an earlier '));
     });
     // The storage pool becomes available only after the agent has started.

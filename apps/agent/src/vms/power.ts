@@ -51,7 +51,7 @@ export const requireQemu = ({ qemu }: VmContext): Qemu => {
 type LaunchOptions = {
   readonly signal: AbortSignal;
   /** The exact QEMU machine type, such as "pc-q35-7.2", or null for the default. */
-  readonly board?: string | null;
+  readonly machineType?: string | null;
   /**
    * The exact size of the memory that the process will load from a migration or snapshot. Default: the size for a boot.
    */
@@ -77,7 +77,7 @@ type LaunchOptions = {
 export const launch = async (
   vm: ManagedVm,
   spec: VmSpec,
-  { signal, board = null, memoryBytes, isIncoming = false, onStarted, ...options }: LaunchOptions,
+  { signal, machineType = null, memoryBytes, isIncoming = false, onStarted, ...options }: LaunchOptions,
 ): Promise<void> => {
   const { context, dir } = vm;
   const { system, accel, version } = selectEmulator(requireQemu(context), spec);
@@ -85,7 +85,7 @@ export const launch = async (
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `this node cannot hold the HA lease that VM ${spec.name} requires`,
     });
-  const bootIso = isIncoming ? vm.record.move?.bootIso : options.bootIso;
+  const bootIso = isIncoming ? vm.record.migration?.bootIso : options.bootIso;
   const networkBackend = context.networks.backend;
   const run = {
     // This name identifies the process in HA claims and in the watchdog, and must not contain a dot.
@@ -128,7 +128,7 @@ export const launch = async (
         fileAccess,
         network: args,
         firmware: await context.firmware.prepareRun({ spec, dir, isIncoming }, signal),
-        board,
+        machineType,
         isIncoming,
         defersIncoming: options.defersIncoming,
         startsImmediately,
@@ -284,8 +284,8 @@ export const interruptForForcedStop = async (
 ): Promise<void> => {
   vm.checkFence(fence);
   vm.interrupt('was powered off');
-  const { move } = vm.record;
-  if (move !== null) vm.record = { ...vm.record, move: { ...move, isRunning: false } };
+  const { migration } = vm.record;
+  if (migration !== null) vm.record = { ...vm.record, migration: { ...migration, isRunning: false } };
   if (waitMs === 0) await vm.terminate({ state: 'stopped' });
 };
 

@@ -32,7 +32,7 @@ export const reattach = async (vm: ManagedVm): Promise<boolean> => {
   const qemuProcess = isSameBoot ? await findQemu(dir) : null;
   if (qemuProcess === null) {
     await releaseRunResources(vm, run.spec);
-    const needsRestart = !isSameBoot && !run.spec.ha && record.move === null;
+    const needsRestart = !isSameBoot && !run.spec.ha && record.migration === null;
     // The record stays unchanged, in case the power fails again before the restart.
     if (needsRestart) vm.setTransientState('starting');
     else if (isSameBoot) await vm.recordExit(await vm.describeCrash(run.name, null));
@@ -41,7 +41,7 @@ export const reattach = async (vm: ManagedVm): Promise<boolean> => {
   }
   vm.setTransientState('unresponsive');
   // A VM that is being migrated to this node has no claim yet.
-  if (run.spec.ha && record.move?.role !== 'target')
+  if (run.spec.ha && record.migration?.role !== 'target')
     context.claims?.resume(run.spec, { ...qemuProcess, name: run.name, dir });
   const inspect = async (): Promise<void> => {
     const qmp = await vm.attach(qemuProcess, run);
@@ -57,10 +57,14 @@ export const reattach = async (vm: ManagedVm): Promise<boolean> => {
     cleanUp(() => resumeAfterSnapshot(vm));
     cleanUp(() => removePointInTime({ qmp, dir }));
     watchStorage(vm, qmp, { isReattached: true });
-    if (status !== 'prelaunch' || vm.record.move !== null) return;
+    if (status !== 'prelaunch' || vm.record.migration !== null) return;
     // The previous agent died during a start. It is unknown whether that agent had acquired the claim, and
     // whether it had recorded the storage clients.
-    const interrupted = { state: 'stopped', detail: 'the VM was interrupted while starting', isNews: true } as const;
+    const interrupted = {
+      state: 'stopped',
+      detail: 'the VM was interrupted while starting',
+      needsReport: true,
+    } as const;
     if (run.spec.ha || needsClientRecords(run.spec)) return vm.terminate(interrupted);
     try {
       await context.networks.activate(run, context.signal);
@@ -101,13 +105,13 @@ const tryRestart = async (vm: ManagedVm, isLast: boolean, signal: AbortSignal): 
   if (run === null || vm.activeRun !== null) return true;
   try {
     await launch(vm, spec, { signal });
-    await vm.trySave({ detail: 'the VM was restarted after its node rebooted', isNews: true });
+    await vm.trySave({ detail: 'the VM was restarted after its node rebooted', needsReport: true });
     vm.reportState();
     return true;
   } catch (error) {
     vm.setTransientState(null);
     const detail = `the VM failed to start after its node rebooted${isLast ? '' : ' (retrying)'}: ${errorChain(error)[0]}`;
-    if (isLast && !signal.aborted) await vm.setState({ state: 'crashed', detail, isNews: true }, { run: null });
+    if (isLast && !signal.aborted) await vm.setState({ state: 'crashed', detail, needsReport: true }, { run: null });
     else await vm.trySave({ ...vm.stateFields({ state: 'stopped', detail }), run });
     return isLast;
   }

@@ -11,7 +11,7 @@ it('skips a corrupt record, and logs an error', async () => {
   onTestFinished(() => rmSync(root, { recursive: true }));
   const dir = join(root, randomUUID());
   mkdirSync(dir);
-  writeFileSync(join(dir, 'machine.json'), '{');
+  writeFileSync(join(dir, 'record.json'), '{');
   const error = vi.fn();
   const { found } = await openRecordStore(root, { ...silentLogger, error });
   expect([found, error.mock.calls.length]).toEqual([[], 1]);

@@ -1,5 +1,5 @@
 /**
- * Stores a node's VM records on disk: a directory with a `machine.json` for each VM, and the fencing tokens of deleted
+ * Stores a node's VM records on disk: a directory with a `record.json` for each VM, and the fencing tokens of deleted
  * VMs in `forgotten.json`.
  */
 import { mkdir, readdir } from 'node:fs/promises';
@@ -15,7 +15,7 @@ import { NETWORK_ACCESS_LEVELS } from '@quorate/qemu/launcher';
 import { removeRunDirectory } from '@quorate/qemu/remove-run-directory';
 import { z } from 'zod';
 
-const RECORD_FILE = 'machine.json';
+const RECORD_FILE = 'record.json';
 const FenceSchema = FencedSchema.shape.fence;
 const MAX_DELETED_FENCES = 500;
 
@@ -54,19 +54,19 @@ const RecordSchema = z.object({
   since: z.string(),
   detail: z.string().nullable(),
   /** True if the state still has to be reported to a replica. */
-  isNews: z.boolean(),
+  needsReport: z.boolean(),
   /**
    * The migration mark. While the VM is migrating from or to this node, only the cluster can decide whether it may run
    * here. `isRunning` says whether the VM should run on the node where it ends up.
    */
-  move: MigrationMarkSchema.extend({
+  migration: MigrationMarkSchema.extend({
     isRunning: z.boolean(),
     isPaused: z.boolean(),
     /**
-     * For a migration within this node, the machine type (`board`) and memory size of the process whose memory is
+     * For a migration within this node, the machine type and memory size of the process whose memory is
      * saved. Removed when the memory has been loaded.
      */
-    savedProcess: z.object({ board: z.string(), memoryBytes: z.number() }).optional(),
+    savedProcess: z.object({ machineType: z.string(), memoryBytes: z.number() }).optional(),
   }).nullable(),
 });
 export type LocalVmRecord = z.infer<typeof RecordSchema>;

@@ -23,8 +23,8 @@ import { acquireExclusiveUse, fencePreviousRuns, launch, requireQemu } from './p
 import { loadSnapshotWithMemory } from './snapshot-memory';
 
 type RevertRequest = { readonly name: string; readonly hasMemory: boolean };
-/** The process that runs after a revert. `board` and `memoryBytes` are set if it loads the saved memory. */
-type NewProcess = { readonly spec: VmSpec; readonly board?: string; readonly memoryBytes?: number };
+/** The process that runs after a revert. `machineType` and `memoryBytes` are set if it loads the saved memory. */
+type NewProcess = { readonly spec: VmSpec; readonly machineType?: string; readonly memoryBytes?: number };
 type RevertPlan = {
   readonly name: string;
   /** The VM's spec with the snapshot's disks attached. */
@@ -104,7 +104,7 @@ const planProcess = async (
   const bootReason = await findBootReason(context, { spec: savedSpec, memory }, signal);
   if (bootReason !== null) return { process: { spec }, bootReason };
   requireSameSize(spec, name, memory);
-  return { process: { spec: savedSpec, board: memory.machineType, memoryBytes: memory.sizeBytes }, bootReason };
+  return { process: { spec: savedSpec, machineType: memory.machineType, memoryBytes: memory.sizeBytes }, bootReason };
 };
 
 /** Returns why this node cannot load the saved memory, or null if no reason is known. */

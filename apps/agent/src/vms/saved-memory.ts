@@ -21,8 +21,8 @@ import { launch } from './power';
 
 const CLOSED_BY_PEER = ['ERR_STREAM_PREMATURE_CLOSE', 'EPIPE', 'ECONNRESET'];
 
-/** `board` (the QEMU machine type) and `memoryBytes` describe the process whose memory was saved to `volume`. */
-type SavedMemory = { readonly volume: Volume; readonly board: string; readonly memoryBytes: number };
+/** `machineType` and `memoryBytes` describe the process whose memory was saved to `volume`. */
+type SavedMemory = { readonly volume: Volume; readonly machineType: string; readonly memoryBytes: number };
 
 /**
  * Returns a stream that writes to a new volume. Its readable side ends when the volume is on disk, or fails with
@@ -45,7 +45,7 @@ export const openMemoryWriter = ({ context }: ManagedVm, volume: Volume): Duplex
  */
 export const loadSavedMemory = (
   vm: ManagedVm,
-  { volume, board, memoryBytes }: SavedMemory,
+  { volume, machineType, memoryBytes }: SavedMemory,
   signal: AbortSignal,
 ): Promise<void> => {
   const copyToQemu = async (path: string): Promise<void> => {
@@ -68,5 +68,5 @@ export const loadSavedMemory = (
     });
     await receiveGuest(qmp, { disks: [], signal });
   };
-  return launch(vm, vm.record.spec, { signal, board, memoryBytes, isIncoming: true, onStarted: load });
+  return launch(vm, vm.record.spec, { signal, machineType, memoryBytes, isIncoming: true, onStarted: load });
 };

@@ -75,7 +75,7 @@ export type VmService = {
  */
 export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promise<VmService> => {
   const { logger, clock, signal, callReplica } = agent;
-  const records = await openRecordStore(join(agent.dir, 'machines'), logger);
+  const records = await openRecordStore(join(agent.dir, 'vms'), logger);
   const vms = new Map<string, ManagedVm>();
   const reporter = createStatusReporter(agent, () =>
     [...vms.values()].flatMap((vm) => (vm.isStored ? [vm.status()] : [])),
@@ -95,7 +95,7 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
       ),
   };
   for (const record of records.found) vms.set(record.spec.id, new ManagedVm(context, record, true));
-  agent.closer.push('machines', () => Promise.all([...vms.values()].map((vm) => vm.detach())));
+  agent.closer.push('vms', () => Promise.all([...vms.values()].map((vm) => vm.detach())));
 
   const byStartOrder = [...vms.values()].sort((a, b) => a.record.spec.startOrder - b.record.spec.startOrder);
   const needsRestart = await Promise.all(byStartOrder.map(reattach));

@@ -46,19 +46,19 @@ export const createVmTable = (
         message: `the specification of VM ${spec.name} does not match the VM ID ${id}`,
       });
     const existing = find(id);
-    if (existing?.record.move) await settle(existing, signal).catch(() => undefined);
+    if (existing?.record.migration) await settle(existing, signal).catch(() => undefined);
     if (spec !== undefined && !vms.has(id)) {
       const stopped = {
         state: 'stopped',
         since: new Date(context.clock.now()).toISOString(),
         detail: null,
-        isNews: false,
+        needsReport: false,
       } as const;
       vms.set(
         id,
         new ManagedVm(
           context,
-          { v: 1, spec, fence: context.records.lastFence(id), run: null, ...stopped, move: null },
+          { v: 1, spec, fence: context.records.lastFence(id), run: null, ...stopped, migration: null },
           false,
         ),
       );
@@ -68,7 +68,7 @@ export const createVmTable = (
     try {
       return await vm.withLock(fence, signal, (lockSignal) => {
         if (spec === undefined && !vm.isStored) throw notFoundError(id);
-        if (vm.record.move !== null)
+        if (vm.record.migration !== null)
           throw new AppError('VM_BUSY', {
             message: `the migration of VM ${vm.record.spec.name} has not finished yet`,
             data: { isFinal: false },

@@ -90,7 +90,7 @@ export const findMember = (members: readonly Member[], idOrName: string): Member
   if (first === undefined)
     throw new AppError('MEMBER_NOT_FOUND', {
       message: `no member has the ID or name ${JSON.stringify(idOrName)}`,
-      data: { wanted: idOrName },
+      data: { desired: idOrName },
     });
   if (others.length === 0) return first;
   throw new AppError('INVALID_INPUT', {

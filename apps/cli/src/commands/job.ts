@@ -215,7 +215,7 @@ async function* streamLog(
   );
   for await (const message of messages) {
     yield message;
-    if (message.isOver) return;
+    if (message.isFinished) return;
   }
 }
 

@@ -33,7 +33,7 @@ const findQueue = async (client: QuorateClient, queueName: string): Promise<Queu
   throw new AppError('NOT_FOUND', {
     message: `queue ${JSON.stringify(queueName)} does not exist`,
     hint: 'Run "quorate queue list" to list the queues. A queue is created by its first job or by "quorate queue set".',
-    data: { wanted: queueName },
+    data: { desired: queueName },
   });
 };
 

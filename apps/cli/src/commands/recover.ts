@@ -141,14 +141,14 @@ const recoverUndoCommand: CommandFactory = (run) =>
         const client = await session.connect();
         const {
           undoConfirmation: confirmation,
-          undoRefusal,
+          undoRejection,
           recovery,
         } = await client.request(RecoveryStatusSchema, (api, callOptions) =>
           api.recovery.status.query(undefined, callOptions),
         );
-        if (undoRefusal !== null || confirmation === null || recovery === null)
+        if (undoRejection !== null || confirmation === null || recovery === null)
           throw new AppError('RECOVERY_REFUSED', {
-            message: undoRefusal ?? 'there is no recovery to undo',
+            message: undoRejection ?? 'there is no recovery to undo',
             hint: 'Run "quorate recover status" for details.',
           });
         if (options.confirm === undefined)

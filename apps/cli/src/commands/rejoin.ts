@@ -48,10 +48,10 @@ const approveCommand: CommandFactory = (run) =>
         const rejoin = await client.request(RejoinSchema, (api, callOptions) =>
           api.cluster.approveRejoin.mutate({ name }, callOptions),
         );
-        const isStillRequesting = session.terminal.now() - Date.parse(rejoin.askedAt) < RECENT_REQUEST_MS;
+        const isStillRequesting = session.terminal.now() - Date.parse(rejoin.requestedAt) < RECENT_REQUEST_MS;
         const nextStep = isStillRequesting
           ? 'The replica will rejoin within a few seconds. Follow its progress with "quorate cluster status --watch".'
-          : `The replica's last request was ${formatTimeAgo(rejoin.askedAt, session.terminal.now())}, so check that quorated is running on that host. If the replica can no longer connect, for example after a CA rotation, rejoin it with a new token from "quorate cluster join-token create".`;
+          : `The replica's last request was ${formatTimeAgo(rejoin.requestedAt, session.terminal.now())}, so check that quorated is running on that host. If the replica can no longer connect, for example after a CA rotation, rejoin it with a new token from "quorate cluster join-token create".`;
         printResult(session, rejoin, () => `Approved the rejoin request from ${sanitizeLine(name)}. ${nextStep}\n`);
       }),
     );
@@ -73,7 +73,7 @@ const denyCommand: CommandFactory = (run) =>
       }),
     );
 
-const REASON_LABELS = { removed: 'removed', fenced: 'outdated generation', damaged: 'corrupt data' } as const;
+const REASON_LABELS = { removed: 'removed', fenced: 'outdated generation', corrupt: 'corrupt data' } as const;
 
 const columns = [
   { title: 'NAME', cell: ({ name }: Rejoin) => name },
@@ -83,5 +83,5 @@ const columns = [
     title: 'STATE',
     cell: ({ state, by }: Rejoin) => `${state === 'refused' ? 'denied' : state}${by === null ? '' : ` by ${by}`}`,
   },
-  { title: 'LAST REQUEST', cell: ({ askedAt }: Rejoin) => formatTime(askedAt) },
+  { title: 'LAST REQUEST', cell: ({ requestedAt }: Rejoin) => formatTime(requestedAt) },
 ];

@@ -40,7 +40,7 @@ const findUser = async (client: QuorateClient, idOrName: string): Promise<User> 
   throw new AppError('NOT_FOUND', {
     message: `no user has the ID or name ${JSON.stringify(idOrName)}`,
     hint: 'Run "quorate user list" to list the users.',
-    data: { wanted: idOrName },
+    data: { desired: idOrName },
   });
 };
 

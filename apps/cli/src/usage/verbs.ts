@@ -59,6 +59,7 @@ export const SYNONYMS: readonly Synonyms[] = [
   { typed: ['ps'], impact: 'read-only', meant: ['list'] },
   { typed: ['health'], impact: 'read-only', meant: ['status'] },
   { typed: ['log', 'tail'], impact: 'read-only', meant: ['logs'] },
+  // terminology-ignore: users may type this word.
   { typed: ['check', 'prove'], impact: 'read-only', meant: ['verify'] },
   { typed: ['snapshot-list', 'listsnapshot'], impact: 'read-only', meant: ['snapshot list'] },
   { typed: ['snapshot-create', 'snapshot-create-as'], impact: 'changes', meant: ['snapshot create'] },
@@ -96,6 +97,7 @@ export const SYNONYMS: readonly Synonyms[] = [
   { typed: ['snapshot-revert'], impact: 'destroys', meant: ['snapshot revert'] },
   { typed: ['snapshot-delete', 'delsnapshot'], impact: 'destroys', meant: ['snapshot delete'] },
   {
+    // terminology-ignore: users may type these words.
     typed: ['vms', 'machine', 'machines', 'instance', 'instances', 'domain', 'vmi'],
     impact: 'read-only',
     meant: ['vm'],

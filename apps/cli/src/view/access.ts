@@ -59,7 +59,7 @@ export const formatSessions = (sessions: readonly Session[], nowMs: number): str
           {
             title: 'SIGNED IN',
             cell: (session) =>
-              `${formatTimeAgo(session.createdAt, nowMs)}, ${session.method === 'password+second-factor' ? 'password and 2FA' : session.method}`,
+              `${formatTimeAgo(session.createdAt, nowMs)}, ${session.method === 'password+two-factor' ? 'password and 2FA' : session.method}`,
           },
           { title: 'LAST USED', cell: (session) => formatTimeAgo(session.lastUsedAt, nowMs) },
           { title: 'EXPIRES', cell: (session) => formatTimeUntil(session.expiresAt, nowMs) },

@@ -39,11 +39,11 @@ const kind = (name: string, bytes: number | null, isInternal = false) => ({
 
 describe('formatting the contents of a backup', () => {
   it('shows the record kinds, with their sizes once they have been calculated', () => {
-    expect(formatRecordKinds({ snapshot, kinds: [kind('events', 2_048), kind('once', 10, true)] })).toBe(
+    expect(formatRecordKinds({ snapshot, kinds: [kind('events', 2_048), kind('rare', 10, true)] })).toBe(
       [
         'KIND    RECORDS     SIZE',
         'events        3  2.0 KiB',
-        'once          3     10 B  internal',
+        'rare          3     10 B  internal',
         '',
         `${NAME} at revision 12`,
         '',
@@ -146,7 +146,7 @@ describe('formatting a search across backups', () => {
   it('shows which backup contains the record and which command to run next', () => {
     const searched = [
       { name: 'b', outcome: 'elsewhere' as const },
-      { name: 'a', outcome: 'there' as const },
+      { name: 'a', outcome: 'found' as const },
     ];
     expect(
       formatLastSeen(

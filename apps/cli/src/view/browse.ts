@@ -89,8 +89,8 @@ export const formatRecordComparison = ({ before, after, records, fields }: Compa
 };
 
 const OUTCOME_LABELS = {
-  there: 'found',
-  'not-there': 'not found',
+  found: 'found',
+  'not-found': 'not found',
   elsewhere: 'skipped (stored on another replica)',
   broken: 'skipped (cannot be opened)',
 } as const satisfies Record<LastSeenOutput['searched'][number]['outcome'], string>;

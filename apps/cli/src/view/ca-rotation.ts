@@ -9,7 +9,7 @@ const PHASE_LABELS: Readonly<Record<CaRotationStatus['phase'], string>> = {
   issue: '2 of 3: issuing certificates from the new CA',
   'drop-old': '3 of 3: removing the old CA',
   done: 'done',
-  'take-back': 'rolling back',
+  'roll-back': 'rolling back',
   aborted: 'aborted',
 };
 

@@ -39,7 +39,7 @@ const formatAttempts = (history: Job['history'], nowMs: number): string =>
       { title: 'REPLICA', cell: ({ replica }) => replica },
       { title: 'STARTED', cell: ({ startedAt }) => formatTime(startedAt) },
       { title: 'DURATION', cell: ({ startedAt, endedAt }) => formatElapsed(startedAt, endedAt, nowMs), align: 'right' },
-      { title: 'OUTCOME', cell: ({ outcome }) => (outcome === 'handed-back' ? 'released' : outcome) },
+      { title: 'OUTCOME', cell: ({ outcome }) => (outcome === 'released' ? 'released' : outcome) },
       { title: 'REASON', cell: ({ error }) => (error === null ? '' : sanitizeLine(`${error.code}: ${error.message}`)) },
     ],
     history,

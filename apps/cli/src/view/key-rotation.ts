@@ -5,9 +5,9 @@ import { formatTime } from '@quorate/core/text/format';
 import { formatKeyValues, formatTable } from './table';
 
 const PHASE_LABELS: Readonly<Record<KeyRotationStatus['phase'], string>> = {
-  'hand-out': '1 of 3: distributing the new key to all voters',
+  distribute: '1 of 3: distributing the new key to all voters',
   use: '2 of 3: switching all voters to the new key',
-  reseal: '3 of 3: re-encrypting stored secrets',
+  reencrypt: '3 of 3: re-encrypting stored secrets',
   done: 'done',
 };
 
@@ -29,6 +29,6 @@ export const formatKeyRotation = (rotation: KeyRotationStatus | null): string =>
 type Row = KeyRotationStatus['replicas'][number];
 const columns = [
   { title: 'REPLICA', cell: ({ name, memberId }: Row) => name || memberId },
-  { title: 'HAS NEW KEY', cell: ({ holdsNew }: Row) => (holdsNew ? 'yes' : 'not yet') },
-  { title: 'USES NEW KEY', cell: ({ usesNew }: Row) => (usesNew ? 'yes' : 'not yet') },
+  { title: 'HAS NEW KEY', cell: ({ hasNewKey }: Row) => (hasNewKey ? 'yes' : 'not yet') },
+  { title: 'USES NEW KEY', cell: ({ usesNewKey }: Row) => (usesNewKey ? 'yes' : 'not yet') },
 ];

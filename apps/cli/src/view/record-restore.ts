@@ -19,13 +19,13 @@ export const formatRecordRestorePlan = ({
   live,
   counts,
   records,
-  refusedKinds,
+  rejectedKinds,
   onlyLive,
 }: RecordRestorePlan): string => {
   const lines = records
     .map((record) => `${SIGNS[record.action]} ${sanitizeLine(record.path)}${formatDetail(record)}\n`)
     .join('');
-  const kinds = refusedKinds
+  const kinds = rejectedKinds
     .map(
       ({ kind, records: recordCount, reason }) =>
         `! ${kind}: ${count(recordCount, 'record')} cannot be restored: ${reason}\n`,

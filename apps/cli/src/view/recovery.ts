@@ -41,7 +41,7 @@ export const formatRecoveryStatus = (status: RecoveryStatus): string => {
     formatKeyValues([
       ['replica', `${status.name}, generation ${status.generation}`],
       ['quorum', lostForMs === null ? 'available' : `lost for ${formatSeconds(Math.floor(lostForMs / 1_000))}`],
-      ['can recover', status.refusal === null ? 'yes: quorate recover plan' : `no: ${status.refusal}`],
+      ['can recover', status.rejection === null ? 'yes: quorate recover plan' : `no: ${status.rejection}`],
     ]),
     recovery === null
       ? 'No recovery has been run on this host.\n'
@@ -55,12 +55,12 @@ const formatOutcome = ({ outcome, phase }: NonNullable<RecoveryStatus['recovery'
   return phase === null || phase === outcome ? state : `${state} (${RECOVERY_PHASE_TEXT[phase]})`;
 };
 
-const formatUndoAvailability = ({ undoRefusal }: RecoveryStatus): string =>
-  undoRefusal === null ? 'yes: quorate recover undo' : `no: ${undoRefusal}`;
+const formatUndoAvailability = ({ undoRejection }: RecoveryStatus): string =>
+  undoRejection === null ? 'yes: quorate recover undo' : `no: ${undoRejection}`;
 
 const recoveryRows = (recovery: Recovery): [string, string | null][] => [
   [recovery.kind === 'recover' ? 'recovery' : 'undo', formatOutcome(recovery)],
-  ['started by', `${recovery.by} at ${formatTime(recovery.askedAt)}`],
+  ['started by', `${recovery.by} at ${formatTime(recovery.requestedAt)}`],
   ['generation', `${recovery.fromGeneration} to ${recovery.toGeneration}`],
   [
     'data',
@@ -73,10 +73,11 @@ const recoveryRows = (recovery: Recovery): [string, string | null][] => [
   ['problem', recovery.problem],
 ];
 
-const formatMemberState = ({ isSelf, report, answersAt, refusal }: Survivor): string => {
+const formatMemberState = ({ isSelf, report, reachableAddresses, rejection }: Survivor): string => {
   if (isSelf) return 'this replica';
-  if (report === null) return answersAt.length === 0 ? 'unreachable' : `reachable at ${answersAt.join(', ')}`;
-  return refusal === null ? 'running, will be stopped' : `running, cannot be stopped: ${refusal}`;
+  if (report === null)
+    return reachableAddresses.length === 0 ? 'unreachable' : `reachable at ${reachableAddresses.join(', ')}`;
+  return rejection === null ? 'running, will be stopped' : `running, cannot be stopped: ${rejection}`;
 };
 
 const memberColumns = [

@@ -85,5 +85,5 @@ const statusColumns = [
   { title: 'REACHABLE', cell: ({ isReachable }: Row) => (isReachable ? 'yes' : 'NO') },
   { title: 'QUORATE', cell: ({ quorate }: Row) => quorate ?? '?' },
   { title: 'ETCD', cell: ({ etcd }: Row) => etcd ?? '?' },
-  { title: 'CURRENT ROUND', cell: ({ isThere }: Row) => (isThere ? 'done' : 'not yet') },
+  { title: 'CURRENT ROUND', cell: ({ isStepComplete }: Row) => (isStepComplete ? 'done' : 'not yet') },
 ];

@@ -28,7 +28,7 @@ const ACTIVITIES: Readonly<Record<string, string>> = {
   'vm.pause': 'pausing',
   'vm.resume': 'resuming',
   'vm.edit': 'updating',
-  'vm.grow': 'resizing',
+  'vm.resize': 'resizing',
   'vm.add-disk': 'adding disk',
   'vm.delete-disk': 'deleting disk',
   'vm.snapshot': 'creating snapshot',
@@ -36,7 +36,7 @@ const ACTIVITIES: Readonly<Record<string, string>> = {
   'vm.restore-in-place': 'restoring',
   'vm.revert': 'reverting',
   'vm.delete-snapshot': 'deleting snapshot',
-  'vm.move': 'migrating',
+  'vm.migrate': 'migrating',
   'vm.delete': 'deleting',
 } satisfies Record<TaskKindName, string>;
 

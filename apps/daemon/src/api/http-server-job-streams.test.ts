@@ -28,8 +28,8 @@ const serve = async (requests: unknown[]) => {
     watchLog: async function* (request) {
       requests.push(request);
       if (request.id === 'nosuchjob') throw new AppError('NOT_FOUND', { message: 'there is no job nosuchjob' });
-      yield { seq: 7, message: { lines: [line(6), line(7)], dropped: 2, isOver: false } };
-      yield { seq: 7, message: { lines: [], dropped: 2, isOver: true } };
+      yield { seq: 7, message: { lines: [line(6), line(7)], dropped: 2, isFinished: false } };
+      yield { seq: 7, message: { lines: [], dropped: 2, isFinished: true } };
     },
     watch: async function* (id) {
       yield job({ id, phase: 'queued' });
@@ -37,7 +37,7 @@ const serve = async (requests: unknown[]) => {
     },
     log: async (request) => {
       requests.push(request);
-      return { lines: [line(6)], dropped: 0, nextAfter: 6, isOver: false };
+      return { lines: [line(6)], dropped: 0, nextAfter: 6, isFinished: false };
     },
   };
   const served = await servePublic({ fake: { ...base, jobs } });
@@ -53,7 +53,7 @@ describe('job streams over REST', () => {
     const url = await serve(requests);
     const text = await read(`${url}/v1/jobs/jobone01/log/watch`, { 'last-event-id': '5' });
     expect(text).toContain('id: 7');
-    expect(text).toContain('"isOver":true');
+    expect(text).toContain('"isFinished":true');
     await read(`${url}/v1/jobs/jobone01/log/watch?lastEventId=3`);
     await read(`${url}/v1/jobs/jobone01/log/watch`);
     expect(requests).toEqual([5, 3, 0].map((after) => ({ id: 'jobone01', after })));

@@ -103,7 +103,7 @@ it.each([
 ])('a mutation with %s gets a new ID if its key is reused after the response expired', async (_title, create) => {
   const caller = create(server.client).as('ada', 'nightly-build');
   const first = await caller.joinTokens.create({ kind: 'cluster' });
-  const { kvs } = await server.client.range({ prefix: `${keys.root}once/` });
+  const { kvs } = await server.client.range({ prefix: `${keys.root}responses/` });
   await server.client.txn({ compares: [], then: kvs.map(({ key }) => ({ kind: 'delete', key })) });
   const second = await caller.joinTokens.create({ kind: 'cluster' });
   expect(second.token.id).not.toBe(first.token.id);

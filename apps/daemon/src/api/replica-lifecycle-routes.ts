@@ -37,7 +37,7 @@ export type LifecyclePorts = {
   readonly describeGeneration: (caller: {
     readonly name: string;
     readonly generation: number;
-    readonly goesOn: boolean;
+    readonly isCompeting: boolean;
   }) => GenerationResponse;
   /** Returns what this replica knows about a member that is about to start. */
   readonly describeMember: (memberId: string) => KnownMemberResponse;
@@ -62,9 +62,9 @@ export const addLifecycleRoutes = (fastify: FastifyInstance, deps: LifecycleRout
   // The route does not need etcd.
   fastify.get('/v1/replica/generation', ALLOW_FORMER_MEMBERS, async (request, reply) => {
     const { memberName: name, generation, hasLeft } = authenticatePeer(request);
-    const { goesOn } = GenerationQuerySchema.parse(request.query);
+    const { isCompeting } = GenerationQuerySchema.parse(request.query);
     return reply.send(
-      GenerationResponseSchema.parse({ ...deps.describeGeneration({ name, generation, goesOn }), hasLeft }),
+      GenerationResponseSchema.parse({ ...deps.describeGeneration({ name, generation, isCompeting }), hasLeft }),
     );
   });
   // A replica calls this before it starts etcd, to detect that its data is stale. The route does not need etcd.
@@ -136,7 +136,7 @@ const addRestoreRoutes = (fastify: FastifyInstance, { port, authenticatePeer }: 
     const { name } = RestorePlanInputSchema.parse(request.query);
     return reply.send(RestorePlanSchema.parse(await port().planLocally(name, requestSignal(reply))));
   });
-  fastify.post('/v1/replica/restore/asked', { config: { accessRule: 'member' } }, async (request, reply) => {
+  fastify.post('/v1/replica/restore/requested', { config: { accessRule: 'member' } }, async (request, reply) => {
     return reply
       .status(202)
       .send(RestoreStartedOutputSchema.parse(await port().applyForwarded(ForwardedRestoreSchema.parse(request.body))));

@@ -110,8 +110,8 @@ const fakePort = (overrides: Partial<ReplicaPort> = {}): ReplicaPort => ({
   programs: async () => {
     throw new AppError('NOT_FOUND', { message: 'not here' });
   },
-  undo: async ({ reason, proof }) => {
-    received.push({ reason, proof: 'peer' in proof ? proof.peer.memberName : proof.token });
+  undo: async ({ reason, credential }) => {
+    received.push({ reason, credential: 'peer' in credential ? credential.peer.memberName : credential.token });
     return { phase: 'undone' };
   },
   certificates: async () => [],
@@ -176,7 +176,7 @@ const serve = async (overrides: Partial<ReplicaServerDeps> = {}): Promise<{ port
       ageMs: null,
       outlived: [],
     }),
-    describeMember: () => ({ index: null, hasQuorum: true, wentBack: false }),
+    describeMember: () => ({ index: null, hasQuorum: true, hasStaleData: false }),
     certificate: () => serverCertificate,
     caCertPem: () => pki.ca.certPem,
     logger: silentLogger,
@@ -247,7 +247,7 @@ const PEER_ROUTES = [
   ['GET', '/v1/replica/certificates', undefined],
   [
     'POST',
-    '/v1/replica/whereabouts',
+    '/v1/replica/addresses',
     { id: '1b', name: 'n2', peerUrl: null, replicaUrl: 'https://127.0.23.2:8443', publicUrl: null },
   ],
   ['GET', '/v1/replica/restore', undefined],
@@ -447,8 +447,8 @@ describe('replica listener', () => {
     expect((await undo('qrt_join_good')).status).toBe(200);
     expect(statusAndCode(await undo(null))).toEqual([401, 'UNAUTHENTICATED']);
     expect(received).toEqual([
-      { reason: 'gave up', proof: 'n2' },
-      { reason: 'gave up', proof: 'qrt_join_good' },
+      { reason: 'gave up', credential: 'n2' },
+      { reason: 'gave up', credential: 'qrt_join_good' },
     ]);
   });
 

@@ -208,7 +208,7 @@ const addPeerRoutes = (fastify: FastifyInstance, deps: RouteDeps): void => {
     reply.raw.sendDate = false;
     return reply.send(validateResponse(ReplicaStatusSchema, await getReplicaPort(deps).replicaStatus()));
   });
-  fastify.post('/v1/replica/whereabouts', FOR_MEMBERS, async (request, reply) => {
+  fastify.post('/v1/replica/addresses', FOR_MEMBERS, async (request, reply) => {
     const peer = authenticatePeer(request, deps);
     const response = await getReplicaPort(deps).handleAddressAnnouncement(
       ReplicaAddressesSchema.parse(request.body),
@@ -344,9 +344,10 @@ const addUndoRoute = (fastify: FastifyInstance, deps: RouteDeps, failures: Failu
       const { token, reason } = UndoRequestSchema.parse(request.body);
       const joinId = parseJoinId(request);
       // Fall back to the token if the certificate is invalid. Without a token, the certificate's error is returned.
-      const proof = token === null || isPeer(request, deps) ? { peer: authenticatePeer(request, deps) } : { token };
-      const undo = () => getReplicaPort(deps).undo({ joinId, reason, proof }, requestSignal(reply));
-      const response = 'token' in proof ? await withTokenLimit(request, failures, undo) : await undo();
+      const credential =
+        token === null || isPeer(request, deps) ? { peer: authenticatePeer(request, deps) } : { token };
+      const undo = () => getReplicaPort(deps).undo({ joinId, reason, credential }, requestSignal(reply));
+      const response = 'token' in credential ? await withTokenLimit(request, failures, undo) : await undo();
       return reply.send(validateResponse(UndoResponseSchema, response));
     },
   );

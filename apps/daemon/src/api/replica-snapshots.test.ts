@@ -37,7 +37,7 @@ beforeAll(async () => {
     generation: 1,
     revokedAt: () => null,
     describeGeneration: () => ({ clusterId: 'f'.repeat(16), generation: 1, sinceMs: null, ageMs: null, outlived: [] }),
-    describeMember: () => ({ index: null, hasQuorum: true, wentBack: false }),
+    describeMember: () => ({ index: null, hasQuorum: true, hasStaleData: false }),
     certificate: () => certificate,
     caCertPem: () => pki.ca.certPem,
     logger: silentLogger,

@@ -242,11 +242,11 @@ describe('quorated join fails early', () => {
 
 /** Creates a host with an earlier join that was admitted and has reached `phase`. */
 const createAdmittedHost = async (name: string, phase: 'installed' | 'started') => {
-  const [joiningHost, { commitResponse: answer, keyPem }] = await Promise.all([
+  const [joiningHost, { commitResponse: response, keyPem }] = await Promise.all([
     createTestHost(name),
     makeCommitResponse(),
   ]);
-  await writeJoinerState(joiningHost.dataDir, { ...newJoinerState('n1', true), phase, answer });
+  await writeJoinerState(joiningHost.dataDir, { ...newJoinerState('n1', true), phase, response });
   await writeFile(join(joiningHost.dataDir, 'join', 'join.key'), keyPem);
   const before = await readFile(joiningHost.configFile, 'utf8');
   const joinArgs = [
@@ -264,12 +264,12 @@ const createAdmittedHost = async (name: string, phase: 'installed' | 'started') 
     expect(await readJoinerState(joiningHost.dataDir)).toMatchObject({ name: 'n1', phase });
     expect(await readFile(joiningHost.configFile, 'utf8')).toBe(before);
   };
-  return { ...joiningHost, answer, caFingerprint: certificateFingerprint(answer.caCertPem), joinArgs, expectUntouched };
+  return { ...joiningHost, response, caFingerprint: certificateFingerprint(response.caCertPem), joinArgs, expectUntouched };
 };
 
 describe('quorated join with an unfinished earlier join', () => {
   it('rejects a different name or cluster, and describes the earlier join', async () => {
-    const { answer, caFingerprint, joinArgs, expectUntouched } = await createAdmittedHost('earlier1', 'installed');
+    const { response, caFingerprint, joinArgs, expectUntouched } = await createAdmittedHost('earlier1', 'installed');
     for (const args of [
       ['--name', 'other', '--ca-fingerprint', caFingerprint],
       ['--name', 'n1', '--ca-fingerprint', FINGERPRINT],
@@ -278,7 +278,7 @@ describe('quorated join with an unfinished earlier join', () => {
       const rejected = await runInProcess(...joinArgs, ...args);
       expect(rejected.code).toBe(73);
       expect(rejected.stderr).toContain(
-        `error JOIN_UNFINISHED: the earlier join to cluster ${answer.clusterId} as n1 (phase: installed) has not finished`,
+        `error JOIN_UNFINISHED: the earlier join to cluster ${response.clusterId} as n1 (phase: installed) has not finished`,
       );
       expect(rejected.stderr).toContain('--force');
       await expectUntouched();
@@ -313,7 +313,7 @@ describe.concurrent('quorated join with an unreachable cluster', () => {
       /rolled back the earlier join to cluster \S+ as n1 .*\n.*failed to notify that cluster/,
     );
     expect(forced.stderr).toContain('error JOIN_UNREACHABLE');
-    expect(await readJoinerState(dataDir)).toMatchObject({ name: 'other', phase: 'requested', answer: null });
+    expect(await readJoinerState(dataDir)).toMatchObject({ name: 'other', phase: 'requested', response: null });
   });
 
   it('does not roll back a join that may already have made the host a voter', async () => {

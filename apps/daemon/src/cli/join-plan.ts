@@ -66,7 +66,7 @@ export const prepareJoin = async (
   const earlier = await resolveEarlierJoin({
     paths,
     isDaemonRunning: local !== null,
-    wanted: { name, caFingerprint, urls: ticketOptions.urls },
+    desired: { name, caFingerprint, urls: ticketOptions.urls },
     // `--check-only` must not change anything, even with `--force`.
     force: options.force === true && options.checkOnly !== true,
     print,

@@ -16,7 +16,7 @@ export type EarlierJoinInput = {
   readonly paths: ReplicaPaths;
   readonly isDaemonRunning: boolean;
   /** The join that is being requested now. */
-  readonly wanted: { readonly name: string; readonly caFingerprint: string; readonly urls: readonly string[] };
+  readonly desired: { readonly name: string; readonly caFingerprint: string; readonly urls: readonly string[] };
   /** Whether to roll back a different, unfinished join. */
   readonly force: boolean;
   readonly print: (line: string) => void;
@@ -29,8 +29,8 @@ export type EarlierJoinInput = {
  */
 export const resolveEarlierJoin = async (input: EarlierJoinInput): Promise<JoinerState | null> => {
   const earlier = await readEarlierJoin(input.paths, input.isDaemonRunning);
-  if (earlier === null || earlier.answer === null || isSameJoin(earlier, input)) return earlier;
-  const { clusterId } = earlier.answer;
+  if (earlier === null || earlier.response === null || isSameJoin(earlier, input)) return earlier;
+  const { clusterId } = earlier.response;
   const description = `the earlier join to cluster ${clusterId} as ${earlier.name} (phase: ${earlier.phase})`;
   if (!input.force)
     throw new AppError('JOIN_UNFINISHED', {
@@ -57,20 +57,20 @@ const readEarlierJoin = async (paths: ReplicaPaths, isDaemonRunning: boolean): P
   });
 };
 
-const isSameCluster = ({ answer }: JoinerState, { wanted }: EarlierJoinInput): boolean =>
-  answer !== null && fingerprintsEqual(certificateFingerprint(answer.caCertPem), wanted.caFingerprint);
+const isSameCluster = ({ response }: JoinerState, { desired }: EarlierJoinInput): boolean =>
+  response !== null && fingerprintsEqual(certificateFingerprint(response.caCertPem), desired.caFingerprint);
 
 const isSameJoin = (earlier: JoinerState, input: EarlierJoinInput): boolean =>
-  earlier.name === input.wanted.name && isSameCluster(earlier, input);
+  earlier.name === input.desired.name && isSameCluster(earlier, input);
 
 /**
  * Rolls back the earlier join. The cluster is notified first, because a host that may already be a voter must never
  * leave without the cluster's knowledge.
  */
 const forceRollback = async (input: EarlierJoinInput, earlier: JoinerState, description: string): Promise<void> => {
-  const { paths, wanted, print } = input;
-  const urls = isSameCluster(earlier, input) ? wanted.urls : [];
-  const ticket = { urls, caFingerprint: wanted.caFingerprint, token: null };
+  const { paths, desired, print } = input;
+  const urls = isSameCluster(earlier, input) ? desired.urls : [];
+  const ticket = { urls, caFingerprint: desired.caFingerprint, token: null };
   const outcome = await notifyAbort(
     { clock: systemClock },
     { dataDir: paths.dataDir, ticket, reason: 'the joining host canceled the join with --force' },

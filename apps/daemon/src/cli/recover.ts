@@ -145,7 +145,7 @@ const apply = async (options: Options): Promise<void> => {
       ...pickPlan(recoveryPlan),
     };
     const state = await recoverMember(deps, { ...request, clusterToken });
-    await recordCompletedRecovery(host, { kind: 'recover', wish: { ...request, clusterToken } });
+    await recordCompletedRecovery(host, { kind: 'recover', parameters: { ...request, clusterToken } });
     print(options, { ok: true, state }, `\n${describeState(state)}${formatNextSteps(host, state)}`);
   });
 };
@@ -171,7 +171,7 @@ const undo = async (options: Options): Promise<void> => {
     if (state?.phase === 'done')
       await requireConfirmation(options.confirm, `${state.memberName}-g${state.toGeneration}`);
     const undone = await undoRecovery(await createRecoveryDeps(host, options));
-    await recordCompletedRecovery(host, { kind: 'undo', wish: { ...undone, clusterToken: '' } });
+    await recordCompletedRecovery(host, { kind: 'undo', parameters: { ...undone, clusterToken: '' } });
     const setAsideNote =
       undone.undoneFolder === null
         ? ''
@@ -268,8 +268,8 @@ const describeState = (state: RecoveryState): string => {
   const lines = [
     `recovery    ${state.memberName}, generation ${state.fromGeneration} to ${state.toGeneration}: ${RECOVERY_PHASE_TEXT[state.phase]}`,
   ];
-  if (state.proof !== null)
-    lines.push(`data        ${state.proof.keys} keys, replayed to revision ${state.proof.revision}`);
+  if (state.summary !== null)
+    lines.push(`data        ${state.summary.keys} keys, replayed to revision ${state.summary.revision}`);
   if (state.folder !== null) lines.push(`old data    set-aside/${state.folder}`);
   for (const loss of state.losses) lines.push(`may be lost ${loss}`);
   return `${lines.join('\n')}\n`;

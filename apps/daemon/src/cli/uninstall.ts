@@ -59,7 +59,7 @@ const uninstall = async (options: UninstallOptions): Promise<void> => {
   await systemctl('disable', ...units);
   // The same order as in deploy/debian/quorate.prerm, which explains it.
   await systemctl('stop', 'quorate-vm-*', ...units);
-  await systemctl('stop', 'quorate-vm-*', 'quorate-proof-*', 'quorate-helper-*');
+  await systemctl('stop', 'quorate-vm-*', 'quorate-boot-test-*', 'quorate-helper-*');
   if (existsSync(NETWORK_SERVICE_DIRS.run)) await run('quorated', ['network-service', '--teardown']);
   // Leave the runtime to dpkg if a package installed it.
   const runtime = (await isPackageInstalled('quorate-runtime')) ? [] : [`${PROGRAM_DIR}-runtime`];

@@ -30,7 +30,7 @@ describe('a failure between a change and its idempotency record', () => {
   it('completes the request after a restart with the same idempotency key, and writes one audit entry', async () => {
     let shouldFail = true;
     const failpoint = (name: string) => {
-      if (name === 'once:ran' && shouldFail) throw new Error('injected failure');
+      if (name === 'mutation:ran' && shouldFail) throw new Error('injected failure');
     };
     const firstRun = await replica.serve({}, { failpoint });
     expect((await createJoinToken('click-1')).status).toBe(500);

@@ -113,7 +113,7 @@ describe('browsing the snapshots of a running replica', () => {
     );
     expect(
       fullDiff.differences.filter(({ kind }) =>
-        ['audit-head', 'once', 'jobs/lanes', 'jobs/counts', 'backups/states'].includes(kind),
+        ['audit-head', 'responses', 'jobs/lanes', 'jobs/counts', 'backups/states'].includes(kind),
       ),
     ).toEqual([]);
   });

@@ -136,7 +136,7 @@ const finishJoin = async (deps: ServeDeps, joinId: string): Promise<void> => {
   const { context, runLog, signal } = deps;
   const { config, failpoint, logger, paths } = context;
   const { dataDir } = paths;
-  const joinDeps = createFollowDeps(deps, (await readJoinerState(dataDir))?.answer?.replicaUrls ?? []);
+  const joinDeps = createFollowDeps(deps, (await readJoinerState(dataDir))?.response?.replicaUrls ?? []);
   runLog.setStage('joining');
   runLog.step('etcd started as a learner');
   logger.info('joined as learner');

@@ -53,7 +53,7 @@ describe('checkFilePermissions', () => {
   });
 
   it("keeps the user of one VM out of the other VMs' directories, but not out of its own", async () => {
-    const parents = ['data/node/machines', 'data/node/proofs'];
+    const parents = ['data/node/vms', 'data/node/boot-tests'];
     for (const parent of parents) {
       await createFile(`${parent}/vm/qemu.log`, 0o600);
       await chmod(join(base, parent), 0o755);

@@ -162,9 +162,9 @@ const listOwnRules = async ({ paths, backupDir }: CheckedFiles): Promise<readonl
     ...entries.filter(({ name }) => SECRET_FILES.has(name)).map(({ name }) => ownRule(join(dataDir, name))),
     ownRule(join(dataDir, 'identity.json'), NO_WRITE),
     ownRule(join(dataDir, 'node', 'node.json')),
-    // Each QEMU process runs in a subdirectory of these directories (`proofs` holds the VMs of boot tests). Only these
+    // Each QEMU process runs in a subdirectory of these directories. Only these
     // modes keep a process away from the sockets and consoles of other VMs.
-    ...['machines', 'proofs'].map((name) => ownRule(join(dataDir, 'node', name))),
+    ...['vms', 'boot-tests'].map((name) => ownRule(join(dataDir, 'node', name))),
     ownRule(paths.caCertFile, NO_WRITE),
     ownRule(paths.caKeyFile),
     ownRule(paths.clusterKeyFile),

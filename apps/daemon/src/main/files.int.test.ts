@@ -162,7 +162,7 @@ describe('replicated files', () => {
     const bytes = randomBytes(100);
     await put('misread', bytes);
     const path = join(await getBlobDir(), sha256Hex(bytes));
-    await rename(path, `${path}.damaged`);
+    await rename(path, `${path}.corrupt`);
     await expect.poll(() => findFile('misread'), { timeout: 20_000 }).toMatchObject({ copies: 1 });
     expect(await download('misread')).toEqual(bytes);
   });

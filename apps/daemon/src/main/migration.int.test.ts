@@ -108,7 +108,7 @@ const listVmFiles = (): string[] => {
     (existsSync(dir) ? readdirSync(dir) : []).flatMap((entry) => (pattern.test(entry) ? [name] : []));
   return [
     ...['r0', 'h1'].flatMap((node) => [
-      ...labelMatches(join(getDir(node), 'machines'), /^[0-9a-f-]{36}$/, `kept by ${node}`),
+      ...labelMatches(join(getDir(node), 'vms'), /^[0-9a-f-]{36}$/, `kept by ${node}`),
       ...labelMatches(join(getDir(node), 'pools/local'), /^web-|part/, `volume on ${node}`),
     ]),
     ...labelMatches(getPoolDir('shared'), /^web-|part/, 'shared volume'),
@@ -172,7 +172,7 @@ const recreate = async (spec: object): Promise<void> => {
   await expectTaskSucceeds('create', { image: 'tiny', memoryBytes: 16 * MIB, ...spec });
 };
 const getVmDir = (node: string): string => {
-  const vmsDir = join(getDir(node), 'machines');
+  const vmsDir = join(getDir(node), 'vms');
   return join(vmsDir, readdirSync(vmsDir).find((name) => /^[0-9a-f-]{36}$/.test(name)) ?? '');
 };
 const waitForState = (state: string) => vi.waitFor(async () => expect((await getVm()).state).toBe(state), POLL_OPTIONS);
@@ -240,14 +240,14 @@ describe.skipIf(installedQemu === null)('VM migration', { timeout: 90_000 }, () 
     const trap = (code: 'QEMU_FAILED' | 'NODE_UNREACHABLE') => () => {
       throw new AppError(code, { message: 'a trap' });
     };
-    failpointActions.set('move.brought', trap('QEMU_FAILED'));
+    failpointActions.set('migration.transferred', trap('QEMU_FAILED'));
     expect(await runVmTask('migrate', { pool: 'shared' })).toBe('failed: a trap');
     expect([await getVm(), listVmFiles()]).toMatchObject([
       { node: 'h1', state: 'running', pid },
       ['kept by h1', 'volume on h1', 'volume on h1'],
     ]);
     await typeAndExpect('CW', 'disk 4');
-    failpointActions.set('move.mirrored', trap('NODE_UNREACHABLE'));
+    failpointActions.set('migration.mirrored', trap('NODE_UNREACHABLE'));
     await expectTaskSucceeds('migrate', { pool: 'shared' });
     await typeAndExpect('DC', 'disk 4\r\ncount 5');
     expect([failpointActions.size, listVmFiles()]).toEqual([0, ['kept by r0', 'shared volume', 'shared volume']]);
@@ -345,9 +345,9 @@ describe.skipIf(installedQemu === null)('the data of a live migration', { tags: 
   it("is flushed on the target before the commit, including the guest's last write", async () => {
     await bootWithData();
     let comparison = '';
-    failpointActions.set('move.mirrored', () => typeOnConsoleSync(getVmDir('r0'), 'CW', 'disk 1'));
+    failpointActions.set('migration.mirrored', () => typeOnConsoleSync(getVmDir('r0'), 'CW', 'disk 1'));
     // Without a flush, the metadata of the new cluster would exist only in the memory of the target's QEMU.
-    failpointActions.set('move.brought', () => {
+    failpointActions.set('migration.transferred', () => {
       comparison = spawnSync('qemu-img', ['compare', '-U', getDisk('r0'), getDisk('h1')]).stdout.toString();
     });
     await expectTaskSucceeds('migrate');
@@ -355,8 +355,8 @@ describe.skipIf(installedQemu === null)('the data of a live migration', { tags: 
   });
 
   it.each([
-    ['disks', 'move.prepared'],
-    ['memory', 'move.mirrored'],
+    ['disks', 'migration.prepared'],
+    ['memory', 'migration.mirrored'],
   ])('is rejected if the key for the %s is wrong', async (_, point) => {
     await bootWithData();
     failpointActions.set(point, () =>
@@ -444,7 +444,7 @@ describe.skipIf(installedQemu === null)('a migrated VM', { tags: ['extended'], t
     // With this limit, QEMU keeps copying for as long as it detects new writes.
     await qmp.run('migrate-set-parameters', { 'downtime-limit': 1 });
     let differentPages = Number.NaN;
-    failpointActions.set('move.brought', () => {
+    failpointActions.set('migration.transferred', () => {
       differentPages = countDifferentPages(['r0', 'h1'].map(getVmDir), 16 * MIB);
     });
     const waitForRound = (round: number) =>
@@ -497,7 +497,7 @@ describe.skipIf(installedQemu === null)('a migrated VM', { tags: ['extended'], t
     async () => {
       await recreate({ node: 'h1' });
       await withoutPaddingOnH1(() => bootMemoryWriter('h1'));
-      failAt('move.brought');
+      failAt('migration.transferred');
       expect([await runVmTask('migrate'), (await getVm()).state]).toEqual(['failed: a trap', 'running']);
       await expectTaskSucceeds('snapshot', { snapshot: 'old' });
       await expectTaskSucceeds('revert', { snapshot: 'old' });
@@ -518,10 +518,10 @@ describe.skipIf(installedQemu === null)('a migrated VM', { tags: ['extended'], t
     async (when) => {
       await recreate({ node: 'r0', pool: 'shared' });
       let announcements = (): number => 0;
-      failpointActions.set('move.brought', () => {
+      failpointActions.set('migration.transferred', () => {
         announcements = captureAnnouncements(getVmDir('h1'));
       });
-      if (when === 'after a restart of the agent') restartH1At('move.decided');
+      if (when === 'after a restart of the agent') restartH1At('migration.decided');
       if (when === 'after a pause') await expectTaskSucceeds('pause');
       await expectTaskSucceeds('migrate');
       if (when === 'after a pause') await expectTaskSucceeds('resume');
@@ -578,14 +578,14 @@ describe.skipIf(installedQemu === null || !CAN_MOUNT)(
       await recreate({ node: 'h1' });
       await waitForBoot(1);
       await pauseByFullPool();
-      failAt('move.brought');
+      failAt('migration.transferred');
       expect(await runVmTask('migrate', { node: 'h1', pool: 'shared' })).toBe('failed: a trap');
       await vi.waitFor(
         async () =>
           expect([(await getVm()).state, listVmFiles()]).toEqual(['out-of-space', ['kept by h1', 'volume on h1']]),
         POLL_OPTIONS,
       );
-      restartH1At('move.decided');
+      restartH1At('migration.decided');
       await expectTaskSucceeds('migrate', { node: 'h1', pool: 'shared' });
       await expectNothingLost('h1');
       expect(listVmFiles()).toEqual(['kept by h1', 'shared volume']);

@@ -105,7 +105,7 @@ describe('networks', () => {
       createdBy: '',
     };
     const key = keysForKind('compute/vms').getKey('db');
-    await runEtcdctl(replica, 'put', key, JSON.stringify({ v: 1, spec, node: 'n7', wanted: 'stopped', task: null }));
+    await runEtcdctl(replica, 'put', key, JSON.stringify({ v: 1, spec, node: 'n7', desired: 'stopped', task: null }));
     expect(await replica.call('query', 'networks.get', { name: 'office' })).toMatchObject({
       vms: [{ name: 'db', node: 'n7', ...nic }],
     });

@@ -355,7 +355,7 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
     const controller = new AbortController();
     onTestFinished(() => controller.abort());
     const serial = getSerial(new X509Certificate(readFileSync(join(replica.dataDir, 'pki', 'server.crt'))));
-    const credentials = vi.fn(async () => ({ ...joined, endedSerials: [serial] }));
+    const credentials = vi.fn(async () => ({ ...joined, revokedSerials: [serial] }));
     const obey = vi.fn(async () => undefined);
     const membership = {
       credentials,
@@ -369,7 +369,7 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
     ).dial([REPLICA_URL]);
     await vi.waitFor(() => expect(credentials.mock.calls.length).toBeGreaterThan(2), POLL_OPTIONS);
     expect(obey).not.toHaveBeenCalled();
-    credentials.mockResolvedValue({ ...joined, endedSerials: [] });
+    credentials.mockResolvedValue({ ...joined, revokedSerials: [] });
     await vi.waitFor(() => expect(obey).toHaveBeenCalled(), POLL_OPTIONS);
   });
 

@@ -71,7 +71,7 @@ export const prepareBoot = async (options: RunOptions, run: RunContext, host: Ho
   if (joined !== null || resumesJoin) await removeFence(paths.dataDir);
   return {
     prepared,
-    joinedMemberId: state?.answer?.memberId ?? null,
+    joinedMemberId: state?.response?.memberId ?? null,
     modeIgnored: plan.kind === 'resume' && plan.modeIgnored,
     resumesJoin,
     isFirstStart: plan.kind === 'new-single' || plan.kind === 'join',

@@ -147,7 +147,7 @@ export const probeMember = async (
       ? null
       : fetchGeneration({ client, clusterId }, replicaUrl, signal).then((response) => response?.generation ?? null),
   ]);
-  return { id, name, generation, answersAt: probes.filter(({ isOpen }) => isOpen).map(({ url }) => url) };
+  return { id, name, generation, reachableAddresses: probes.filter(({ isOpen }) => isOpen).map(({ url }) => url) };
 };
 
 const acceptsConnections = async (url: string, signal: AbortSignal): Promise<boolean> => {
@@ -163,10 +163,10 @@ const acceptsConnections = async (url: string, signal: AbortSignal): Promise<boo
   ).ok;
 };
 
-/** A finished recovery or undo. `wish` holds its parameters, under the field name that the journal stores. */
+/** A finished recovery or undo. */
 type CompletedRecovery = {
   readonly kind: RecoveryRequest['kind'];
-  readonly wish: Omit<RecoveryRequest['wish'], 'losses'> & { readonly losses: readonly string[] };
+  readonly parameters: Omit<RecoveryRequest['parameters'], 'losses'> & { readonly losses: readonly string[] };
 };
 
 /**
@@ -175,7 +175,7 @@ type CompletedRecovery = {
  */
 export const recordCompletedRecovery = async (
   { paths }: RecoverHost,
-  { kind, wish }: CompletedRecovery,
+  { kind, parameters }: CompletedRecovery,
 ): Promise<void> => {
   const journal = await openRecoveryJournal({ dataDir: paths.dataDir, clock: systemClock, failpoint: () => undefined });
   const actor = {
@@ -186,11 +186,11 @@ export const recordCompletedRecovery = async (
     from: 'this host',
     requestId: '',
   };
-  const { memberName, peerUrl, clusterToken, fromGeneration, toGeneration, losses } = wish;
+  const { memberName, peerUrl, clusterToken, fromGeneration, toGeneration, losses } = parameters;
   await journal.recordCompleted({
     kind,
     by: actor,
-    wish: { memberName, peerUrl, clusterToken, fromGeneration, toGeneration, losses: [...losses] },
+    parameters: { memberName, peerUrl, clusterToken, fromGeneration, toGeneration, losses: [...losses] },
   });
 };
 

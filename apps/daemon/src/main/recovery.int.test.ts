@@ -72,7 +72,7 @@ describe('quorum recovery with two running survivors out of four', () => {
     await expect.poll(async () => (await getClusterStatus(replicaAt(0))).quorum.reachable, POLL_OPTIONS).toBe(4);
     expect(await getRecoveryStatus(replicaAt(0))).toMatchObject({
       lostForMs: null,
-      refusal: expect.stringContaining('the cluster has quorum'),
+      rejection: expect.stringContaining('the cluster has quorum'),
     });
     await expect(replicaAt(0).call('mutation', 'recovery.start', { confirm: 'n0-g2' })).rejects.toThrow(
       'the cluster has quorum',
@@ -83,10 +83,10 @@ describe('quorum recovery with two running survivors out of four', () => {
     // Stop the replicas one at a time, because a replica stops quickly while there is a quorum.
     for (const index of [2, 3]) await runs.get(replicaAt(index))?.stop();
     for (const index of [0, 1])
-      await expect.poll(async () => (await getRecoveryStatus(replicaAt(index))).refusal, POLL_OPTIONS).toBeNull();
+      await expect.poll(async () => (await getRecoveryStatus(replicaAt(index))).rejection, POLL_OPTIONS).toBeNull();
     await expect.poll(async () => (await getPlan(replicaAt(0))).survivors.length, POLL_OPTIONS).toBe(2);
-    const { freshest } = await getPlan(replicaAt(0));
-    [recovering, otherSurvivor] = freshest === 'n0' ? [replicaAt(0), replicaAt(1)] : [replicaAt(1), replicaAt(0)];
+    const { mostRecent } = await getPlan(replicaAt(0));
+    [recovering, otherSurvivor] = mostRecent === 'n0' ? [replicaAt(0), replicaAt(1)] : [replicaAt(1), replicaAt(0)];
     const expectedPlan = {
       missing: ['n2', 'n3'],
       losses: [],
@@ -157,7 +157,7 @@ describe('quorum recovery with two running survivors out of four', () => {
       .poll(async () => JSON.stringify(await recovering.call('query', 'events.list', {})), POLL_OPTIONS)
       .toContain('cluster.recovered');
     expect(await getRecoveryStatus(recovering)).toMatchObject({
-      undoRefusal: null,
+      undoRejection: null,
       undoConfirmation: `${getName(recovering)}-g2`,
     });
     await recovering.call('mutation', 'recovery.undo', { confirm: `${getName(recovering)}-g2` });

@@ -43,8 +43,8 @@ const MISSING_DATA_GRACE_MS = 10 * 60_000;
 const REJOIN_REASONS: { readonly [Name in ExitReason]?: RejoinReason } = {
   removed: 'removed',
   'left-behind': 'fenced',
-  'data-corrupt': 'damaged',
-  'data-missing': 'damaged',
+  'data-corrupt': 'corrupt',
+  'data-missing': 'corrupt',
 };
 
 /**
@@ -119,7 +119,7 @@ const waitForRetry = async (
   // cluster that has lost quorum in the meantime may need it.
   const isDue = async (): Promise<boolean> =>
     (await readJoinerState(paths.dataDir).catch(() => null)) !== null ||
-    (exitReason === 'data-corrupt' && failedRun.failure.data.wentBack !== true
+    (exitReason === 'data-corrupt' && failedRun.failure.data.hasStaleData !== true
       ? (await readStamp()) !== stampBefore
       : exitReason !== 'removed' && systemClock.monotonic() - startedAtMs >= delayMs);
   const reason = REJOIN_REASONS[exitReason];

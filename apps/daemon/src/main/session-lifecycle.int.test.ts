@@ -28,7 +28,7 @@ let dropsNextResponse = false;
 beforeAll(async () => {
   replica = await createLocalReplica(ADDRESS, 'n0');
   const failpoint = (name: string) => {
-    if (name !== 'once:ran' || !dropsNextResponse) return;
+    if (name !== 'mutation:ran' || !dropsNextResponse) return;
     dropsNextResponse = false;
     throw new Error('injected loss of the response');
   };
@@ -90,7 +90,7 @@ describe('an event stream', () => {
     }
     await vi.waitFor(() => expect(receivedIds).toHaveLength(createdIds.length), { timeout: 10_000 });
     expect(receivedIds).toEqual(createdIds);
-    expect(new Set(kinds.slice(1))).toEqual(new Set(['news']));
+    expect(new Set(kinds.slice(1))).toEqual(new Set(['events']));
     expect(onError).not.toHaveBeenCalled();
     expect(onEnded).not.toHaveBeenCalled();
     subscription.unsubscribe();

@@ -53,7 +53,7 @@ const getPoolDir = (): string => join(replica.dataDir, 'node', 'pools', 'local')
 const listPoolBackupFiles = () =>
   readdirSync(getPoolDir()).filter((name) => name.includes('backup-') || name.startsWith('.'));
 const listBucketKeys = async () =>
-  (await objects.list('', signal)).map(({ key }) => key).filter((key) => key.includes('.machines/'));
+  (await objects.list('', signal)).map(({ key }) => key).filter((key) => key.includes('.vms/'));
 
 const openConsole = async (name: string) => {
   const { path, protocols } = z
@@ -376,7 +376,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     const before = await listBackups();
     const key = keysForKind('compute/vm-backups').getKey(before[1]?.id ?? '');
     const record = JSON.parse((await runEtcdctl(replica, 'get', '--print-value-only', key)).stdout);
-    const outdated = { ...record, phase: 'taking', content: null, work: { jobId: record.id } };
+    const outdated = { ...record, phase: 'creating', content: null, work: { jobId: record.id } };
     await runEtcdctl(replica, 'put', key, JSON.stringify(outdated));
     await expectJobSucceeds('vmBackupRepositories.prune', { id: record.repository });
     await expectJobSucceeds('vmBackups.scan', {});
@@ -532,7 +532,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
   }, async () => {
     const earlier = [await createBackup({ verify: false }), await createBackup({ node: 'n1', verify: false })];
     const restored = { ...ORIGINAL_CLUSTER, lineage: 'g2-abcdef', former: [''] };
-    await runEtcdctl(replica, 'put', '/quorate/v1/outward/state', JSON.stringify(restored));
+    await runEtcdctl(replica, 'put', '/quorate/v1/suspension/state', JSON.stringify(restored));
     await expect.poll(listRepositories, POLL_OPTIONS).toMatchObject([{ isReadOnly: true }, { isReadOnly: true }]);
     await deleteRecords();
     // The new lineage creates its own password before it learns the earlier password.

@@ -49,7 +49,7 @@ const putVm = (name: string, { ha = false, memoryBytes = 2 ** 24 } = {}) => {
     createdAt: LONG_AGO,
     createdBy: 'ada',
   };
-  const record: VmRecord = { v: 1, spec, node: 'h1', wanted: ha ? 'running' : 'stopped', task: null, generation: 1 };
+  const record: VmRecord = { v: 1, spec, node: 'h1', desired: ha ? 'running' : 'stopped', task: null, generation: 1 };
   return put(keysForResource('vms').getKey(name), record);
 };
 const putState = (name: string, state: string) => {
@@ -167,7 +167,15 @@ it('reports a failed backup job, and a schedule that has created no backup', SLO
 it('reports a pool whose directory is missing, until the pool is deleted', SLOW_TEST, async () => {
   const path = join(replica.dataDir, 'not-mounted');
   const place = { name: 'nas', type: 'dir', path };
-  const pool = { v: 1, place, nodes: ['r0'], isShared: false, locksHold: null, createdAt: LONG_AGO, createdBy: 'ada' };
+  const pool = {
+    v: 1,
+    place,
+    nodes: ['r0'],
+    isShared: false,
+    supportsLocks: null,
+    createdAt: LONG_AGO,
+    createdBy: 'ada',
+  };
   await put(keysForKind('compute/pools').getKey('nas'), pool);
   await expect
     .poll(() => findCheck('POOL_UNUSABLE'), POLL_OPTIONS)

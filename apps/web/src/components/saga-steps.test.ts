@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { sagaSteps } from './saga-steps';
 
 const states = (phase: JoinPhase, isAborted = false) =>
-  sagaSteps({ phase, isOver: isAborted }).map((step) => step.state);
+  sagaSteps({ phase, isFinished: isAborted }).map((step) => step.state);
 
 describe('sagaSteps', () => {
   it('advances with the phase and marks all steps as done after the promotion', () => {

@@ -33,13 +33,13 @@ const STEPS = [
 
 export type SagaState = Pick<JoinProgress, 'phase' | 'checks' | 'standby'> & {
   /** True if the join ended without succeeding. Its current step is then shown as failed. */
-  readonly isOver?: boolean;
+  readonly isFinished?: boolean;
 };
 
 /** Converts the phase of a join to the list of steps that the dashboard displays. */
-export const sagaSteps = ({ phase, checks, standby, isOver = false }: SagaState): SagaStep[] => {
+export const sagaSteps = ({ phase, checks, standby, isFinished = false }: SagaState): SagaStep[] => {
   const reached = Math.max(0, PHASE_ORDER.indexOf(phase));
-  const hasFailed = isOver || phase === 'undone' || hasFailedChecks({ phase, checks });
+  const hasFailed = isFinished || phase === 'undone' || hasFailedChecks({ phase, checks });
   const firstUnfinished = STEPS.findIndex(({ until }) => PHASE_ORDER.indexOf(until) > reached);
   return STEPS.map(({ label, note }, index) => {
     const state = getStepState(index, firstUnfinished, hasFailed);

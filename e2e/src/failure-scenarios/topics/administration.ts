@@ -27,7 +27,7 @@ const loseAndRecover = async ({ cluster }: ScenarioContext, generation: number):
   const [survivor, ...lost] = cluster.replicas;
   if (survivor === undefined) throw new Error('there is no replica');
   await Promise.all(lost.map((replica) => replica.killAll()));
-  const canRecover = async () => (await runCliJson(survivor, ['recover', 'status'])).refusal === null;
+  const canRecover = async () => (await runCliJson(survivor, ['recover', 'status'])).rejection === null;
   await waitFor(canRecover, { ...WAIT, description: `${survivor.name} to allow a recovery` });
   await runCli(survivor, ['recover', 'apply', '--confirm', `${survivor.name}-g${generation}`, '--accept-loss']);
   await waitFor(async () => (await runCliJson(survivor, ['recover', 'status'])).recovery?.outcome === 'done', {

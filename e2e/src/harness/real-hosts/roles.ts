@@ -30,7 +30,7 @@ export type NfsServer = EmulatedHost & {
   readonly start: () => Promise<void>;
 };
 
-const getVmDir = (vmId: string): string => `/var/lib/quorate/node/machines/${vmId}`;
+const getVmDir = (vmId: string): string => `/var/lib/quorate/node/vms/${vmId}`;
 
 /** Returns the host with the operations on its mounts and VMs. */
 export const toNode = (host: EmulatedHost): RealNode => ({

@@ -66,7 +66,7 @@ type HealthCheckRequest struct {
 type Image struct {
 	CreatedAt nullable.Nullable[string] `json:"createdAt"`
 	CreatedBy nullable.Nullable[string] `json:"createdBy"`
-	Defaults  *struct {
+	Defaults  struct {
 		Arch        *string `json:"arch,omitempty"`
 		Cpus        *int64  `json:"cpus,omitempty"`
 		DiskBytes   *int64  `json:"diskBytes,omitempty"`
@@ -74,11 +74,11 @@ type Image struct {
 		MemoryBytes *int64  `json:"memoryBytes,omitempty"`
 		Profile     *string `json:"profile,omitempty"`
 		User        *string `json:"user,omitempty"`
-	} `json:"defaults,omitempty"`
+	} `json:"defaults"`
 	Description  string                    `json:"description"`
 	File         nullable.Nullable[string] `json:"file"`
 	Format       nullable.Nullable[string] `json:"format"`
-	IsPublic     *bool                     `json:"isPublic,omitempty"`
+	IsPublic     bool                      `json:"isPublic"`
 	JobId        nullable.Nullable[string] `json:"jobId"`
 	Labels       map[string]string         `json:"labels"`
 	Name         string                    `json:"name"`
@@ -401,7 +401,7 @@ type Vm struct {
 	Firmware        *string                   `json:"firmware,omitempty"`
 	Ha              bool                      `json:"ha"`
 	HardwareVersion *int64                    `json:"hardwareVersion,omitempty"`
-	HasGuestAgent   *bool                     `json:"hasGuestAgent,omitempty"`
+	HasGuestAgent   bool                      `json:"hasGuestAgent"`
 	Id              string                    `json:"id"`
 	IsRestartNeeded bool                      `json:"isRestartNeeded"`
 	IsStale         bool                      `json:"isStale"`
@@ -437,39 +437,40 @@ type Vm struct {
 	SecureBoot       *bool                     `json:"secureBoot,omitempty"`
 	Since            nullable.Nullable[string] `json:"since"`
 	Snapshots        []struct {
-		Accel     *string `json:"accel,omitempty"`
-		CreatedAt string  `json:"createdAt"`
-		Disks     *[]struct {
+		CreatedAt string `json:"createdAt"`
+		Disks     []struct {
 			Bus  string `json:"bus"`
 			Slot int64  `json:"slot"`
-		} `json:"disks,omitempty"`
-		Fits *struct {
-			Board    string `json:"board"`
-			Hardware string `json:"hardware"`
-		} `json:"fits,omitempty"`
-		HasMemory      bool    `json:"hasMemory"`
-		Name           string  `json:"name"`
-		NetworkBackend *string `json:"networkBackend,omitempty"`
-		Nics           *[]struct {
-			Address nullable.Nullable[string] `json:"address"`
-			Mac     string                    `json:"mac"`
-			Model   *string                   `json:"model,omitempty"`
-			Slot    *int64                    `json:"slot,omitempty"`
-		} `json:"nics,omitempty"`
-		Settings *struct {
-			Arch               *string   `json:"arch,omitempty"`
-			BootOrder          *[]string `json:"bootOrder,omitempty"`
-			CpuModel           *string   `json:"cpuModel,omitempty"`
-			DeletionProtection *bool     `json:"deletionProtection,omitempty"`
-			Emulate            *bool     `json:"emulate,omitempty"`
-			Firmware           *string   `json:"firmware,omitempty"`
-			HardwareVersion    *int64    `json:"hardwareVersion,omitempty"`
-			OnPanic            *string   `json:"onPanic,omitempty"`
-			Profile            *string   `json:"profile,omitempty"`
-			SecureBoot         *bool     `json:"secureBoot,omitempty"`
-			StartOrder         *int64    `json:"startOrder,omitempty"`
-			Tpm                *bool     `json:"tpm,omitempty"`
-		} `json:"settings,omitempty"`
+		} `json:"disks"`
+		HasMemory bool `json:"hasMemory"`
+		Memory    *struct {
+			Accel          string `json:"accel"`
+			Cpus           int64  `json:"cpus"`
+			MachineType    string `json:"machineType"`
+			NetworkBackend string `json:"networkBackend"`
+			Nics           []struct {
+				Address nullable.Nullable[string] `json:"address"`
+				Mac     string                    `json:"mac"`
+				Model   *string                   `json:"model,omitempty"`
+				Slot    *int64                    `json:"slot,omitempty"`
+			} `json:"nics"`
+			Settings struct {
+				Arch               *string   `json:"arch,omitempty"`
+				BootOrder          *[]string `json:"bootOrder,omitempty"`
+				CpuModel           *string   `json:"cpuModel,omitempty"`
+				DeletionProtection *bool     `json:"deletionProtection,omitempty"`
+				Emulate            *bool     `json:"emulate,omitempty"`
+				Firmware           *string   `json:"firmware,omitempty"`
+				HardwareVersion    *int64    `json:"hardwareVersion,omitempty"`
+				OnPanic            *string   `json:"onPanic,omitempty"`
+				Profile            *string   `json:"profile,omitempty"`
+				SecureBoot         *bool     `json:"secureBoot,omitempty"`
+				StartOrder         *int64    `json:"startOrder,omitempty"`
+				Tpm                *bool     `json:"tpm,omitempty"`
+			} `json:"settings"`
+			SizeBytes int64 `json:"sizeBytes"`
+		} `json:"memory,omitempty"`
+		Name string `json:"name"`
 	} `json:"snapshots"`
 	Ssh nullable.Nullable[struct {
 		Command string                    `json:"command"`
@@ -502,14 +503,14 @@ type VmChange struct {
 
 // VmDisk defines model for VmDisk.
 type VmDisk struct {
-	Bus       *string                   `json:"bus,omitempty"`
+	Bus       string                    `json:"bus"`
 	Image     nullable.Nullable[string] `json:"image"`
-	IsPending *bool                     `json:"isPending,omitempty"`
+	IsPending bool                      `json:"isPending"`
 	Limits    *DiskLimits               `json:"limits,omitempty"`
 	Pool      string                    `json:"pool"`
 	Serial    *string                   `json:"serial,omitempty"`
 	SizeBytes int64                     `json:"sizeBytes"`
-	Slot      *int64                    `json:"slot,omitempty"`
+	Slot      int64                     `json:"slot"`
 	Volume    string                    `json:"volume"`
 }
 
@@ -523,15 +524,15 @@ type VmNic struct {
 		HostPort  int64  `json:"hostPort"`
 		Protocol  string `json:"protocol"`
 	} `json:"forwards"`
-	GuestAddresses *[]string `json:"guestAddresses,omitempty"`
-	Ipv6Address    *string   `json:"ipv6Address,omitempty"`
-	Mac            string    `json:"mac"`
-	Model          *string   `json:"model,omitempty"`
-	Network        string    `json:"network"`
-	RateLimitMbps  *int64    `json:"rateLimitMbps,omitempty"`
-	SecurityGroups *bool     `json:"securityGroups,omitempty"`
-	Slot           *int64    `json:"slot,omitempty"`
-	Vlan           *int64    `json:"vlan,omitempty"`
+	GuestAddresses []string `json:"guestAddresses"`
+	Ipv6Address    *string  `json:"ipv6Address,omitempty"`
+	Mac            string   `json:"mac"`
+	Model          string   `json:"model"`
+	Network        string   `json:"network"`
+	RateLimitMbps  *int64   `json:"rateLimitMbps,omitempty"`
+	SecurityGroups *bool    `json:"securityGroups,omitempty"`
+	Slot           int64    `json:"slot"`
+	Vlan           *int64   `json:"vlan,omitempty"`
 }
 
 // VmTask defines model for VmTask.

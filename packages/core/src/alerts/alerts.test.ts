@@ -229,17 +229,17 @@ describe('an alert channel', () => {
     failure: null,
     updatedBy: '',
   };
-  const incident: Incident = { v: 1, ...DISK, episode: 1, by: 'n0', sinceMs: 0, untilMs: null, told: {} };
+  const incident: Incident = { v: 1, ...DISK, episode: 1, by: 'n0', sinceMs: 0, untilMs: null, notified: {} };
   const quiet = { from: '11:00', to: '13:00', timeZone: 'UTC' };
   const mute = { v: 1, code: DISK.code, subject: null, untilMs: NOW + 1, reason: '', by: '' } as const;
   const notified = { constructor: 'raised' } as const;
 
   it.each<[string, Partial<Channel>, Partial<Incident>, number, string | null]>([
     ['a firing alert', {}, {}, 0, 'raised'],
-    ['no duplicate notification', {}, { told: notified }, 0, null],
+    ['no duplicate notification', {}, { notified }, 0, null],
     ['nothing below its severity', { severity: 'critical' }, {}, 0, null],
     ['no resolution of an alert that it never received', {}, { untilMs: 1 }, 0, null],
-    ['the resolution of an alert that it received, even if muted', {}, { untilMs: 1, told: notified }, 1, 'resolved'],
+    ['the resolution of an alert that it received, even if muted', {}, { untilMs: 1, notified }, 1, 'resolved'],
     ['no muted alert', {}, {}, 1, null],
     ['no warning during quiet hours', { quiet }, {}, 0, null],
     ['a critical alert during quiet hours', { quiet }, { severity: 'critical' }, 0, 'raised'],

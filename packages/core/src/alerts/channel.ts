@@ -45,10 +45,10 @@ export const ChannelSchema = z.object({
 });
 export type Channel = z.infer<typeof ChannelSchema>;
 
-/** The stored record of a channel. `sealed` is its `ChannelTarget` as encrypted JSON. */
+/** The stored record of a channel. `ciphertext` is its `ChannelTarget` as encrypted JSON. */
 export const ChannelRecordSchema = ChannelSchema.extend({
   v: z.literal(1),
-  sealed: z.string(),
+  ciphertext: z.string(),
   /** The manifest set that created the channel and may prune it. */
   createdBySet: z.string().optional(),
 });
@@ -98,7 +98,7 @@ export const getPendingNotification = (
   incident: Incident,
   { mutes, nowMs }: { readonly mutes: readonly MuteRecord[]; readonly nowMs: number },
 ): AlertState | null => {
-  const lastSent = Object.hasOwn(incident.told, channel.name) ? incident.told[channel.name] : undefined;
+  const lastSent = Object.hasOwn(incident.notified, channel.name) ? incident.notified[channel.name] : undefined;
   const isNewAlert =
     lastSent === undefined &&
     incident.untilMs === null &&

@@ -32,7 +32,7 @@ export const IncidentSchema = HealthCheckSchema.extend({
   /** The time at which the incident was resolved, or null while the alert is firing. */
   untilMs: z.number().int().nullable(),
   /** The last state that was sent to each channel, by channel name. */
-  told: z.record(z.string(), AlertStateSchema),
+  notified: z.record(z.string(), AlertStateSchema),
 });
 export type Incident = z.infer<typeof IncidentSchema>;
 
@@ -65,9 +65,9 @@ export const applyStep = (before: Incident | undefined, step: IncidentStep): Inc
     return (before?.episode ?? 0) === step.episode - 1 && before?.untilMs !== null ? step.incident : null;
   if (before?.episode !== step.episode) return null;
   if (step.kind === 'tell')
-    return [step.state, 'resolved'].includes(before.told[step.channel] ?? '')
+    return [step.state, 'resolved'].includes(before.notified[step.channel] ?? '')
       ? null
-      : { ...before, told: { ...before.told, [step.channel]: step.state } };
+      : { ...before, notified: { ...before.notified, [step.channel]: step.state } };
   if (before.untilMs !== null) return null;
   if (step.kind === 'resolve') return { ...before, untilMs: step.untilMs, by: step.by };
   return isSeverityAtLeast(before.severity, step.condition.severity) ? null : { ...before, ...step.condition };
@@ -174,7 +174,7 @@ const planRaise = (view: IncidentView, key: string, condition: HealthCheck): Inc
   const sinceMs = Math.round(
     Math.max(endedMs, getOutageStartMs(condition, status.members) ?? nowMs - view.unchangedMs(key)),
   );
-  const incident: Incident = { v: 1, ...condition, episode, by: self, sinceMs, untilMs: null, told: {} };
+  const incident: Incident = { v: 1, ...condition, episode, by: self, sinceMs, untilMs: null, notified: {} };
   return [{ kind: 'raise', key, episode, incident, ...buildOutageEvent(incident, condition.evidence, sinceMs) }];
 };
 

@@ -133,7 +133,7 @@ export const SessionSchema = z.object({
   from: z.string(),
   /** A short description of the browser, derived from its User-Agent header, or "unknown". */
   agent: z.string(),
-  method: z.enum(['password', 'password+second-factor', 'passkey', 'oidc', 'setup']),
+  method: z.enum(['password', 'password+two-factor', 'passkey', 'oidc', 'setup']),
 });
 export type Session = z.infer<typeof SessionSchema>;
 export const ListSessionsInputSchema = PageInputSchema.extend({

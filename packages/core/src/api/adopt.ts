@@ -73,7 +73,7 @@ export const HostJoinStateSchema = z.object({
   lines: z.array(z.string().max(2_000)).max(200),
   error: FailureSchema.nullable(),
   /** The time of the request, in ISO 8601 format (UTC). */
-  askedAt: z.string().nullable(),
+  requestedAt: z.string().nullable(),
   endedAt: z.string().nullable(),
 });
 export type HostJoinState = z.infer<typeof HostJoinStateSchema>;

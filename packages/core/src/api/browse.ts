@@ -23,7 +23,7 @@ const PrefixSchema = z
   // Keys of other applications, such as Kubernetes, have paths like "other:/registry/…". Users may omit "other:".
   .transform((prefix) => (prefix.startsWith('/') ? toForeignPath(prefix) : prefix))
   .describe(
-    'Filter by path prefix, for example "access/" or "jobs/over/failed/". For etcd keys that do not belong to Quorate, start with a slash, as in "/registry/".',
+    'Filter by path prefix, for example "access/" or "jobs/finished/failed/". For etcd keys that do not belong to Quorate, start with a slash, as in "/registry/".',
   );
 const limit = z.number().int().min(1).max(200).default(50);
 const cursor = z.string().max(8_192).optional().describe('The `nextCursor` value from the previous page.');
@@ -187,10 +187,10 @@ export const LastSeenOutputSchema = z.object({
   /** The newest searched snapshot that contains the record, or null if none does. */
   found: z.object({ name: z.string(), record: RecordHeadSchema }).nullable(),
   /**
-   * The searched snapshots, newest first. `there` and `not-there` say whether the record was found. `elsewhere` means
+   * The searched snapshots, newest first. `found` and `not-found` say whether the record was found. `elsewhere` means
    * that this replica has no copy of the snapshot, and `broken` that it cannot be opened.
    */
-  searched: z.array(z.object({ name: z.string(), outcome: z.enum(['there', 'not-there', 'elsewhere', 'broken']) })),
+  searched: z.array(z.object({ name: z.string(), outcome: z.enum(['found', 'not-found', 'elsewhere', 'broken']) })),
   /** The next older snapshot, with which the client can continue the search, or null if there is none. */
   nextName: z.string().nullable(),
 });

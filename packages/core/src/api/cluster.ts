@@ -183,17 +183,17 @@ export type SimulateInput = z.infer<typeof SimulateInputSchema>;
  * - `alone`: up, but without a leader
  * - `down`: not running
  */
-export const OUTLOOKS = ['leads', 'follows', 'undecided', 'copies', 'alone', 'down'] as const;
-export const ReplicaOutlookSchema = z.object({
+export const PREDICTED_STATES = ['leads', 'follows', 'undecided', 'copies', 'alone', 'down'] as const;
+export const ReplicaPredictionSchema = z.object({
   id: MemberIdSchema,
   name: z.string(),
-  outlook: z.enum(OUTLOOKS),
+  prediction: z.enum(PREDICTED_STATES),
   /** One sentence that describes what the replica can still do. */
-  ability: z.string(),
+  capability: z.string(),
   /** One sentence that describes what a client of this replica experiences. */
   client: z.string(),
 });
-export type ReplicaOutlook = z.infer<typeof ReplicaOutlookSchema>;
+export type ReplicaPrediction = z.infer<typeof ReplicaPredictionSchema>;
 
 /** A group of members that are up and can reach each other, directly or through other members. */
 export const SimulatedGroupSchema = z.object({
@@ -214,7 +214,7 @@ export const SimulateOutputSchema = z.object({
   /** The connected groups, largest first. */
   groups: z.array(SimulatedGroupSchema),
   /** Every member, including those that are down. */
-  replicas: z.array(ReplicaOutlookSchema),
+  replicas: z.array(ReplicaPredictionSchema),
   /** Sentences that describe what the surviving replicas could still do. */
   consequences: z.array(z.string()),
 });

@@ -50,7 +50,7 @@ export const PeerDefragmentStepSchema = z.object({
   member: z.string().nullable(),
   phase: z.enum(DEFRAGMENT_STEP_PHASES),
   /** The result of the step, or the reason why it was skipped or failed. Empty until the step has finished. */
-  words: z.string().max(500),
+  message: z.string().max(500),
   bytesBefore: z.number().int().nullable(),
   bytesAfter: z.number().int().nullable(),
 });
@@ -70,9 +70,9 @@ export const PeerDefragmentStateSchema = z.object({
 });
 export type PeerDefragmentState = z.infer<typeof PeerDefragmentStateSchema>;
 
-const DefragmentStepSchema = PeerDefragmentStepSchema.omit({ what: true, words: true }).extend({
+const DefragmentStepSchema = PeerDefragmentStepSchema.omit({ what: true, message: true }).extend({
   action: PeerDefragmentStepSchema.shape.what,
-  message: PeerDefragmentStepSchema.shape.words,
+  message: PeerDefragmentStepSchema.shape.message,
 });
 export type DefragmentStep = z.infer<typeof DefragmentStepSchema>;
 
@@ -85,7 +85,7 @@ export type DefragmentStatus = z.infer<typeof DefragmentStatusSchema>;
 /** Converts the state that replicas exchange to the form that the API returns. */
 export const toDefragmentStatus = (state: PeerDefragmentState): DefragmentStatus => ({
   ...state,
-  steps: state.steps.map(({ what, words, ...step }) => ({ ...step, action: what, message: words })),
+  steps: state.steps.map(({ what, message, ...step }) => ({ ...step, action: what, message })),
 });
 
 /** A replica's response to another replica's request to defragment its etcd member. */

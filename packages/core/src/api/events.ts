@@ -44,7 +44,7 @@ export const WatchEventsInputSchema = z.object({
  * One message of the event stream. The message's ID is an opaque position from which a client can resume.
  *
  * A `reset` message contains the latest events, newest first, and replaces the client's list. It is sent first, and
- * whenever missed events can no longer be replayed. A `news` message contains new events, oldest first.
+ * whenever missed events can no longer be replayed. An `events` message contains new events, oldest first.
  */
-export const EventsMessageSchema = z.object({ kind: z.enum(['reset', 'news']), events: z.array(EventSchema) });
+export const EventsMessageSchema = z.object({ kind: z.enum(['reset', 'events']), events: z.array(EventSchema) });
 export type EventsMessage = z.infer<typeof EventsMessageSchema>;

@@ -35,7 +35,7 @@ export const StoredFileSchema = z.object({
   replicas: z.array(
     z.object({
       replica: z.string(),
-      has: z.enum(['all', 'part', 'nothing', 'no-answer']),
+      has: z.enum(['all', 'part', 'nothing', 'no-response']),
       bytes: z.number(),
       problem: z.string().nullable(),
     }),
@@ -81,8 +81,8 @@ export type DeleteFileInput = z.infer<typeof DeleteFileInputSchema>;
 /** The file contents on a replica's disk, keyed by SHA-256, as that replica reports them to other replicas. */
 export const FileInventorySchema = z.object({
   /** The space that the replica can still use for files. */
-  roomBytes: z.number(),
-  held: z.record(z.string(), z.object({ bytes: z.number(), isWhole: z.boolean() })),
+  availableBytes: z.number(),
+  held: z.record(z.string(), z.object({ bytes: z.number(), isComplete: z.boolean() })),
   problems: z.record(z.string(), z.string()),
 });
 export type FileInventory = z.infer<typeof FileInventorySchema>;

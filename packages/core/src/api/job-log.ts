@@ -34,7 +34,7 @@ export const JobLogSchema = z.object({
   /** The `after` value for the next page, or null if there are currently no more lines. */
   nextAfter: z.number().int().nullable(),
   /** True if the job has finished, so that no more lines will follow. */
-  isOver: z.boolean(),
+  isFinished: z.boolean(),
 });
 export type JobLog = z.infer<typeof JobLogSchema>;
 
@@ -52,6 +52,6 @@ export const WatchJobLogInputSchema = z.object({
 export const JobLogMessageSchema = z.object({
   lines: z.array(JobLogLineSchema),
   dropped: z.number().int().nonnegative(),
-  isOver: z.boolean(),
+  isFinished: z.boolean(),
 });
 export type JobLogMessage = z.infer<typeof JobLogMessageSchema>;

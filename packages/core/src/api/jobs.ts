@@ -95,7 +95,7 @@ export const JobAttemptSchema = z.object({
   worker: z.string(),
   startedAt: z.string(),
   endedAt: z.string().nullable(),
-  outcome: z.enum(['running', 'succeeded', 'failed', 'cancelled', 'handed-back', 'worker-lost']),
+  outcome: z.enum(['running', 'succeeded', 'failed', 'cancelled', 'released', 'worker-lost']),
   error: JobErrorSchema.nullable(),
 });
 

@@ -17,8 +17,8 @@ export const KeyRotationStatusSchema = z.object({
     z.object({
       memberId: MemberIdSchema,
       name: z.string(),
-      holdsNew: z.boolean(),
-      usesNew: z.boolean(),
+      hasNewKey: z.boolean(),
+      usesNewKey: z.boolean(),
       isStepComplete: z.boolean(),
     }),
   ),

@@ -75,7 +75,7 @@ export const RecordRestorePlanSchema = z.object({
   /** All records that were selected by path. For a prefix, only the records whose action is not `equal`. */
   records: z.array(PlannedRecordSchema),
   /** The kinds under the prefix that can never be restored, each with its number of records in the backup. */
-  refusedKinds: z.array(z.object({ kind: z.string(), records: CountSchema, reason: z.string() })),
+  rejectedKinds: z.array(z.object({ kind: z.string(), records: CountSchema, reason: z.string() })),
   /** The number of live records under the prefix that are not in the backup. These records are kept. */
   onlyLive: CountSchema,
 });

@@ -16,11 +16,11 @@ export const SurvivorSchema = z.object({
   /** A summary of the data on the member's disk, or null if it is unknown. */
   report: SurvivorReportSchema.nullable(),
   /** The member's addresses that accepted a connection. */
-  answersAt: z.array(z.string()),
+  reachableAddresses: z.array(z.string()),
   /** The generation that the member's replica listener reported, or null if it reported none. */
   generation: z.number().int().nullable(),
   /** The reason why a running member would not stop for the recovery. Null if it would stop, or is not running. */
-  refusal: z.string().nullable(),
+  rejection: z.string().nullable(),
 });
 export type Survivor = z.output<typeof SurvivorSchema>;
 export const RecoveryReportSchema = z.object({ members: z.array(SurvivorSchema) });
@@ -35,7 +35,7 @@ export const RecoveryPlanSchema = z.object({
   members: z.array(SurvivorSchema),
   /** The members whose Raft logs are known, most up-to-date first. */
   survivors: z.array(SurvivorReportSchema.extend({ entriesBehind: z.string() })),
-  freshest: z.string(),
+  mostRecent: z.string(),
   /** The voters for which no data was reported. */
   missing: z.array(z.string()),
   /** Descriptions of the data that may be lost. Empty if nothing is lost. */
@@ -54,7 +54,7 @@ export const RecoverySchema = z.object({
   /** Whether this is a recovery or the undo of a recovery. */
   kind: z.enum(['recover', 'undo']),
   by: z.string(),
-  askedAt: z.string(),
+  requestedAt: z.string(),
   /** `open` means in progress. `failed` means that the operation was aborted and the host is unchanged. */
   outcome: z.enum(['open', 'done', 'failed']),
   /** Null if the operation has not started yet. */
@@ -88,11 +88,11 @@ export const RecoveryStatusSchema = z.object({
   /** How long the quorum must have been lost before a recovery can start. */
   neededMs: z.number(),
   /** The reason why a recovery cannot start on this replica now, or null if it can. */
-  refusal: z.string().nullable(),
+  rejection: z.string().nullable(),
   /** Null if this host has never run a recovery. */
   recovery: RecoverySchema.nullable(),
   /** The reason why the recovery cannot be undone, or null if it can. */
-  undoRefusal: z.string().nullable(),
+  undoRejection: z.string().nullable(),
   /** The text that the user must enter to undo the recovery, or null if there is nothing to undo. */
   undoConfirmation: z.string().nullable(),
 });

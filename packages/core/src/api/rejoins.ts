@@ -12,7 +12,7 @@ export const RejoinSchema = z.object({
   /** The cluster generation to which the replica last belonged. */
   generation: z.number().int(),
   state: z.enum(['waiting', 'approved', 'refused']),
-  askedAt: z.string(),
+  requestedAt: z.string(),
   /** The user who approved or denied the request, or null while it is waiting. */
   by: z.string().nullable(),
 });

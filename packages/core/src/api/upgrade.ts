@@ -72,7 +72,7 @@ export const UpgradeStatusSchema = z.object({
       quorate: z.string().nullable(),
       etcd: z.string().nullable(),
       /** True if the replica runs the target versions of the current round. */
-      isThere: z.boolean(),
+      isStepComplete: z.boolean(),
     }),
   ),
 });

@@ -22,7 +22,7 @@ export const CatalogRecordSchema = z.object({
   /** Set when a user fetches the snapshot from the object store. Retention does not delete it before this time. */
   keptUntilMs: z.number().optional(),
   /** True if the snapshot was created while this cluster was suspended as a clone, so it belongs to the clone. */
-  isOfCopy: z.boolean().optional(),
+  isFromClone: z.boolean().optional(),
 });
 export type CatalogRecord = z.output<typeof CatalogRecordSchema>;
 
@@ -58,9 +58,9 @@ export const BackupStateSchema = z.object({
    * The keys that the replica's configuration sets explicitly, mapped to where they are set. These keys override the
    * cluster policy.
    */
-  said: z.record(z.string(), z.string()).optional(),
+  explicitKeys: z.record(z.string(), z.string()).optional(),
   /** The lower retention that a restored policy requests and that no user has confirmed yet, or null if none. */
-  wantedRetention: RetentionSchema.nullable().optional(),
+  desiredRetention: RetentionSchema.nullable().optional(),
   /** Whether the backup directory is on the same disk as the etcd data. Absent if unknown. */
   isOnDataDisk: z.boolean().optional(),
   /** The `edit` ID of the cluster policy that the replica has applied, or null if there is no cluster policy. */

@@ -31,7 +31,7 @@ export type OffSiteState = z.output<typeof OffSiteStateSchema>;
 export const PingStateSchema = z.object({
   ...fields,
   /** The time of the latest successful backup for which a ping was sent, or null if none. */
-  toldAtMs: z.number().nullable(),
+  notifiedAtMs: z.number().nullable(),
 });
 export type PingState = z.output<typeof PingStateSchema>;
 

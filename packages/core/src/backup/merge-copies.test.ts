@@ -259,7 +259,7 @@ describe('computeBackupStatus', () => {
   it('includes the upload and ping states only for replicas that have them configured', () => {
     const failure = { atMs: T0, code: 'OBJECT_STORE_DENIED', message: 'no' };
     const offSite = { place: 's3:b', lastSuccessAtMs: null, lastFailure: failure, failuresInRow: 3 };
-    const ping = { lastSuccessAtMs: T0, lastFailure: null, failuresInRow: 0, toldAtMs: T0 };
+    const ping = { lastSuccessAtMs: T0, lastFailure: null, failuresInRow: 0, notifiedAtMs: T0 };
     const [first, other] = computeBackupStatus(
       [{ ...state('n1', true, HOUR), offSite, ping }, state('n2', true, HOUR)],
       [],

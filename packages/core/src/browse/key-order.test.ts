@@ -86,7 +86,7 @@ describe('paged scans with strides', () => {
   });
 
   it('do not count all remaining keys when resumed in the middle of a range', () => {
-    const keys = Array.from({ length: 5_000 }, (_, index) => `jobs/over/${String(index).padStart(8, '0')}`);
+    const keys = Array.from({ length: 5_000 }, (_, index) => `jobs/finished/${String(index).padStart(8, '0')}`);
     const first = read(keys, { from: keyAfter(keys[2_000] ?? ''), before: null, limit: 100 }).count;
     expect(first).toBe(2_999);
     let stride: Stride = strideFrom(keys[2_000] ?? '');
@@ -94,7 +94,7 @@ describe('paged scans with strides', () => {
     let seen: number = 0;
     let counted: number = 0;
     while (seen < 200) {
-      const before = strideRangeEnd(stride, { from, prefix: 'jobs/over/' });
+      const before = strideRangeEnd(stride, { from, prefix: 'jobs/finished/' });
       const page = read(keys, { from, before, limit: 100 });
       seen += page.keys.length;
       counted += page.count;
@@ -105,7 +105,7 @@ describe('paged scans with strides', () => {
   });
 
   it('count each key of a large range only a few times', () => {
-    const keys = Array.from({ length: 5_000 }, (_, index) => `jobs/over/${String(index).padStart(8, '0')}`);
+    const keys = Array.from({ length: 5_000 }, (_, index) => `jobs/finished/${String(index).padStart(8, '0')}`);
     const { seen, reads, counted } = scan(keys, 100);
     expect(seen.length).toBe(keys.length);
     expect(reads).toBeLessThan(500);

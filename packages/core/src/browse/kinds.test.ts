@@ -5,7 +5,7 @@ describe('record kinds', () => {
   it.each([
     ['access/users/u1', 'access', 'access/users'],
     ['access/admins', 'access', 'access/admins'],
-    ['jobs/over/failed/x/y', 'jobs', 'jobs/over'],
+    ['jobs/finished/failed/x/y', 'jobs', 'jobs/finished'],
     ['backups/snapshots/n1/quorate-20260606T031500Z.db', 'backups', 'backups/snapshots'],
     ['events/01', 'events', 'events'],
     ['ca', 'ca', 'ca'],
@@ -20,9 +20,9 @@ describe('record kinds', () => {
   });
 
   it('distinguishes internal records from user data', () => {
-    expect(['jobs/lanes', 'jobs/counts', 'jobs/leases', 'audit-head', 'once'].every(isInternalKind)).toBe(true);
-    expect(['access/users', 'jobs/own', 'jobs/over', 'schedules', 'join-tokens', 'audit'].some(isInternalKind)).toBe(
-      false,
-    );
+    expect(['jobs/lanes', 'jobs/counts', 'jobs/leases', 'audit-head', 'responses'].every(isInternalKind)).toBe(true);
+    expect(
+      ['access/users', 'jobs/own', 'jobs/finished', 'schedules', 'join-tokens', 'audit'].some(isInternalKind),
+    ).toBe(false);
   });
 });

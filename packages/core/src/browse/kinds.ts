@@ -14,12 +14,12 @@ type KindTraits = {
    * The reason why a record cannot be restored individually, or null if it can. If this is absent, the record cannot be
    * restored because it is internal.
    */
-  readonly refusal?: string | null;
+  readonly rejection?: string | null;
   /**
-   * Absent for user data. `news` marks status and history that the daemon writes for users to read. `own` marks the
-   * daemon's internal state, which comparisons omit by default. Changes to either do not call for a new backup.
+   * Absent for user data. `status` marks status and history that the daemon writes for users to read. `internal` marks
+   * the daemon's internal state, which comparisons omit by default. Changes to either do not call for a new backup.
    */
-  readonly is?: 'news' | 'own';
+  readonly category?: 'status' | 'internal';
   /** How a cluster restore treats the records. If this is absent, they are restored from the snapshot unchanged. */
   readonly restored?: RestoreTreatment;
   /** The dotted paths of the fields that contain encrypted secrets or hashes of secrets. */
@@ -27,12 +27,12 @@ type KindTraits = {
 };
 /**
  * How a cluster restore treats a record kind:
- * - `goes`: deleted, because it describes the replicas at the time of the snapshot
- * - `ends`: deleted, and also deleted when a restore is undone
+ * - `deleted`: deleted, because it describes the replicas at the time of the snapshot
+ * - `always-deleted`: deleted, and also deleted when a restore is undone
  * - `expires`: deleted when its lease expires, or immediately if none of the original replicas serves the data
  * - `continues`: keeps its current contents, because history must not be rolled back
  */
-export type RestoreTreatment = 'goes' | 'ends' | 'expires' | 'continues';
+export type RestoreTreatment = 'deleted' | 'always-deleted' | 'expires' | 'continues';
 
 const CLUSTER_STATE_REASON = 'describes the current state of the cluster, so an older version cannot be restored';
 const CREDENTIAL_REASON = 'is a credential that may have been revoked on purpose; create a new credential instead';
@@ -42,173 +42,174 @@ const HISTORY_REASON = 'is part of the history, which cannot be modified';
 const FILES_ON_DISK_REASON = 'describes the files that are currently on disk';
 
 const KINDS = {
-  ca: { refusal: CLUSTER_STATE_REASON },
-  'ca-rotation': { restored: 'goes' },
-  'ca-rotation-reports': { is: 'own', restored: 'goes' },
-  'cluster-key': { refusal: CLUSTER_STATE_REASON },
-  'cluster-key-rotation': { restored: 'goes' },
-  'cluster-key-rotation-reports': { is: 'own', restored: 'goes' },
-  'ended-certificates': {},
+  ca: { rejection: CLUSTER_STATE_REASON },
+  'ca-rotation': { restored: 'deleted' },
+  'ca-rotation-reports': { category: 'internal', restored: 'deleted' },
+  'cluster-key': { rejection: CLUSTER_STATE_REASON },
+  'cluster-key-rotation': { restored: 'deleted' },
+  'cluster-key-rotation-reports': { category: 'internal', restored: 'deleted' },
+  'revoked-certificates': {},
   'recovery-kit': {},
-  upgrade: { restored: 'goes' },
-  'upgrade-program': { restored: 'goes' },
-  restored: { refusal: CLUSTER_STATE_REASON },
-  'outward/state': { is: 'news' },
-  'outward/moved': { is: 'own', restored: 'ends' },
-  'outward/place-mark': { is: 'own', restored: 'ends' },
+  upgrade: { restored: 'deleted' },
+  'upgrade-program': { restored: 'deleted' },
+  restored: { rejection: CLUSTER_STATE_REASON },
+  'suspension/state': { category: 'status' },
+  'suspension/moved': { category: 'internal', restored: 'always-deleted' },
+  'suspension/place-mark': { category: 'internal', restored: 'always-deleted' },
 
-  'access/users': { refusal: null },
+  'access/users': { rejection: null },
   'access/credentials': {
-    refusal: PART_OF_USER_REASON,
-    secrets: ['password', 'secondFactor.sealed', 'secondFactor.recovery', 'pending.sealed', 'resetTag'],
+    rejection: PART_OF_USER_REASON,
+    secrets: ['password', 'twoFactor.ciphertext', 'twoFactor.recovery', 'pending.ciphertext', 'resetTag'],
   },
-  'access/user-names': { refusal: PART_OF_USER_REASON },
-  'access/oidc-subjects': { refusal: PART_OF_USER_REASON },
-  'access/admins': { refusal: 'is derived from the roles of the users' },
-  'access/setup': { refusal: CREDENTIAL_REASON, secrets: ['sha256'] },
+  'access/user-names': { rejection: PART_OF_USER_REASON },
+  'access/oidc-subjects': { rejection: PART_OF_USER_REASON },
+  'access/admins': { rejection: 'is derived from the roles of the users' },
+  'access/setup': { rejection: CREDENTIAL_REASON, secrets: ['sha256'] },
   // A restore deletes all sessions, because some may have been revoked after the snapshot was created.
-  'access/sessions': { refusal: CREDENTIAL_REASON, secrets: ['sha256', 'idToken'], restored: 'ends' },
-  'access/api-tokens': { refusal: CREDENTIAL_REASON, secrets: ['sha256'] },
-  'access/groups': { refusal: 'grants access to projects; use "quorate project grant" instead' },
-  'access/account-pauses': { is: 'own' },
-  'access/address-counts': { is: 'own' },
-  'access/spent': { is: 'own' },
+  'access/sessions': { rejection: CREDENTIAL_REASON, secrets: ['sha256', 'idToken'], restored: 'always-deleted' },
+  'access/api-tokens': { rejection: CREDENTIAL_REASON, secrets: ['sha256'] },
+  'access/groups': { rejection: 'grants access to projects; use "quorate project grant" instead' },
+  'access/account-lockouts': { category: 'internal' },
+  'access/address-counts': { category: 'internal' },
+  'access/used-nonces': { category: 'internal' },
 
-  replicas: { refusal: CLUSTER_STATE_REASON, is: 'news', restored: 'goes' },
-  removals: { refusal: CLUSTER_STATE_REASON, is: 'own', restored: 'goes' },
-  active: { is: 'own', restored: 'goes' },
+  replicas: { rejection: CLUSTER_STATE_REASON, category: 'status', restored: 'deleted' },
+  removals: { rejection: CLUSTER_STATE_REASON, category: 'internal', restored: 'deleted' },
+  active: { category: 'internal', restored: 'deleted' },
   duties: {
-    refusal: 'stores the current leader preference and maintenance state; use "quorate cluster member set" instead',
+    rejection: 'stores the current leader preference and maintenance state; use "quorate cluster member set" instead',
   },
   rejoins: { restored: 'expires' },
-  'join-tokens': { refusal: CREDENTIAL_REASON, secrets: ['sha256'] },
-  joins: { refusal: CLUSTER_STATE_REASON, restored: 'goes' },
-  'join-admission': { refusal: CLUSTER_STATE_REASON, is: 'own', restored: 'goes' },
-  'maintenance/corrupt': { is: 'news' },
-  'maintenance/defragmenting': { is: 'own', restored: 'goes' },
-  'maintenance/defragment-wishes': { is: 'own', restored: 'goes' },
+  'join-tokens': { rejection: CREDENTIAL_REASON, secrets: ['sha256'] },
+  joins: { rejection: CLUSTER_STATE_REASON, restored: 'deleted' },
+  'join-admission': { rejection: CLUSTER_STATE_REASON, category: 'internal', restored: 'deleted' },
+  'maintenance/corrupt': { category: 'status' },
+  'maintenance/defragmenting': { category: 'internal', restored: 'deleted' },
+  'maintenance/defragment-requests': { category: 'internal', restored: 'deleted' },
 
   'alerts/channels': {
-    refusal: 'is an alert channel that would receive alerts again if restored; use "quorate alert channel set" instead',
-    secrets: ['sealed'],
+    rejection:
+      'is an alert channel that would receive alerts again if restored; use "quorate alert channel set" instead',
+    secrets: ['ciphertext'],
   },
-  'alerts/mutes': { is: 'own' },
-  'alerts/incidents': { is: 'own', restored: 'goes' },
-  events: { refusal: HISTORY_REASON, is: 'news', restored: 'continues' },
-  audit: { refusal: HISTORY_REASON, restored: 'continues' },
-  'audit-head': { refusal: HISTORY_REASON, is: 'own', restored: 'continues' },
-  'audit-owed': { refusal: HISTORY_REASON, is: 'own', restored: 'continues' },
-  'audit-anchor': { refusal: HISTORY_REASON, is: 'own', restored: 'continues' },
-  once: { is: 'own', secrets: ['sealed'] },
-  'once-running': { is: 'own' },
+  'alerts/mutes': { category: 'internal' },
+  'alerts/incidents': { category: 'internal', restored: 'deleted' },
+  events: { rejection: HISTORY_REASON, category: 'status', restored: 'continues' },
+  audit: { rejection: HISTORY_REASON, restored: 'continues' },
+  'audit-head': { rejection: HISTORY_REASON, category: 'internal', restored: 'continues' },
+  'audit-pending': { rejection: HISTORY_REASON, category: 'internal', restored: 'continues' },
+  'audit-anchor': { rejection: HISTORY_REASON, category: 'internal', restored: 'continues' },
+  responses: { category: 'internal', secrets: ['ciphertext'] },
+  'running-mutations': { category: 'internal' },
 
   'backups/policy': {
-    refusal: 'is the backup policy, and restoring it could delete backups; use "quorate backup policy set" instead',
+    rejection: 'is the backup policy, and restoring it could delete backups; use "quorate backup policy set" instead',
   },
-  'backups/snapshots': { refusal: FILES_ON_DISK_REASON, is: 'news' },
-  'backups/deletions': { refusal: FILES_ON_DISK_REASON, is: 'news' },
-  'backups/states': { refusal: FILES_ON_DISK_REASON, is: 'own' },
-  'backups/turn': { is: 'own', restored: 'goes' },
-  'backups/continuous': { is: 'own', restored: 'goes' },
-  'backups/continuous-turn': { is: 'own', restored: 'goes' },
-  'backups/record-restores': { is: 'own' },
-  'backups/record-undos': { is: 'own' },
+  'backups/snapshots': { rejection: FILES_ON_DISK_REASON, category: 'status' },
+  'backups/deletions': { rejection: FILES_ON_DISK_REASON, category: 'status' },
+  'backups/states': { rejection: FILES_ON_DISK_REASON, category: 'internal' },
+  'backups/lock': { category: 'internal', restored: 'deleted' },
+  'backups/continuous': { category: 'internal', restored: 'deleted' },
+  'backups/continuous-lock': { category: 'internal', restored: 'deleted' },
+  'backups/record-restores': { category: 'internal' },
+  'backups/record-undos': { category: 'internal' },
 
   'kv/keys': {
-    refusal:
+    rejection:
       'would reuse a version number that clients have already seen; copy its value and use "quorate kv put" instead',
   },
-  'kv/receipts': { is: 'own' },
-  'kv/usage': { is: 'own' },
+  'kv/receipts': { category: 'internal' },
+  'kv/usage': { category: 'internal' },
 
   'files/names': {
-    refusal: 'refers to file contents that backups do not include; upload the file again with "quorate file put"',
+    rejection: 'refers to file contents that backups do not include; upload the file again with "quorate file put"',
   },
   // A restore deletes these markers, because the same contents may have been uploaded again after the snapshot.
-  'files/deleted': { is: 'own', restored: 'ends' },
+  'files/deleted': { category: 'internal', restored: 'always-deleted' },
 
   'compute/vms': {
-    refusal:
+    rejection:
       'describes the current state of a node; a VM that still exists on its node is registered again automatically',
   },
   'compute/networks': {
-    refusal: 'has an address range that another network may now use; use "quorate network create" instead',
+    rejection: 'has an address range that another network may now use; use "quorate network create" instead',
   },
   'compute/network-rules': {
-    refusal: 'may contain addresses that other hosts use now; set the rules again with "quorate network set-rules"',
+    rejection: 'may contain addresses that other hosts use now; set the rules again with "quorate network set-rules"',
   },
-  'compute/vnis': { is: 'own' },
+  'compute/vnis': { category: 'internal' },
   'compute/pools': {
-    refusal: 'is a storage pool, which must be checked on its nodes; create the pool again to access its volumes',
+    rejection: 'is a storage pool, which must be checked on its nodes; create the pool again to access its volumes',
     secrets: ['encryptedSecret'],
   },
   'compute/vm-backups': {
-    refusal: 'describes the current contents of a storage pool or bucket; use "quorate vm backup scan" instead',
+    rejection: 'describes the current contents of a storage pool or bucket; use "quorate vm backup scan" instead',
     secrets: ['disks'],
   },
   'compute/backup-repositories': {
-    refusal: 'describes the current contents of a storage pool or bucket; use "quorate vm backup scan" instead',
+    rejection: 'describes the current contents of a storage pool or bucket; use "quorate vm backup scan" instead',
     secrets: ['password'],
   },
-  'compute/ssh-keys': { refusal: CREDENTIAL_REASON },
-  'compute/scans': { is: 'own' },
+  'compute/ssh-keys': { rejection: CREDENTIAL_REASON },
+  'compute/scans': { category: 'internal' },
   'compute/images': {
-    refusal: 'refers to an image file that backups do not include; use "quorate image create" instead',
+    rejection: 'refers to an image file that backups do not include; use "quorate image create" instead',
   },
-  'compute/project-deletions': { is: 'own' },
+  'compute/project-deletions': { category: 'internal' },
   'compute/projects': {
-    refusal: 'grants pools, bridges and ports that other projects may use now; use "quorate project create" instead',
+    rejection: 'grants pools, bridges and ports that other projects may use now; use "quorate project create" instead',
   },
   'compute/security-groups': {
-    refusal: 'changes the firewall of running VMs; use "quorate security-group create" instead',
+    rejection: 'changes the firewall of running VMs; use "quorate security-group create" instead',
   },
   'compute/load-balancers': {
-    refusal: 'has an address and a port that may be in use now; use "quorate load-balancer create" instead',
+    rejection: 'has an address and a port that may be in use now; use "quorate load-balancer create" instead',
   },
   'compute/catalogs': {
-    refusal: 'names a server that new VMs trust; check its URL, and use "quorate image catalog set" instead',
+    rejection: 'names a server that new VMs trust; check its URL, and use "quorate image catalog set" instead',
   },
   'compute/vm-backup-policies': {
-    refusal: 'has a destination that must be checked; use "quorate vm backup policy create" instead',
+    rejection: 'has a destination that must be checked; use "quorate vm backup policy create" instead',
   },
-  'compute/deleted': { is: 'own' },
-  'compute/turn': { is: 'own' },
+  'compute/deleted': { category: 'internal' },
+  'compute/allocation-guard': { category: 'internal' },
   'compute/nodes': {
-    refusal: 'authorizes the key of a node; a running node is registered again automatically',
-    is: 'news',
+    rejection: 'authorizes the key of a node; a running node is registered again automatically',
+    category: 'status',
   },
-  'compute/status': { is: 'own', restored: 'goes' },
-  'compute/claims': { is: 'own', restored: 'goes' },
-  'compute/node-leases': { is: 'own', restored: 'goes' },
-  'compute/claims-open': { is: 'own', restored: 'goes' },
-  'compute/claims-closed': { is: 'own', restored: 'goes' },
-  'compute/nodes-alive': { is: 'own', restored: 'goes' },
+  'compute/status': { category: 'internal', restored: 'deleted' },
+  'compute/claims': { category: 'internal', restored: 'deleted' },
+  'compute/node-leases': { category: 'internal', restored: 'deleted' },
+  'compute/claims-open': { category: 'internal', restored: 'deleted' },
+  'compute/claims-closed': { category: 'internal', restored: 'deleted' },
+  'compute/nodes-alive': { category: 'internal', restored: 'deleted' },
 
-  schedules: { refusal: null },
-  'jobs/queues': { refusal: null },
-  'jobs/pages': { refusal: JOB_REASON },
-  'jobs/ends': { refusal: JOB_REASON },
-  'jobs/own': { refusal: JOB_REASON },
-  'jobs/waiting': { refusal: JOB_REASON },
-  'jobs/over': { refusal: JOB_REASON },
-  'jobs/quarantined': { refusal: JOB_REASON },
+  schedules: { rejection: null },
+  'jobs/queues': { rejection: null },
+  'jobs/pages': { rejection: JOB_REASON },
+  'jobs/completions': { rejection: JOB_REASON },
+  'jobs/own': { rejection: JOB_REASON },
+  'jobs/waiting': { rejection: JOB_REASON },
+  'jobs/finished': { rejection: JOB_REASON },
+  'jobs/quarantined': { rejection: JOB_REASON },
   'jobs/log': {},
-  'jobs/cancels': { is: 'own' },
-  'jobs/claimed': { is: 'own' },
-  'jobs/counts': { is: 'own' },
-  'jobs/dependents': { is: 'own' },
-  'jobs/due': { is: 'own' },
-  'jobs/fence-offset': { is: 'own' },
-  'jobs/freed': { is: 'own' },
-  'jobs/lanes': { is: 'own' },
-  'jobs/leases': { is: 'own' },
-  'jobs/limits': { is: 'own' },
-  'jobs/once': { is: 'own' },
-  'jobs/open': { is: 'own' },
-  'jobs/progress': { is: 'own' },
-  'jobs/unique': { is: 'own' },
+  'jobs/cancels': { category: 'internal' },
+  'jobs/claimed': { category: 'internal' },
+  'jobs/counts': { category: 'internal' },
+  'jobs/dependents': { category: 'internal' },
+  'jobs/due': { category: 'internal' },
+  'jobs/fence-offset': { category: 'internal' },
+  'jobs/freed': { category: 'internal' },
+  'jobs/lanes': { category: 'internal' },
+  'jobs/leases': { category: 'internal' },
+  'jobs/limits': { category: 'internal' },
+  'jobs/idempotency-keys': { category: 'internal' },
+  'jobs/open': { category: 'internal' },
+  'jobs/progress': { category: 'internal' },
+  'jobs/unique': { category: 'internal' },
   // Once these records expire, other workers immediately take over the work.
-  'jobs/workers': { is: 'own', restored: 'expires' },
+  'jobs/workers': { category: 'internal', restored: 'expires' },
 } as const satisfies Readonly<Record<string, KindTraits>>;
 
 export type StoredKind = keyof typeof KINDS;
@@ -218,16 +219,16 @@ type KindsWith<Traits> = { [K in StoredKind]: (typeof KINDS)[K] extends Traits ?
  * The kinds that can be restored individually, because writing them directly to etcd is known to be safe. All other
  * kinds require a cluster restore.
  */
-export type RestorableKind = KindsWith<{ readonly refusal: null }>;
+export type RestorableKind = KindsWith<{ readonly rejection: null }>;
 /** All kinds except the daemon's internal state. */
-export type ReadableKind = Exclude<StoredKind, KindsWith<{ readonly is: 'own' }>>;
+export type ReadableKind = Exclude<StoredKind, KindsWith<{ readonly category: 'internal' }>>;
 
 const FOREIGN_KIND = 'other';
 const FOREIGN_PREFIX = `${FOREIGN_KIND}:`;
 
 const TRAITS_BY_KIND: ReadonlyMap<string, KindTraits> = new Map<string, KindTraits>([
   ...Object.entries(KINDS),
-  [FOREIGN_KIND, { refusal: 'was not created by Quorate' }],
+  [FOREIGN_KIND, { rejection: 'was not created by Quorate' }],
 ]);
 /** The families that have several kinds, such as "access" and "jobs". */
 const MULTI_KIND_FAMILIES: ReadonlySet<string> = new Set(
@@ -262,4 +263,4 @@ export const getRecordFamily = (path: string): string =>
 /**
  * Returns true if the kind holds the daemon's internal state, which changes constantly and is of no interest to users.
  */
-export const isInternalKind = (kind: string): boolean => getKindTraits(kind).is === 'own';
+export const isInternalKind = (kind: string): boolean => getKindTraits(kind).category === 'internal';

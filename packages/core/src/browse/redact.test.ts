@@ -11,14 +11,14 @@ describe('redactRecord', () => {
       id: 'u',
       password: '$scrypt$ln=17,r=8,p=1$c2FsdA$aGFzaA',
       epoch: 3,
-      secondFactor: { sealed: SEALED, confirmedAtMs: 1, recovery: [HASH] },
+      twoFactor: { ciphertext: SEALED, confirmedAtMs: 1, recovery: [HASH] },
       pending: null,
       resetTag: null,
     };
     expect(redactRecord('access/credentials/u', credentials)).toEqual({
       ...credentials,
       password: REDACTED,
-      secondFactor: { sealed: REDACTED, confirmedAtMs: 1, recovery: REDACTED },
+      twoFactor: { ciphertext: REDACTED, confirmedAtMs: 1, recovery: REDACTED },
     });
     expect(redactRecord('access/credentials/u', { ...credentials, password: null })).toMatchObject({ password: null });
   });
@@ -43,13 +43,13 @@ describe('redactRecord', () => {
     expect(redactRecord('jobs/own/1', record)).toEqual({
       payload: { list: [`x ${REDACTED} y`, REDACTED], key: REDACTED },
     });
-    expect(redactRecord('once/o', { sealed: 'anything' })).toEqual({ sealed: REDACTED });
+    expect(redactRecord('responses/o', { ciphertext: 'anything' })).toEqual({ ciphertext: REDACTED });
   });
 
   it('redacts a secret field that is passed on its own', () => {
-    expect(redactRecord('access/credentials/u', 'x', 'secondFactor.sealed')).toBe(REDACTED);
-    expect(redactRecord('access/credentials/u', { sealed: 'x', lastStep: 1 }, 'secondFactor')).toEqual({
-      sealed: REDACTED,
+    expect(redactRecord('access/credentials/u', 'x', 'twoFactor.ciphertext')).toBe(REDACTED);
+    expect(redactRecord('access/credentials/u', { ciphertext: 'x', lastStep: 1 }, 'twoFactor')).toEqual({
+      ciphertext: REDACTED,
       lastStep: 1,
     });
     expect(redactRecord('access/credentials/u', 3, 'epoch')).toBe(3);

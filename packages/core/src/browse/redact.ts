@@ -24,7 +24,7 @@ export const isHiddenKind = (path: string): boolean => getRecordKind(path) === '
  * Returns the value with its secrets replaced by {@link REDACTED}. Null values are kept, so that users can see that a
  * secret is not set.
  *
- * @param field - If `value` is only one field of the record, that field's dotted path, such as "secondFactor.sealed".
+ * @param field - If `value` is only one field of the record, that field's dotted path, such as "twoFactor.ciphertext".
  */
 export const redactRecord = (path: string, value: unknown, field = ''): unknown => {
   if (isHiddenKind(path)) return REDACTED;

@@ -17,14 +17,14 @@ describe('individually restorable record kinds', () => {
     'access/credentials',
     'access/admins',
     'jobs/own',
-    'jobs/over',
+    'jobs/finished',
     'jobs/leases',
     'jobs/workers',
     'jobs/claimed',
     'events',
     'audit',
     'audit-head',
-    'once',
+    'responses',
     'backups/snapshots',
     'maintenance/corrupt',
     'restored',
@@ -36,7 +36,7 @@ describe('individually restorable record kinds', () => {
   });
 
   it('are users, schedules and queues, none of which contains secrets', () => {
-    expect(filterKinds(({ refusal }) => refusal === null)).toEqual(['access/users', 'schedules', 'jobs/queues']);
+    expect(filterKinds(({ rejection }) => rejection === null)).toEqual(['access/users', 'schedules', 'jobs/queues']);
     expect(filterKinds(({ secrets }) => secrets !== undefined).some(isRestorableKind)).toBe(false);
     expect(
       ['schedules/nightly', 'jobs/queues/q1', 'access/users/u1'].map((path) =>

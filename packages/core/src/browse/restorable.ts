@@ -5,12 +5,12 @@
 import { filterKinds, getKindTraits, parseForeignKey, type RestorableKind } from './kinds';
 
 /** Returns true if records of this kind can be restored individually. */
-export const isRestorableKind = (kind: string): kind is RestorableKind => getKindTraits(kind).refusal === null;
+export const isRestorableKind = (kind: string): kind is RestorableKind => getKindTraits(kind).rejection === null;
 
 /** Returns the reason why records of this kind cannot be restored individually, or null if they can. */
 export const getUnrestorableReason = (kind: string): string | null => {
-  const { refusal = 'is internal to Quorate' } = getKindTraits(kind);
-  return refusal;
+  const { rejection = 'is internal to Quorate' } = getKindTraits(kind);
+  return rejection;
 };
 
 /**
@@ -19,7 +19,7 @@ export const getUnrestorableReason = (kind: string): string | null => {
  */
 export const restorablePrefixes = (prefix: string): readonly string[] => {
   if (parseForeignKey(prefix) !== null) return [];
-  return filterKinds(({ refusal }) => refusal === null).flatMap((kind) => {
+  return filterKinds(({ rejection }) => rejection === null).flatMap((kind) => {
     const kindPrefix = `${kind}/`;
     if (kindPrefix.startsWith(prefix)) return [kindPrefix];
     return prefix.startsWith(kindPrefix) ? [prefix] : [];

@@ -10,10 +10,10 @@ import type { Member } from './member';
 import { chooseSuccessor, leadershipRank } from './member-actions';
 
 /**
- * A member's latency. `fsyncMs` is the mean of etcd's recent log writes. `answerMs` is the response time of a request
+ * A member's latency. `fsyncMs` is the mean of etcd's recent log writes. `responseMs` is the response time of a request
  * that needs neither the disk nor another member.
  */
-export type Latency = { readonly fsyncMs: number; readonly answerMs: number };
+export type Latency = { readonly fsyncMs: number; readonly responseMs: number };
 
 /** What the leader knows when it decides whether to transfer leadership. */
 export type LeaderView = {
@@ -50,8 +50,8 @@ export const COOL_DOWN_MS = 60_000;
 export const SLOW_REMEMBERED_MS = 600_000;
 
 /** Returns true if either latency reaches `limitMs`, which is the setting `membership.slow_leader`. */
-export const isSlow = ({ fsyncMs, answerMs }: Latency, limitMs: number): boolean =>
-  Math.max(fsyncMs, answerMs) >= limitMs;
+export const isSlow = ({ fsyncMs, responseMs }: Latency, limitMs: number): boolean =>
+  Math.max(fsyncMs, responseMs) >= limitMs;
 
 /**
  * Returns the transfer to perform, or null if the leader should stay. A leader steps down if it is a witness or in
@@ -88,10 +88,10 @@ const transferIfSlow = (view: LeaderView): LeadershipTransferPlan | null => {
   const leaderLatency = localLatencies.at(-1);
   const successorLatency = peerLatencies.get(successor?.id ?? '');
   if (successor === null || leaderLatency === undefined || successorLatency === undefined) return null;
-  const times = `fsync latency ${formatMs(leaderLatency.fsyncMs)} and etcd latency ${formatMs(leaderLatency.answerMs)}`;
+  const times = `fsync latency ${formatMs(leaderLatency.fsyncMs)} and etcd latency ${formatMs(leaderLatency.responseMs)}`;
   return {
     to: successor.id,
-    reason: `${self.name} is slow: ${times}, compared with ${formatMs(successorLatency.fsyncMs)} and ${formatMs(successorLatency.answerMs)} on ${successor.name}`,
+    reason: `${self.name} is slow: ${times}, compared with ${formatMs(successorLatency.fsyncMs)} and ${formatMs(successorLatency.responseMs)} on ${successor.name}`,
     wasSlow: true,
   };
 };
@@ -106,6 +106,6 @@ const transferToPreferred = (view: LeaderView): LeadershipTransferPlan | null =>
 
 const wasSlow = ({ duties, nowMs }: LeaderView, { name }: Member): boolean =>
   duties.slow.some((entry) => entry.name === name && nowMs - entry.atMs < SLOW_REMEMBERED_MS);
-const worstLatencyMs = ({ fsyncMs, answerMs }: Latency): number => Math.max(fsyncMs, answerMs);
+const worstLatencyMs = ({ fsyncMs, responseMs }: Latency): number => Math.max(fsyncMs, responseMs);
 const formatMs = (durationMs: number): string =>
   `${durationMs < 10 ? durationMs.toFixed(1) : Math.round(durationMs)} ms`;

@@ -18,7 +18,7 @@ const rotationAt = (phase: CaRotationPhase, restartingId: string | null = null):
   phase,
   from: { certPem: 'old', fingerprint: OLD },
   to: { certPem: 'new', fingerprint: NEW },
-  turn: restartingId,
+  restartingId,
   startedAtMs: 1,
   startedBy: 'ada',
   phaseAtMs: 1,
@@ -32,7 +32,7 @@ const report = (memberId: string, overrides: Partial<CaRotationReport> = {}): Ca
   trusts: [OLD],
   willTrust: [OLD, NEW],
   issuer: OLD,
-  holdsNewKey: true,
+  hasNewKey: true,
   ...overrides,
 });
 
@@ -55,7 +55,7 @@ describe('planCaRotation', () => {
     const restarted = { trusts: [NEW, OLD] };
     expect(
       planCaRotation({ rotation, members: members(), reports: [report('1'), report('2'), report('3')] }),
-    ).toMatchObject({ kind: 'turn', to: '2' });
+    ).toMatchObject({ kind: 'restart', to: '2' });
     expect(
       planCaRotation({ rotation, members: members(), reports: [report('1'), report('2', restarted), report('3')] }),
     ).toMatchObject({ to: '3' });
@@ -79,9 +79,9 @@ describe('planCaRotation', () => {
     const done = [report('1'), report('2', { trusts: [OLD, NEW] }), report('3')];
     expect(
       planCaRotation({ rotation: rotationAt('trust-both', '2'), members: members(), reports: done }),
-    ).toMatchObject({ kind: 'turn', to: '3' });
+    ).toMatchObject({ kind: 'restart', to: '3' });
     expect(planCaRotation({ rotation: rotationAt('trust-both', '9'), members: members(), reports })).toMatchObject({
-      kind: 'turn',
+      kind: 'restart',
       to: '2',
     });
   });
@@ -107,7 +107,7 @@ describe('planCaRotation', () => {
       planCaRotation({ rotation: { ...rotationAt(phase), isHeld: true }, members: members(), reports });
     const completedReport = ['1', '2', '3'].map((id) => report(id, { trusts: [OLD, NEW] }));
     expect(plan('trust-both', completedReport)).toMatchObject({ kind: 'held' });
-    expect(plan('trust-both', [...completedReport.slice(1), report('1')])).toMatchObject({ kind: 'turn', to: '1' });
+    expect(plan('trust-both', [...completedReport.slice(1), report('1')])).toMatchObject({ kind: 'restart', to: '1' });
     expect(
       plan(
         'issue',
@@ -134,7 +134,7 @@ describe('planCaRotation', () => {
     ['trust-both', 'issue'],
     ['issue', 'drop-old'],
     ['drop-old', 'done'],
-    ['take-back', 'aborted'],
+    ['roll-back', 'aborted'],
   ] as const)('advances from %s to %s when all replicas have finished the phase', (phase, next) => {
     const rotation = rotationAt(phase);
     const { trusts, issuer } = caTarget(rotation);
@@ -159,9 +159,9 @@ describe('caProgress', () => {
   });
 
   it('requires the new CA key only until the replica has certificates from the new CA', () => {
-    expect(caProgress(report('1', { holdsNewKey: false }), rotationAt('trust-both'))).toBe('prepares');
-    const issued = report('1', { holdsNewKey: false, issuer: NEW, trusts: [OLD, NEW] });
-    expect(caProgress(issued, rotationAt('issue'))).toBe('there');
+    expect(caProgress(report('1', { hasNewKey: false }), rotationAt('trust-both'))).toBe('prepares');
+    const issued = report('1', { hasNewKey: false, issuer: NEW, trusts: [OLD, NEW] });
+    expect(caProgress(issued, rotationAt('issue'))).toBe('complete');
   });
 
   it('requests a restart only when the files on disk are ready', () => {
@@ -173,7 +173,7 @@ describe('caProgress', () => {
 describe('isRotating', () => {
   it('is true until the rotation is done or aborted', () => {
     expect(
-      [null, rotationAt('trust-both'), rotationAt('take-back'), rotationAt('done'), rotationAt('aborted')].map(
+      [null, rotationAt('trust-both'), rotationAt('roll-back'), rotationAt('done'), rotationAt('aborted')].map(
         isRotating,
       ),
     ).toEqual([false, true, true, false, false]);

@@ -10,9 +10,9 @@ import { MemberIdSchema } from './member';
 
 /**
  * A rotation goes through `trust-both` → `issue` → `drop-old` → `done`. Before any certificate is issued, it can be
- * rolled back: `trust-both` → `take-back` → `aborted`.
+ * rolled back: `trust-both` → `roll-back` → `aborted`.
  */
-export const CA_ROTATION_PHASES = ['trust-both', 'issue', 'drop-old', 'done', 'take-back', 'aborted'] as const;
+export const CA_ROTATION_PHASES = ['trust-both', 'issue', 'drop-old', 'done', 'roll-back', 'aborted'] as const;
 export const CaRotationPhaseSchema = z.enum(CA_ROTATION_PHASES);
 export type CaRotationPhase = z.infer<typeof CaRotationPhaseSchema>;
 
@@ -27,7 +27,7 @@ export const CaRotationSchema = z.object({
   from: CaSchema,
   to: CaSchema,
   /** The only member that may restart now, or null if none may. */
-  turn: MemberIdSchema.nullable(),
+  restartingId: MemberIdSchema.nullable(),
   startedAtMs: z.number().int(),
   startedBy: z.string(),
   /** When the current phase started, in Unix milliseconds. */
@@ -53,7 +53,7 @@ export const CaRotationReportSchema = z.object({
   /** The fingerprint of the CA that issued the replica's certificates. */
   issuer: FingerprintSchema,
   /** Whether the replica has the private key of the new CA on disk. */
-  holdsNewKey: z.boolean(),
+  hasNewKey: z.boolean(),
 });
 export type CaRotationReport = z.infer<typeof CaRotationReportSchema>;
 
@@ -80,14 +80,17 @@ export const isSameTrust = (left: readonly string[], right: readonly string[]): 
 
 /**
  * Returns a replica's progress in the current phase: `prepares` (its files on disk are not ready), `restart` (it only
- * needs to restart) or `there` (it has finished the phase).
+ * needs to restart) or `complete` (it has finished the phase).
  */
-export const caProgress = (report: CaRotationReport | null, rotation: CaRotation): 'prepares' | 'restart' | 'there' => {
+export const caProgress = (
+  report: CaRotationReport | null,
+  rotation: CaRotation,
+): 'prepares' | 'restart' | 'complete' => {
   const target = caTarget(rotation);
   if (report === null || report.rotationId !== rotation.id) return 'prepares';
   if (report.issuer !== target.issuer || !isSameTrust(report.willTrust, target.trusts)) return 'prepares';
-  if (target.needsNewKey && !report.holdsNewKey && report.issuer !== rotation.to.fingerprint) return 'prepares';
-  return isSameTrust(report.trusts, target.trusts) ? 'there' : 'restart';
+  if (target.needsNewKey && !report.hasNewKey && report.issuer !== rotation.to.fingerprint) return 'prepares';
+  return isSameTrust(report.trusts, target.trusts) ? 'complete' : 'restart';
 };
 
 export type RotatingMember = {
@@ -105,12 +108,12 @@ export type CaRotationView = {
 };
 
 /**
- * The next action of a rotation, which makes at most one change. `turn` lets the member `to` restart, `over` means that
- * the rotation has finished, and `reason` is a status message for users.
+ * The next action of a rotation, which makes at most one change. `restart` lets the member `to` restart, `over` means
+ * that the rotation has finished, and `reason` is a status message for users.
  */
 export type CaRotationStep =
   | { readonly kind: 'advance'; readonly phase: CaRotationPhase }
-  | { readonly kind: 'turn'; readonly to: string | null; readonly reason: string }
+  | { readonly kind: 'restart'; readonly to: string | null; readonly reason: string }
   | { readonly kind: 'wait'; readonly reason: string }
   /** All replicas have finished the phase, and the rotation is paused until an administrator resumes it. */
   | { readonly kind: 'held'; readonly reason: string }
@@ -120,7 +123,7 @@ const NEXT_PHASE: Readonly<Record<CaRotationPhase, CaRotationPhase | null>> = {
   'trust-both': 'issue',
   issue: 'drop-old',
   'drop-old': 'done',
-  'take-back': 'aborted',
+  'roll-back': 'aborted',
   done: null,
   aborted: null,
 };
@@ -134,7 +137,7 @@ export const planCaRotation = ({ rotation, members, reports }: CaRotationView): 
   if (next === null) return { kind: 'over' };
   if (members.length === 0) return { kind: 'wait', reason: 'the member list is not available yet' };
   const progress = (id: string) => caProgress(reports.find(({ memberId }) => memberId === id) ?? null, rotation);
-  const pending = members.filter(({ id }) => progress(id) !== 'there');
+  const pending = members.filter(({ id }) => progress(id) !== 'complete');
   const down = members.filter(({ isReady }) => !isReady);
   const isHeld = rotation.phase === 'trust-both' && rotation.isHeld === true;
   if (pending.length === 0 && isHeld)
@@ -144,7 +147,7 @@ export const planCaRotation = ({ rotation, members, reports }: CaRotationView): 
     };
   if (pending.length === 0)
     return down.length === 0 ? { kind: 'advance', phase: next } : { kind: 'wait', reason: describeUnreachable(down) };
-  const restarting = pending.find(({ id }) => id === rotation.turn);
+  const restarting = pending.find(({ id }) => id === rotation.restartingId);
   if (restarting !== undefined) return { kind: 'wait', reason: `${restarting.name} is restarting` };
   const pendingAndDown = pending.filter(({ isReady }) => !isReady);
   if (pendingAndDown.length > 0) return { kind: 'wait', reason: describeUnreachable(pendingAndDown) };
@@ -158,7 +161,7 @@ export const planCaRotation = ({ rotation, members, reports }: CaRotationView): 
   const [first] = [...pending].sort((a, b) => Number(a.isLeader) - Number(b.isLeader) || (a.name < b.name ? -1 : 1));
   return first === undefined
     ? { kind: 'wait', reason: 'no more replicas need to be restarted' }
-    : { kind: 'turn', to: first.id, reason: `${first.name} restarts next` };
+    : { kind: 'restart', to: first.id, reason: `${first.name} restarts next` };
 };
 
 const describeUnreachable = (members: readonly RotatingMember[]): string =>

@@ -83,8 +83,8 @@ describe('member settings', () => {
 });
 
 describe('planLeadershipTransfer', () => {
-  const FAST = { fsyncMs: 0.4, answerMs: 3 };
-  const SLOW = { fsyncMs: 201, answerMs: 3 };
+  const FAST = { fsyncMs: 0.4, responseMs: 3 };
+  const SLOW = { fsyncMs: 201, responseMs: 3 };
   const plan = (members: Member[], overrides: Partial<LeaderView> = {}) => {
     const [self] = members;
     if (self === undefined) throw new Error('expected at least one member');
@@ -132,7 +132,7 @@ describe('planLeadershipTransfer', () => {
     [
       'responds slowly',
       [{}, {}, {}],
-      { ...slow, localLatencies: Array(3).fill({ fsyncMs: 1, answerMs: 150 }) },
+      { ...slow, localLatencies: Array(3).fill({ fsyncMs: 1, responseMs: 150 }) },
       'n0 is slow: fsync latency 1.0 ms and etcd latency 150 ms, compared with 0.4 ms and 3.0 ms on n1',
     ],
     [
@@ -176,7 +176,7 @@ describe('planLeadershipTransfer', () => {
     [
       'the other voters are not much faster',
       [{}, {}, {}],
-      { ...slow, peerLatencies: new Map([['1', { fsyncMs: 60, answerMs: 3 }]]) },
+      { ...slow, peerLatencies: new Map([['1', { fsyncMs: 60, responseMs: 3 }]]) },
     ],
     ['another leader was slow a moment ago', [{}, {}, {}], { ...slow, ...wasSlow('n1', COOL_DOWN_MS - 1) }],
   ])('keeps the leader when %s', (_title, members, overrides) => {
@@ -187,7 +187,7 @@ describe('planLeadershipTransfer', () => {
 describe('evaluateShutdownSafety', () => {
   const evaluate = (fitnessOverrides: readonly (Partial<Fitness> | null)[], overrides: Partial<SafetyView> = {}) => {
     const members = cluster(...fitnessOverrides.map(() => ({})));
-    const healthy = { isServing: true, raftAppliedIndex: '10', fsyncMs: 1, answerMs: 1 };
+    const healthy = { isServing: true, raftAppliedIndex: '10', fsyncMs: 1, responseMs: 1 };
     const fitness = new Map(
       fitnessOverrides.flatMap((override, index) =>
         override === null ? [] : [[String(index), { memberId: String(index), ...healthy, ...override }] as const],

@@ -24,7 +24,7 @@ const report = (memberId: string, overrides: Partial<KeyRotationReport> = {}): K
   rotationId: '0123456789abcdef',
   memberId,
   name: `n${memberId}`,
-  holdsNew: true,
+  hasNewKey: true,
   uses: OLD,
   ...overrides,
 });
@@ -36,9 +36,9 @@ const members = [
 describe('planKeyRotation', () => {
   it('does not encrypt with the new key until all voters have it', () => {
     const plan = (reports: KeyRotationReport[]) =>
-      planKeyRotation({ rotation: rotation('hand-out'), members, reports });
+      planKeyRotation({ rotation: rotation('distribute'), members, reports });
     expect(plan([])).toEqual({ kind: 'wait', reason: 'waiting for n1, 2' });
-    expect(plan([report('1'), report('2', { holdsNew: false })])).toEqual({ kind: 'wait', reason: 'waiting for 2' });
+    expect(plan([report('1'), report('2', { hasNewKey: false })])).toEqual({ kind: 'wait', reason: 'waiting for 2' });
     expect(plan([report('1'), report('2', { rotationId: 'ffffffffffffffff' })])).toEqual({
       kind: 'wait',
       reason: 'waiting for 2',
@@ -51,10 +51,10 @@ describe('planKeyRotation', () => {
     expect(plan([report('1', { uses: NEW }), report('2')])).toMatchObject({ kind: 'wait' });
     expect(plan([report('1', { uses: NEW }), report('2', { uses: NEW })])).toEqual({
       kind: 'advance',
-      phase: 'reseal',
+      phase: 'reencrypt',
     });
     const all = [report('1', { uses: NEW }), report('2', { uses: NEW })];
-    expect(planKeyRotation({ rotation: rotation('reseal'), members, reports: all })).toEqual({ kind: 'reseal' });
+    expect(planKeyRotation({ rotation: rotation('reencrypt'), members, reports: all })).toEqual({ kind: 'reencrypt' });
   });
 
   it('is finished when done, and waits while the member list is empty', () => {
@@ -68,10 +68,10 @@ describe('planKeyRotation', () => {
 
 describe('hasCompletedKeyPhase', () => {
   it('first requires a voter to have the new key, and then to use it', () => {
-    expect(hasCompletedKeyPhase(undefined, rotation('hand-out'))).toBe(false);
-    expect(hasCompletedKeyPhase(report('1'), rotation('hand-out'))).toBe(true);
+    expect(hasCompletedKeyPhase(undefined, rotation('distribute'))).toBe(false);
+    expect(hasCompletedKeyPhase(report('1'), rotation('distribute'))).toBe(true);
     expect(hasCompletedKeyPhase(report('1'), rotation('use'))).toBe(false);
-    expect(hasCompletedKeyPhase(report('1', { uses: NEW }), rotation('reseal'))).toBe(true);
+    expect(hasCompletedKeyPhase(report('1', { uses: NEW }), rotation('reencrypt'))).toBe(true);
     expect([null, rotation('use'), rotation('done')].map(isKeyRotating)).toEqual([false, true, false]);
   });
 });

@@ -7,8 +7,8 @@
 import { z } from 'zod';
 import { MemberIdSchema } from './member';
 
-/** `hand-out` distributes the new key, `use` switches encryption to it, and `reseal` re-encrypts the stored secrets. */
-export const KEY_ROTATION_PHASES = ['hand-out', 'use', 'reseal', 'done'] as const;
+/** In the phase `use`, the voters encrypt with the new key. `reencrypt` then converts the stored secrets. */
+export const KEY_ROTATION_PHASES = ['distribute', 'use', 'reencrypt', 'done'] as const;
 export const KeyRotationPhaseSchema = z.enum(KEY_ROTATION_PHASES);
 export type KeyRotationPhase = z.infer<typeof KeyRotationPhaseSchema>;
 
@@ -34,7 +34,7 @@ export const KeyRotationReportSchema = z.object({
   memberId: MemberIdSchema,
   name: z.string(),
   /** Whether the voter has the new key on disk. */
-  holdsNew: z.boolean(),
+  hasNewKey: z.boolean(),
   /** The ID of the key that the voter encrypts with. */
   uses: KeyIdSchema,
 });
@@ -46,11 +46,12 @@ export type KeyRotationView = {
   readonly reports: readonly KeyRotationReport[];
 };
 /**
- * The next action of a rotation. `reseal` re-encrypts the stored secrets, and `over` means that the rotation is done.
+ * The next action of a rotation. `reencrypt` re-encrypts the stored secrets, and `over` means that the rotation is
+ * done.
  */
 export type KeyRotationStep =
   | { readonly kind: 'advance'; readonly phase: KeyRotationPhase }
-  | { readonly kind: 'reseal' }
+  | { readonly kind: 'reencrypt' }
   | { readonly kind: 'wait'; readonly reason: string }
   | { readonly kind: 'over' };
 
@@ -63,8 +64,8 @@ export const hasCompletedKeyPhase = (
   report: KeyRotationReport | undefined,
   { id, phase, to }: KeyRotation,
 ): boolean => {
-  if (report === undefined || report.rotationId !== id || !report.holdsNew) return false;
-  return phase === 'hand-out' || report.uses === to;
+  if (report === undefined || report.rotationId !== id || !report.hasNewKey) return false;
+  return phase === 'distribute' || report.uses === to;
 };
 
 /** Returns the next step of the rotation. A phase ends only after all members have finished it. */
@@ -85,6 +86,6 @@ export const planKeyRotation = ({ rotation, members, reports }: KeyRotationView)
           ? 'the member list is not available yet'
           : `waiting for ${pending.map(({ id, name }) => name || id).join(', ')}`,
     };
-  if (rotation.phase === 'hand-out') return { kind: 'advance', phase: 'use' };
-  return rotation.phase === 'use' ? { kind: 'advance', phase: 'reseal' } : { kind: 'reseal' };
+  if (rotation.phase === 'distribute') return { kind: 'advance', phase: 'use' };
+  return rotation.phase === 'use' ? { kind: 'advance', phase: 'reencrypt' } : { kind: 'reencrypt' };
 };

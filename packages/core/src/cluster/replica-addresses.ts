@@ -22,7 +22,7 @@ export const ReplicaAddressesSchema = z.object({
 export type ReplicaAddresses = z.infer<typeof ReplicaAddressesSchema>;
 
 /**
- * The response of `POST /v1/replica/whereabouts`. The caller authenticates with its replica certificate and sends its
+ * The response of `POST /v1/replica/addresses`. The caller authenticates with its replica certificate and sends its
  * own addresses. The response contains the addresses of the responding replica.
  */
 export const AddressExchangeResponseSchema = z.object({

@@ -19,7 +19,7 @@ export const FitnessSchema = z.object({
   /** The Raft applied index, as a decimal string. */
   raftAppliedIndex: z.string().regex(/^\d{1,20}$/),
   fsyncMs: z.number().nonnegative(),
-  answerMs: z.number().nonnegative(),
+  responseMs: z.number().nonnegative(),
 });
 export type Fitness = z.infer<typeof FitnessSchema>;
 

@@ -23,7 +23,8 @@ const cuts = (text: string): LinkPair[] =>
   text.split(' ').flatMap((pair): LinkPair[] => (pair === '' ? [] : [[pair.charAt(0), pair.charAt(1)]]));
 const simulate = (layout: string, { down = '', cut = '' } = {}) =>
   simulateLinks({ members: cluster(layout), down: [...down], cut: cuts(cut) });
-const outlooks = (...args: Parameters<typeof simulate>) => simulate(...args).replicas.map(({ outlook }) => outlook);
+const predict = (...args: Parameters<typeof simulate>) =>
+  simulate(...args).replicas.map(({ prediction }) => prediction);
 
 describe('simulateLinks', () => {
   it('keeps a leader that reaches a majority, and isolates the follower behind the cut link', () => {
@@ -33,7 +34,7 @@ describe('simulateLinks', () => {
       candidateIds: ['a', 'b', 'c'],
       needsElection: false,
     });
-    expect(outlooks('*VVV', { cut: 'ab' })).toEqual(['leads', 'alone', 'follows']);
+    expect(predict('*VVV', { cut: 'ab' })).toEqual(['leads', 'alone', 'follows']);
     expect(report).toMatchObject({ reachable: 3, hasQuorum: true });
   });
 
@@ -52,21 +53,21 @@ describe('simulateLinks', () => {
       { memberIds: ['b', 'c'], voters: 2, hasQuorum: true },
       { memberIds: ['a'], voters: 1, hasQuorum: false },
     ]);
-    expect(outlooks('*VVV', { cut: 'ab ac' })).toEqual(['alone', 'follows', 'follows']);
+    expect(predict('*VVV', { cut: 'ab ac' })).toEqual(['alone', 'follows', 'follows']);
   });
 
   it('elects the hub of a star topology, which is the only candidate', () => {
     const star = { cut: 'ab ac ad bc bd cd' };
     expect(simulate('*VVVVV', star)).toMatchObject({ leaderId: 'e', candidateIds: ['e'], needsElection: true });
-    expect(outlooks('*VVVVV', star)).toEqual(['follows', 'follows', 'follows', 'follows', 'leads']);
+    expect(predict('*VVVVV', star)).toEqual(['follows', 'follows', 'follows', 'follows', 'leads']);
     expect(simulate('*VVVVV', star).report.toleranceNow).toBe(0);
   });
 
   it('reports a replica as undecided if it cannot reach one of the candidates', () => {
     const { replicas } = simulate('*VVVV', { down: 'a', cut: 'bL' });
-    expect(replicas.map(({ outlook }) => outlook)).toEqual(['down', 'follows', 'follows', 'follows']);
+    expect(replicas.map(({ prediction }) => prediction)).toEqual(['down', 'follows', 'follows', 'follows']);
     // b, c, d and e can all win. The link between b and d is cut, so if either wins, the other has no leader.
-    expect(outlooks('*VVVVV', { down: 'a', cut: 'bd' })).toEqual([
+    expect(predict('*VVVVV', { down: 'a', cut: 'bd' })).toEqual([
       'down',
       'undecided',
       'follows',
@@ -87,8 +88,8 @@ describe('simulateLinks', () => {
   });
 
   it('lets a learner replicate while it reaches the leader, but never makes it a candidate', () => {
-    expect(outlooks('*VVVL')).toEqual(['leads', 'follows', 'follows', 'copies']);
-    expect(outlooks('*VVVL', { cut: 'ad' })).toEqual(['leads', 'follows', 'follows', 'alone']);
+    expect(predict('*VVVL')).toEqual(['leads', 'follows', 'follows', 'copies']);
+    expect(predict('*VVVL', { cut: 'ad' })).toEqual(['leads', 'follows', 'follows', 'alone']);
     expect(simulate('*VL').candidateIds).toEqual(['a']);
   });
 
@@ -165,7 +166,7 @@ describe('simulateLinks on random clusters', () => {
     check((input, { leaderId, replicas }) => {
       for (const replica of replicas)
         if (leaderId !== null && isCut(input, replica.id, leaderId))
-          expect(['alone', 'down', 'undecided']).toContain(replica.outlook);
+          expect(['alone', 'down', 'undecided']).toContain(replica.prediction);
     }));
 
   it('never improves when another link is cut', () =>

@@ -10,7 +10,7 @@
  * Which of several candidates wins also depends on their logs and cannot be predicted. A replica whose availability
  * depends on the winner is reported as `undecided`.
  */
-import type { QuorumReport, ReplicaOutlook, SimulatedGroup } from '../api/cluster';
+import type { QuorumReport, ReplicaPrediction, SimulatedGroup } from '../api/cluster';
 import {
   findLeaderCandidates,
   type PartitionedCluster,
@@ -32,7 +32,7 @@ export type LinkSimulation = {
   /** The network partitions, largest first. */
   readonly groups: readonly SimulatedGroup[];
   /** The outcome for each member, in the order of the member list. */
-  readonly replicas: readonly ReplicaOutlook[];
+  readonly replicas: readonly ReplicaPrediction[];
 };
 
 /** Runs the simulation. A cut link is ignored if it has an unknown member ID or the same ID at both ends. */
@@ -53,13 +53,13 @@ export const simulateLinks = (cluster: PartitionedCluster): LinkSimulation => {
     groups: findPartitions(topology, candidateIds),
     replicas: cluster.members.map((member) => {
       const reachableLeaders = leaders.filter((leader) => topology.isLinked(member.id, leader.id));
-      const outlook = predictOutlook(topology, member, { leaders, reachableLeaders });
-      const facts = { member, outlook, reachableLeaders };
+      const prediction = predictState(topology, member, { leaders, reachableLeaders });
+      const facts = { member, prediction, reachableLeaders };
       return {
         id: member.id,
         name: member.name,
-        outlook,
-        ability: describeAbility(facts),
+        prediction,
+        capability: describeAbility(facts),
         client: describeClient(facts),
       };
     }),
@@ -94,11 +94,11 @@ type Leaders = {
   readonly reachableLeaders: readonly QuorumMember[];
 };
 
-const predictOutlook = (
+const predictState = (
   topology: Topology,
   member: QuorumMember,
   { leaders, reachableLeaders }: Leaders,
-): ReplicaOutlook['outlook'] => {
+): ReplicaPrediction['prediction'] => {
   if (!topology.up.includes(member)) return 'down';
   if (leaders.length === 1 && leaders[0] === member) return 'leads';
   if (reachableLeaders.length === 0) return 'alone';

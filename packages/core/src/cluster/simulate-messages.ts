@@ -1,22 +1,22 @@
 /** Turns the results of `simulate-links.ts` into messages for users. */
-import type { QuorumReport, ReplicaOutlook, SimulatedGroup } from '../api/cluster';
+import type { QuorumReport, ReplicaPrediction, SimulatedGroup } from '../api/cluster';
 import type { QuorumMember } from './quorum';
 
 /**
- * One replica's simulated outcome. The `outlook` is `leads` (the leader), `follows` (a voter that reaches the leader),
- * `copies` (a non-voter that reaches the leader), `undecided` (depends on the election), `alone` (reaches no leader) or
- * `down`.
+ * One replica's simulated outcome. The `prediction` is `leads` (the leader), `follows` (a voter that reaches the
+ * leader), `copies` (a non-voter that reaches the leader), `undecided` (depends on the election), `alone` (reaches no
+ * leader) or `down`.
  */
 type ReplicaFacts = {
   readonly member: QuorumMember;
-  readonly outlook: ReplicaOutlook['outlook'];
+  readonly prediction: ReplicaPrediction['prediction'];
   /** The leader, or the leader candidates, that the member can reach. */
   readonly reachableLeaders: readonly QuorumMember[];
 };
 
 /** Describes what a replica can still do. */
-export const describeAbility = ({ member, outlook, reachableLeaders }: ReplicaFacts): string => {
-  switch (outlook) {
+export const describeAbility = ({ member, prediction, reachableLeaders }: ReplicaFacts): string => {
+  switch (prediction) {
     case 'leads':
       return 'Is the leader. Serves reads and writes, and replicates the writes to the other members.';
     case 'follows':
@@ -37,8 +37,8 @@ export const describeAbility = ({ member, outlook, reachableLeaders }: ReplicaFa
 };
 
 /** Describes what a client that is connected to the replica experiences. */
-export const describeClient = ({ member, outlook }: ReplicaFacts): string => {
-  switch (outlook) {
+export const describeClient = ({ member, prediction }: ReplicaFacts): string => {
+  switch (prediction) {
     case 'leads':
     case 'follows':
       return 'All requests succeed.';
@@ -63,7 +63,7 @@ type SimulationResult = {
   readonly candidateIds: readonly string[];
   readonly needsElection: boolean;
   readonly groups: readonly SimulatedGroup[];
-  readonly replicas: readonly ReplicaOutlook[];
+  readonly replicas: readonly ReplicaPrediction[];
 };
 
 /** Summarizes a simulation in a few sentences, most important first. */
@@ -85,7 +85,7 @@ export const describeSimulation = (simulation: SimulationResult): string[] => {
     lines.push(`The cluster is split into ${groups.length} network partitions: ${parts.join(' | ')}.`);
   }
   for (const replica of replicas)
-    if (replica.outlook !== 'down') lines.push(`${displayName(replica)}: ${replica.ability}`);
+    if (replica.prediction !== 'down') lines.push(`${displayName(replica)}: ${replica.capability}`);
   if (groups.length === 0) lines.push('All replicas are down. The cluster is unavailable until a replica is started.');
   if (!report.hasQuorum && report.voters > 0)
     lines.push(

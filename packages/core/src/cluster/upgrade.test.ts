@@ -26,7 +26,7 @@ const upgrade = (overrides: Partial<Upgrade> = {}): Upgrade => ({
   round: 0,
   roundAtMs: 0,
   etcdFiles: [],
-  turn: null,
+  restartingId: null,
   snapshot: { jobId: 'j', name: 's.db', isVerified: true },
   held: null,
   attempt: 1,
@@ -44,16 +44,18 @@ describe('planUpgrade', () => {
     expect(plan(oldMembers, { snapshot: { jobId: null, name: null, isVerified: false } })).toEqual({
       kind: 'snapshot',
     });
-    expect(plan(oldMembers, { snapshot: null })).toMatchObject({ kind: 'turn' });
+    expect(plan(oldMembers, { snapshot: null })).toMatchObject({ kind: 'restart' });
   });
 
   it('restarts the followers one at a time, then the leader, then starts the next round', () => {
-    expect(plan(oldMembers)).toMatchObject({ kind: 'turn', to: '6e32' });
+    expect(plan(oldMembers)).toMatchObject({ kind: 'restart', to: '6e32' });
     const second = [member('n1', '3.5.36'), member('n2', '3.6.17'), member('n3', '3.5.36')];
-    expect(plan(second, { turn: '6e32' })).toMatchObject({ kind: 'turn', to: '6e33' });
+    expect(plan(second, { restartingId: '6e32' })).toMatchObject({ kind: 'restart', to: '6e33' });
     const last = [member('n1', '3.5.36'), member('n2', '3.6.17'), member('n3', '3.6.17')];
-    expect(plan(last, { turn: '6e33' })).toMatchObject({ kind: 'turn', to: '6e31' });
-    expect(plan([member('n1', '3.6.17'), member('n2', '3.6.17'), member('n3', '3.6.17')], { turn: '6e31' })).toEqual({
+    expect(plan(last, { restartingId: '6e33' })).toMatchObject({ kind: 'restart', to: '6e31' });
+    expect(
+      plan([member('n1', '3.6.17'), member('n2', '3.6.17'), member('n3', '3.6.17')], { restartingId: '6e31' }),
+    ).toEqual({
       kind: 'next-round',
     });
   });
@@ -64,9 +66,12 @@ describe('planUpgrade', () => {
       member('n2', '3.5.36', { isReady: false, programs: null }),
       member('n3', '3.5.36'),
     ];
-    expect(plan(restarting, { turn: '6e32' })).toEqual({ kind: 'wait', why: 'n2 is restarting with etcd 3.6.17' });
+    expect(plan(restarting, { restartingId: '6e32' })).toEqual({
+      kind: 'wait',
+      why: 'n2 is restarting with etcd 3.6.17',
+    });
     const starting = [member('n1', '3.5.36'), member('n2', '3.6.17', { isReady: false }), member('n3', '3.5.36')];
-    expect(plan(starting, { turn: '6e32' })).toMatchObject({ kind: 'wait' });
+    expect(plan(starting, { restartingId: '6e32' })).toMatchObject({ kind: 'wait' });
   });
 
   it('pauses if the new version failed to start, until the upgrade is resumed', () => {
@@ -78,11 +83,11 @@ describe('planUpgrade', () => {
       }),
       member('n3', '3.5.36'),
     ];
-    expect(plan(rolledBack, { turn: '6e32' })).toEqual({
+    expect(plan(rolledBack, { restartingId: '6e32' })).toEqual({
       kind: 'hold',
       why: 'etcd 3.6.17 failed to start on n2 (too many learners), so the replica was rolled back to 3.5.36',
     });
-    expect(plan(rolledBack, { attempt: 2 })).toMatchObject({ kind: 'turn', to: '6e32' });
+    expect(plan(rolledBack, { attempt: 2 })).toMatchObject({ kind: 'restart', to: '6e32' });
   });
 
   it('waits while the databases contain stale member records', () => {
@@ -119,7 +124,7 @@ describe('planUpgrade', () => {
     expect(
       plan(withEtcdData({ downgradeTo: '3.5', clusterVersion: '3.5', storageVersion: '3.5' }), downgrade),
     ).toMatchObject({
-      kind: 'turn',
+      kind: 'restart',
       to: '6e32',
     });
   });

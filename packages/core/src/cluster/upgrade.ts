@@ -31,7 +31,7 @@ export const UpgradeSchema = z.object({
   /** The etcd executables specified for this upgrade, as absolute paths on every host. */
   etcdFiles: z.array(z.string()),
   /** The only member that may restart now, or null if none may. */
-  turn: MemberIdSchema.nullable(),
+  restartingId: MemberIdSchema.nullable(),
   /**
    * The backup taken before the first restart: its job and, once verified, the snapshot's name. Null if the user
    * skipped the backup.
@@ -168,7 +168,7 @@ export type UpgradeView = GateView & { readonly upgrade: Upgrade };
 
 /**
  * The next action of an upgrade, which makes at most one change. `hold` pauses the upgrade until a user resumes it,
- * `turn` lets the member `to` restart, and `over` means that the upgrade has ended. `why` is a status message.
+ * `restart` lets the member `to` restart, and `over` means that the upgrade has ended. `why` is a status message.
  */
 export type UpgradeStep =
   | { readonly kind: 'over' }
@@ -178,7 +178,7 @@ export type UpgradeStep =
   /** Downgrade the cluster version to the minor version `to`, which must happen before any member runs that version. */
   | { readonly kind: 'lead-back'; readonly to: string }
   | { readonly kind: 'next-round' }
-  | { readonly kind: 'turn'; readonly to: string; readonly why: string };
+  | { readonly kind: 'restart'; readonly to: string; readonly why: string };
 
 /** Returns the next step of the upgrade. */
 export const planUpgrade = (view: UpgradeView): UpgradeStep => {
@@ -195,7 +195,7 @@ export const planUpgrade = (view: UpgradeView): UpgradeStep => {
       why: `${describeRound(round)} failed to start on ${displayName(failed)} (${failed.programs?.failed?.why}), so the replica was rolled back to ${getRunningVersion(failed, round)}`,
     };
   const pending = members.filter((member) => !hasCompletedRound(member, round));
-  const restarting = pending.find(({ id }) => id === upgrade.turn);
+  const restarting = pending.find(({ id }) => id === upgrade.restartingId);
   if (restarting !== undefined) {
     const needsManualRestart = round.program === 'quorate' && restarting.programs?.restarts === 'person';
     return {
@@ -212,7 +212,7 @@ export const planUpgrade = (view: UpgradeView): UpgradeStep => {
   const [next] = sortByRestartOrder(pending);
   return next === undefined
     ? { kind: 'next-round' }
-    : { kind: 'turn', to: next.id, why: `${displayName(next)} restarts next with ${describeRound(round)}` };
+    : { kind: 'restart', to: next.id, why: `${displayName(next)} restarts next with ${describeRound(round)}` };
 };
 
 /** Returns the step that must come before this member's etcd can be replaced, or null if there is none. */

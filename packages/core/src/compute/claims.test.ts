@@ -21,14 +21,14 @@ describe('decideRestart', () => {
     ['whose guest has powered it off', { state: 'powered-off' }, 'drop'],
     ['that is out of space', { state: 'out-of-space' }, 'wait'],
     ['whose node has a heartbeat but no answer', { state: 'silent' }, 'wait'],
-    ['that is being migrated', { state: 'stopped', task: activeTask('vm.move') }, 'wait'],
+    ['that is being migrated', { state: 'stopped', task: activeTask('vm.migrate') }, 'wait'],
     ['whose job waits for a lost node', { task: activeTask('vm.snapshot') }, 'start'],
     ['that is being stopped', { task: activeTask('vm.stop') }, 'wait'],
     ['whose start was cancelled', { state: 'stopped', task: { kind: 'vm.start', job: 'cancelled' } }, 'drop'],
     ['whose disks were never created', { task: { kind: 'vm.create', job: 'over' } }, 'leave'],
     [
       'whose disks were created by a job that was then canceled',
-      { task: { kind: 'vm.create', job: 'cancelled' }, isMade: true },
+      { task: { kind: 'vm.create', job: 'cancelled' }, hasDisks: true },
       'start',
     ],
     ['19 s after its second restart', { restartsMs: [0, 981_000] }, 'wait'],
@@ -36,7 +36,7 @@ describe('decideRestart', () => {
     ['after five restarts', { restartsMs: [1, 2, 3, 4, 5] }, 'give-up'],
   ])('decides for a VM %s', (_, overrides, decision) => {
     expect(
-      decideRestart({ task: null, state: 'lost', isMade: false, restartsMs: [], nowMs: 1_000_000, ...overrides }),
+      decideRestart({ task: null, state: 'lost', hasDisks: false, restartsMs: [], nowMs: 1_000_000, ...overrides }),
     ).toBe(decision);
   });
 });

@@ -86,7 +86,7 @@ export type UnclaimedVm = {
    */
   readonly state: ProcessState | 'lost' | 'silent' | 'absent';
   /** True if the VM's disks were created, regardless of how the creating job ended. */
-  readonly isMade: boolean;
+  readonly hasDisks: boolean;
   /**
    * The times of the automatic restarts within the last `RESTART_LIMIT.withinMs`, in Unix milliseconds, oldest first.
    */
@@ -106,13 +106,13 @@ export type UnclaimedVm = {
 export const decideRestart = ({
   task,
   state,
-  isMade,
+  hasDisks,
   restartsMs,
   nowMs,
 }: UnclaimedVm): 'leave' | 'wait' | 'drop' | 'give-up' | 'start' => {
   const isCreating = task !== null && hasTaskTrait(task.kind, 'createsVm');
   // If the creation fails and the node never learned about the VM, reconciliation deletes the VM.
-  if (isCreating && (!isMade || (state === 'absent' && task.job !== 'alive'))) return 'leave';
+  if (isCreating && (!hasDisks || (state === 'absent' && task.job !== 'alive'))) return 'leave';
   // Wait for an active job, unless its node is lost. Some jobs delay failover even then: a stop needs no node, and a
   // snapshot revert may be writing the disks without a claim.
   if (task?.job === 'alive' && (state !== 'lost' || hasTaskTrait(task.kind, 'delaysFailover'))) return 'wait';

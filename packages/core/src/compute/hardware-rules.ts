@@ -26,18 +26,18 @@ type NewVm = {
 /** Returns all settings of a new VM. Requested settings override those of the image, which override the defaults. */
 export const chooseVmSettings = ({ requested, image, nodes }: NewVm): VmSettings => {
   const needsUefi = requested.secureBoot === true || requested.arch === 'aarch64';
-  const wanted = {
+  const desired = {
     ...pickVmSettings(image),
     ...(needsUefi && { firmware: 'uefi' as const }),
     ...pickVmSettings(requested),
   };
   const hasNative = (arch: VmSettings['arch']) => nodes.some((node) => hasCapability(node, `native-${arch}`));
-  const arch = wanted.arch ?? (hasNative('aarch64') && !hasNative('x86_64') ? 'aarch64' : 'x86_64');
+  const arch = desired.arch ?? (hasNative('aarch64') && !hasNative('x86_64') ? 'aarch64' : 'x86_64');
   const defaults =
     arch === 'aarch64'
       ? ({ firmware: 'uefi' } as const)
-      : { cpuModel: wanted.emulate ? DEFAULT_CPU_LEVELS[0] : findCommonCpuLevel(nodes) };
-  return getVmSettings({ onPanic: 'restart', hardwareVersion: HARDWARE_VERSION, ...defaults, ...wanted, arch });
+      : { cpuModel: desired.emulate ? DEFAULT_CPU_LEVELS[0] : findCommonCpuLevel(nodes) };
+  return getVmSettings({ onPanic: 'restart', hardwareVersion: HARDWARE_VERSION, ...defaults, ...desired, arch });
 };
 
 /** Returns the highest default level that all x86-64 nodes support. Nodes that report no level are ignored. */

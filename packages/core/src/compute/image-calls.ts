@@ -48,7 +48,11 @@ export type ImportRequest = z.infer<typeof imageImportStream.input>;
 
 /** One line of the node's response. Progress reports are followed by one result or one error. */
 export const ImportMessageSchema = z.discriminatedUnion('kind', [
-  z.object({ kind: z.literal('progress'), percent: z.number().min(0).max(100).nullable(), words: z.string().max(500) }),
+  z.object({
+    kind: z.literal('progress'),
+    percent: z.number().min(0).max(100).nullable(),
+    message: z.string().max(500),
+  }),
   z.object({ kind: z.literal('note'), text: z.string().max(500) }),
   z.object({ kind: z.literal('result'), image: ImportedImageSchema }),
   z.object({

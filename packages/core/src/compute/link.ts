@@ -1,7 +1,7 @@
 /**
  * Declares the message types of the link between a replica and a node's agent. The agent connects to every replica.
- * Over each link, the replica makes calls and opens streams, and the agent sends requests (kind `ask`) to any replica
- * that responds. Both sides validate what they receive against the declared schemas.
+ * Over each link, the replica makes calls and opens streams, and the agent sends requests (kind `request`) to any
+ * replica that responds. Both sides validate what they receive against the declared schemas.
  */
 import type { z } from 'zod';
 
@@ -20,7 +20,7 @@ export type NodeCall<Input extends z.ZodType = z.ZodType, Output extends z.ZodTy
 >;
 /** A request from an agent to a replica. */
 export type AgentRequest<Input extends z.ZodType = z.ZodType, Output extends z.ZodType = z.ZodType> = Message<
-  'ask',
+  'request',
   Input,
   Output
 >;
@@ -64,11 +64,11 @@ export const agentRequest = <Input extends z.ZodType, Output extends z.ZodType>(
   input: Input,
   output: Output,
 ): AgentRequest<Input, Output> => ({
-  kind: 'ask',
+  kind: 'request',
   name,
   input,
   output,
 });
 
-/** The progress of a call. `percent` is 0 to 100, or null if unknown. `words` is a message for users. */
-export type Progress = { readonly percent: number | null; readonly words: string };
+/** The progress of a call. `percent` is 0 to 100, or null if unknown. */
+export type Progress = { readonly percent: number | null; readonly message: string };

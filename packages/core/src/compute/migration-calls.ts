@@ -1,5 +1,5 @@
 /**
- * The protocol between replicas and agents for VM migration, which is called `move` on the wire. Both nodes first store
+ * The protocol between replicas and agents for VM migration. Both nodes first store
  * a migration mark on the VM, and a marked VM does not start anywhere until its node has asked a replica for the
  * outcome. A single write to the VM's record decides the outcome.
  */
@@ -30,22 +30,22 @@ export const MigrationMarkSchema = z.object({
 });
 export type MigrationMark = z.infer<typeof MigrationMarkSchema>;
 
-/** The VM state that the source hands over to the target, in the field `luggage`. */
+/** The VM state that the source hands over to the target. */
 const HandoverSchema = z.object({
   isRunning: z.boolean(),
   isPaused: z.boolean(),
   /**
-   * The QEMU machine type (`board`) and the actual memory size of the process whose memory is migrated, which the
+   * The QEMU machine type and the actual memory size of the process whose memory is migrated, which the
    * target's process must match. Null if no memory is migrated.
    */
-  process: z.object({ board: MachineTypeSchema, memoryBytes: z.number().int().positive() }).nullable(),
+  process: z.object({ machineType: MachineTypeSchema, memoryBytes: z.number().int().positive() }).nullable(),
   consoleLog: z.base64().max(65_536),
 });
 
 const HostSchema = z.object({
   accel: z.enum(['kvm', 'tcg']),
   version: z.string(),
-  processor: z.string(),
+  cpuName: z.string(),
   /** The network backend of new processes. */
   networkBackend: NetworkBackendSchema,
   /** Why the node cannot start a VM in an overlay network now. Absent if it can. */
@@ -80,13 +80,17 @@ const ConnectionsSchema = z.object({ connections: TrackedConnectionsSchema });
 /** The calls of a migration, in the order in which the job makes them. */
 export const migrationCalls = {
   /** Returns whether all of the node's migration slots are taken, and its bandwidth limit (0 for none). */
-  limits: nodeCall('move.limits', EmptySchema, z.object({ isFull: z.boolean(), bytesPerSecond: z.int().min(0) })),
-  host: nodeCall('move.host', EmptySchema, HostSchema),
+  limits: nodeCall('migration.limits', EmptySchema, z.object({ isFull: z.boolean(), bytesPerSecond: z.int().min(0) })),
+  host: nodeCall('migration.host', EmptySchema, HostSchema),
   /** Makes the target store the VM's spec and the mark. */
-  expect: nodeCall('move.expect', FencedSchema.extend({ spec: VmSpecSchema, mark: MigrationMarkSchema }), EmptySchema),
+  expect: nodeCall(
+    'migration.expect',
+    FencedSchema.extend({ spec: VmSpecSchema, mark: MigrationMarkSchema }),
+    EmptySchema,
+  ),
   /** Makes the source store the mark. If the migration is not live, the guest has `waitMs` to shut down. */
   leave: nodeCall(
-    'move.leave',
+    'migration.leave',
     FencedSchema.extend({
       mark: MigrationMarkSchema,
       isLive: z.boolean(),
@@ -98,26 +102,30 @@ export const migrationCalls = {
     }),
   ),
   /** Makes the source write the memory to the target's `savedMemory`, over a channel to the stream `in`. */
-  saveMemory: nodeCall('move.save-memory', TransferInputSchema.extend({ channelId: ChannelIdSchema }), EmptySchema),
+  saveMemory: nodeCall(
+    'migration.save-memory',
+    TransferInputSchema.extend({ channelId: ChannelIdSchema }),
+    EmptySchema,
+  ),
   /** Makes the target open its ports for a direct migration. Throws `NODE_PEER_UNREACHABLE`. */
-  listen: nodeCall('move.listen', TransferInputSchema.extend({ key: TransferKeySchema }), AddressesSchema),
+  listen: nodeCall('migration.listen', TransferInputSchema.extend({ key: TransferKeySchema }), AddressesSchema),
   /** Makes the source connect to those ports, and to the stream `peer`. Throws `NODE_PEER_UNREACHABLE`. */
   dial: nodeCall(
-    'move.dial',
+    'migration.dial',
     TransferInputSchema.extend({ key: TransferKeySchema, addresses: AddressesSchema, channelId: ChannelIdSchema }),
     EmptySchema,
   ),
   /** Makes the target start the process that receives the memory, if memory is migrated. */
-  prepare: nodeCall('move.prepare', TransferInputSchema.extend({ luggage: HandoverSchema }), EmptySchema),
+  prepare: nodeCall('migration.prepare', TransferInputSchema.extend({ handover: HandoverSchema }), EmptySchema),
   /** Makes the source mirror the disks. Returns when the copies are in sync, and keeps them in sync. */
-  mirror: nodeCall('move.mirror', TransferInputSchema, EmptySchema),
+  mirror: nodeCall('migration.mirror', TransferInputSchema, EmptySchema),
   /** Makes the source send the memory. Returns when the guest is paused and all of its state is sent. */
-  send: nodeCall('move.send', TransferInputSchema, ConnectionsSchema.extend({ pausedAgoMs: AgeSchema })),
+  send: nodeCall('migration.send', TransferInputSchema, ConnectionsSchema.extend({ pausedAgoMs: AgeSchema })),
   /** Returns when the target has received all state. The guest is still paused. */
-  receive: nodeCall('move.receive', TransferInputSchema.extend(ConnectionsSchema.shape), EmptySchema),
+  receive: nodeCall('migration.receive', TransferInputSchema.extend(ConnectionsSchema.shape), EmptySchema),
   /** Makes either node request the outcome of the migration now and act on it. Nodes also do this periodically. */
   settle: nodeCall(
-    'move.settle',
+    'migration.settle',
     z.object({ id: VmIdSchema }),
     z.object({ isSettled: z.boolean(), resumedAgoMs: AgeSchema }),
   ),
@@ -129,29 +137,29 @@ const PartSchema = z.object({ id: VmIdSchema, attempt: AttemptSchema, disk: z.nu
 /** The streams of a migration. */
 export const migrationStreams = {
   /** Opens when the node has a free migration slot, and holds the slot until it closes. It carries no data. */
-  slot: nodeStream('move.slot', EmptySchema),
+  slot: nodeStream('migration.slot', EmptySchema),
   /** Connects the two agents during a direct migration, so that each detects the loss of the other. It carries no data. */
-  peer: nodeStream('move.peer', PartSchema.omit({ disk: true })),
+  peer: nodeStream('migration.peer', PartSchema.omit({ disk: true })),
   /** The source's end of QEMU's migration stream or NBD connection, for a replica that relays the data. */
-  out: nodeStream('move.out', PartSchema),
+  out: nodeStream('migration.out', PartSchema),
   /** The target's end. If the mark names `savedMemory`, the stream writes to that volume. */
-  in: nodeStream('move.in', PartSchema),
+  in: nodeStream('migration.in', PartSchema),
 };
 
-const VerdictSchema = z.discriminatedUnion('is', [
+const VerdictSchema = z.discriminatedUnion('kind', [
   /** The migration is in progress, or its outcome is not known yet. */
-  z.object({ is: z.literal('open') }),
+  z.object({ kind: z.literal('open') }),
   /**
    * The VM belongs to the requesting node. `spec` is its new spec, or null to keep the node's spec. `isStale` means
    * that the VM may have run elsewhere in the meantime, so a paused process on this node must not resume.
    */
-  z.object({ is: z.literal('here'), spec: VmSpecSchema.nullable(), isStale: z.boolean().optional() }),
+  z.object({ kind: z.literal('here'), spec: VmSpecSchema.nullable(), isStale: z.boolean().optional() }),
   /**
    * The VM belongs to the other node, which has not taken over yet. The node stops the process and keeps everything
    * else.
    */
-  z.object({ is: z.literal('promised') }),
-  z.object({ is: z.literal('elsewhere'), unused: z.array(VolumeSchema) }),
+  z.object({ kind: z.literal('reserved') }),
+  z.object({ kind: z.literal('elsewhere'), unused: z.array(VolumeSchema) }),
 ]);
 /**
  * The outcome of a migration for one node. `elsewhere` means that the VM is on another node or was deleted, so the node
@@ -161,5 +169,5 @@ export type MigrationVerdict = z.infer<typeof VerdictSchema>;
 
 /** The request with which an agent asks for the outcome of a migration. */
 export const migrationRequests = {
-  verdict: agentRequest('move.verdict', z.object({ id: VmIdSchema, mark: MigrationMarkSchema }), VerdictSchema),
+  verdict: agentRequest('migration.verdict', z.object({ id: VmIdSchema, mark: MigrationMarkSchema }), VerdictSchema),
 };

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { findLiveMigrationBlocker } from './migration-plan';
 import type { VmSpec } from './vm';
 
-const KVM = { accel: 'kvm', version: '9.2.1', processor: 'one', networkBackend: 'overlay' } as const;
+const KVM = { accel: 'kvm', version: '9.2.1', cpuName: 'one', networkBackend: 'overlay' } as const;
 const plan = {
   spec: { snapshots: [], nics: [{ network: { type: 'overlay' } }] } as unknown as VmSpec,
   copies: [],
@@ -26,9 +26,9 @@ describe('findLiveMigrationBlocker', () => {
     [{}, { version: '10.0.0' }, null],
     [{}, { version: '9.2.0' }, null],
     [{}, { version: '9.1.5' }, 'live migration from QEMU 9.2.1 to QEMU 9.1.5 is not supported'],
-    [{}, { processor: 'other' }, 'the two nodes have different CPU models'],
+    [{}, { cpuName: 'other' }, 'the two nodes have different CPU models'],
     [{}, { accel: 'tcg' }, 'only one of the two nodes has KVM'],
-    [{ accel: 'tcg' }, { accel: 'tcg', processor: 'other' }, null],
+    [{ accel: 'tcg' }, { accel: 'tcg', cpuName: 'other' }, null],
     [
       { accel: 'tcg' },
       { accel: 'tcg', version: '10.0.0' },

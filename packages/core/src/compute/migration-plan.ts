@@ -93,9 +93,8 @@ export const findMemoryMigrationBlocker = ({
   if (mismatch !== null) return mismatch;
   const usesKvm = !emulate && from.accel === 'kvm';
   if (!emulate && from.accel !== to.accel) return 'only one of the two nodes has KVM';
-  if (usesKvm && cpuModel === 'host' && from.processor !== to.processor)
-    return 'the two nodes have different CPU models';
-  if (usesKvm && from.processor.includes('AMD') !== to.processor.includes('AMD'))
+  if (usesKvm && cpuModel === 'host' && from.cpuName !== to.cpuName) return 'the two nodes have different CPU models';
+  if (usesKvm && from.cpuName.includes('AMD') !== to.cpuName.includes('AMD'))
     return 'the two nodes have CPUs from different vendors';
   // The features of an emulated CPU differ between QEMU versions, so TCG requires the same minor version.
   const order = compareNatural(...([from, to].map(({ version }) => version.replace(/\.\d+$/, '')) as [string, string]));

@@ -49,7 +49,7 @@ export const ClusterInfoSchema = z.object({
   /** The certificate of the CA that currently signs. */
   caPem: PemSchema,
   /** The serial numbers of the revoked certificates of removed members. */
-  endedSerials: z.array(z.string().max(64)).max(MAX_REVOKED_SERIALS).default([]),
+  revokedSerials: z.array(z.string().max(64)).max(MAX_REVOKED_SERIALS).default([]),
 });
 export type ClusterInfo = z.infer<typeof ClusterInfoSchema>;
 

@@ -123,7 +123,7 @@ export const volumeCalls = {
   ),
   /** Returns the volume's file size, or null if it does not exist, and the pool's free space. */
   inspect: nodeCall(
-    'volume.look',
+    'volume.inspect',
     VolumeInputSchema,
     z.object({
       sizeBytes: BytesSchema.nullable(),

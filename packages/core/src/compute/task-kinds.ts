@@ -40,14 +40,14 @@ const TASK_TRAITS = {
   'vm.resume': ['interruptible', 'opensNoDisk'],
   'vm.edit': ['opensNoDisk', 'acceptsAdoptedVm'],
   'vm.cloud-init': [],
-  'vm.grow': ['acceptsAdoptedVm'],
+  'vm.resize': ['acceptsAdoptedVm'],
   'vm.add-disk': ['acceptsAdoptedVm'],
   'vm.delete-disk': [],
   'vm.snapshot': [],
   'vm.revert': ['setsPowerState', 'delaysFailover'],
   'vm.restore-in-place': ['setsPowerState', 'acceptsAdoptedVm'],
   'vm.delete-snapshot': [],
-  'vm.move': ['vacatesNode'],
+  'vm.migrate': ['vacatesNode'],
   'vm.delete': ['setsPowerState', 'stopsVm', 'vacatesNode'],
 } as const satisfies Partial<Record<BuiltInKind, readonly TaskTrait[]>>;
 

@@ -15,10 +15,10 @@ export const toTransferProgress = (activity: string, state: TransferState): Prog
   const { totalBytes, remainingBytes, bytesPerSecond, dirtyBytesPerSecond = 0 } = state;
   const percent = totalBytes === 0 ? 0 : Math.max(0, Math.floor(100 - (100 * remainingBytes) / totalBytes));
   if (remainingBytes === 0 || !Number.isFinite(bytesPerSecond) || bytesPerSecond < 1)
-    return { percent, words: activity };
+    return { percent, message: activity };
   const rate = `${formatBytes(Math.round(bytesPerSecond))}/s`;
   if (dirtyBytesPerSecond >= bytesPerSecond)
-    return { percent, words: `${activity}: the guest writes faster than ${rate}` };
+    return { percent, message: `${activity}: the guest writes faster than ${rate}` };
   const remainingSeconds = Math.ceil(remainingBytes / (bytesPerSecond - dirtyBytesPerSecond));
-  return { percent, words: `${activity}: about ${formatElapsed(remainingSeconds * 1_000)} left at ${rate}` };
+  return { percent, message: `${activity}: about ${formatElapsed(remainingSeconds * 1_000)} left at ${rate}` };
 };

@@ -114,7 +114,7 @@ export const vmCalls = {
   resume: nodeCall('vm.resume', FencedSchema, VmStatusSchema),
   /** Enlarges a disk of a running or stopped VM. `disk` is the disk's slot. */
   resizeDisk: nodeCall(
-    'vm.grow',
+    'vm.resize',
     FencedSchema.extend({ disk: z.number().int().min(0), sizeBytes: z.number().int().positive() }),
     VmStatusSchema,
   ),
@@ -162,5 +162,5 @@ export const vmRequests = {
    * Reports a state change that no job requested: the guest powered off, panicked or ran out of space, the process
    * died, or the VM was started after a power failure.
    */
-  statusChanged: agentRequest('vm.happened', z.object({ status: VmStatusSchema }), z.object({})),
+  statusChanged: agentRequest('vm.event', z.object({ status: VmStatusSchema }), z.object({})),
 };

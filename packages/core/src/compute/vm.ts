@@ -155,7 +155,7 @@ export type VmNic = z.infer<typeof VmNicSchema>;
 /** Returns the slot of a disk or NIC. A device without a stored slot uses its index in the spec. */
 export const getSlot = ({ slot }: { readonly slot?: number | undefined }, index: number): number => slot ?? index;
 
-/** A versioned QEMU machine type, such as "pc-q35-7.2". Stored fields call it `board`. */
+/** A versioned QEMU machine type, such as "pc-q35-7.2". */
 export const MachineTypeSchema = z.string().regex(/^[\w.-]{1,64}$/);
 
 /** The QEMU process whose memory a snapshot contains. Only a process with the same properties can load that memory. */

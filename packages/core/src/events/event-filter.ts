@@ -36,6 +36,6 @@ export const eventMatcher = (filter: EventFilter): ((event: QuorateEvent) => boo
  * Unknown names are ignored.
  */
 export const expandTypes = (list: string): readonly EventType[] => {
-  const wanted = list.split(',');
-  return EVENT_TYPES.filter((type) => wanted.some((name) => name === type || type.startsWith(`${name}.`)));
+  const desired = list.split(',');
+  return EVENT_TYPES.filter((type) => desired.some((name) => name === type || type.startsWith(`${name}.`)));
 };

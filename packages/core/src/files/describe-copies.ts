@@ -20,9 +20,12 @@ export const describeCopies = ({
       detail: `${percent(Math.max(0, ...replicas.map(({ bytes }) => bytes)))} received`,
     };
   const problems = replicas.flatMap(({ replica, has, bytes, problem }) => {
-    const status = { all: null, part: `has ${percent(bytes)}`, nothing: 'has no copy', 'no-answer': 'is unreachable' }[
-      has
-    ];
+    const status = {
+      all: null,
+      part: `has ${percent(bytes)}`,
+      nothing: 'has no copy',
+      'no-response': 'is unreachable',
+    }[has];
     return status === null ? [] : [`${replica} ${status}${problem === null || copies === 0 ? '' : ` (${problem})`}`];
   });
   const partialState = phase === 'copying' ? 'being copied' : 'too few copies';

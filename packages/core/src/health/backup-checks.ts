@@ -7,8 +7,8 @@ import { buildHealthCheck } from './message-catalog';
 /** Reports a running restore. */
 export const evaluateRestore = ({ restore, nowMs }: HealthView): HealthCheck[] => {
   if (restore === null) return [];
-  const { beganAtMs, ...facts } = restore;
-  return [buildHealthCheck('RESTORE_RUNNING', { ...facts, agoMs: Math.max(0, nowMs - beganAtMs) })];
+  const { startedAtMs, ...facts } = restore;
+  return [buildHealthCheck('RESTORE_RUNNING', { ...facts, agoMs: Math.max(0, nowMs - startedAtMs) })];
 };
 
 /** Reports that the cluster is suspended, and that another cluster uses the same backup location. */

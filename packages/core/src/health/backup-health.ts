@@ -41,9 +41,9 @@ export type BackupHealth = {
   readonly gone: readonly string[];
   /**
    * Set if a restore brought back a stricter retention that is not confirmed yet. `kept` is the retention from before
-   * the restore, which still applies, and `wanted` is the restored one.
+   * the restore, which still applies, and `desired` is the restored one.
    */
-  readonly heldRetention: { readonly kept: Retention; readonly wanted: Retention } | null;
+  readonly heldRetention: { readonly kept: Retention; readonly desired: Retention } | null;
   /** The problem with the latest recovery kit, or null if there is none or it is unknown. */
   readonly kit: KitProblem | null;
   /** Absent if continuous backup is disabled. */

@@ -21,8 +21,8 @@ export type BackupFacts = {
   /** `name` is the only replica that has the newest backup. `isAlone` is true if the cluster has no other replica. */
   BACKUP_ON_ONE_DISK: { readonly name: string; readonly isAlone: boolean };
   BACKUP_ON_REMOVED_REPLICAS: { readonly names: readonly string[] };
-  /** `kept` is the retention from before the restore, and `wanted` is the retention in the restored data. */
-  BACKUP_RETENTION_SUSPENDED: { readonly kept: Retention; readonly wanted: Retention };
+  /** `kept` is the retention from before the restore, and `desired` is the retention in the restored data. */
+  BACKUP_RETENTION_SUSPENDED: { readonly kept: Retention; readonly desired: Retention };
   RECOVERY_KIT_MISSING: Record<string, never>;
   RECOVERY_KIT_OUTDATED: { readonly problem: Exclude<KitProblem, 'never'> };
   BACKUP_OFF_SITE_FAILING: FailureFacts & { readonly place: string };
@@ -67,12 +67,12 @@ export const backupMessages = {
       'Run "quorate backup create". After the new backup is verified, the unavailable backups are removed from the list.',
     subject: null,
   }),
-  BACKUP_RETENTION_SUSPENDED: ({ kept, wanted }) => ({
+  BACKUP_RETENTION_SUSPENDED: ({ kept, desired }) => ({
     severity: 'warning',
     title: 'Backup pruning is paused until you confirm the retention policy.',
     why: 'The restored data contains an older policy that keeps fewer backups. Applying that policy would delete backups that you may still need.',
-    evidence: `retention before the restore: ${formatRetention(kept)}; restored retention: ${formatRetention(wanted)}`,
-    remedy: `To keep the previous retention, run "quorate backup policy set ${formatRetentionFlags(kept)}". To accept the restored retention and delete the extra backups, run "quorate backup policy set ${formatRetentionFlags(wanted)}".`,
+    evidence: `retention before the restore: ${formatRetention(kept)}; restored retention: ${formatRetention(desired)}`,
+    remedy: `To keep the previous retention, run "quorate backup policy set ${formatRetentionFlags(kept)}". To accept the restored retention and delete the extra backups, run "quorate backup policy set ${formatRetentionFlags(desired)}".`,
     subject: null,
   }),
   RECOVERY_KIT_MISSING: () => ({

@@ -189,7 +189,7 @@ describe('evaluateHealthChecks', () => {
       {
         members: [member('n0'), ...threeVoters.slice(1).map((voter) => ({ ...voter, phase: 'catching-up' as const }))],
         hasLeader: false,
-        restore: { ...restoring, phase: 'switched', beganAtMs: NOW },
+        restore: { ...restoring, phase: 'switched', startedAtMs: NOW },
       },
       [
         'RESTORE_RUNNING info: s.db (ID 00112233445566aa), requested on n1 less than a minute ago; phase on this replica: switched',
@@ -199,7 +199,7 @@ describe('evaluateHealthChecks', () => {
       'a corrupt replica that waits for rejoin approval',
       {
         members: withMember('n2', { phase: 'unreachable' }),
-        rejoins: [{ name: 'n2', reason: 'damaged', askedAtMs: NOW - 120_000 }],
+        rejoins: [{ name: 'n2', reason: 'corrupt', requestedAtMs: NOW - 120_000 }],
       },
       [
         'TOLERANCE_ZERO warning: 2 of 3 voters are up; down: n2',
@@ -219,19 +219,19 @@ describe('evaluateHealthChecks', () => {
     ],
     [
       'a running restore',
-      { restore: { ...restoring, beganAtMs: NOW - 120_000 } },
+      { restore: { ...restoring, startedAtMs: NOW - 120_000 } },
       ['RESTORE_RUNNING info: s.db (ID 00112233445566aa), requested on n1 2 min ago; phase on this replica: prepared'],
     ],
     [
       'an overdue restore',
-      { restore: { ...restoring, phase: 'switched', beganAtMs: NOW - 900_000 } },
+      { restore: { ...restoring, phase: 'switched', startedAtMs: NOW - 900_000 } },
       [
         'RESTORE_RUNNING warning: s.db (ID 00112233445566aa), requested on n1 15 min ago; phase on this replica: switched',
       ],
     ],
     [
       'the undo of a restore',
-      { restore: { ...restoring, name: null, beganAtMs: NOW } },
+      { restore: { ...restoring, name: null, startedAtMs: NOW } },
       [
         'RESTORE_RUNNING info: undo (ID 00112233445566aa), requested on n1 less than a minute ago; phase on this replica: prepared',
       ],
@@ -285,7 +285,7 @@ describe('evaluateHealthChecks', () => {
     ],
     [
       'a stricter policy that a restore brought back',
-      { backups: { ...NO_BACKUPS, heldRetention: { kept: retention(60, 14), wanted: retention(7) } } },
+      { backups: { ...NO_BACKUPS, heldRetention: { kept: retention(60, 14), desired: retention(7) } } },
       [
         'BACKUP_RETENTION_SUSPENDED warning: retention before the restore: 60 latest, 14 daily; restored retention: 7 latest',
       ],

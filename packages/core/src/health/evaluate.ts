@@ -25,8 +25,8 @@ export const evaluateHealthChecks = (view: HealthView): HealthCheck[] =>
     ...evaluateQuorum(view),
     ...evaluateMembers(view),
     ...evaluateSlowness(view),
-    ...view.rejoins.map(({ name, reason, askedAtMs }) =>
-      buildHealthCheck('REJOIN_WAITING', { name, reason, agoMs: Math.max(0, view.nowMs - askedAtMs) }),
+    ...view.rejoins.map(({ name, reason, requestedAtMs }) =>
+      buildHealthCheck('REJOIN_WAITING', { name, reason, agoMs: Math.max(0, view.nowMs - requestedAtMs) }),
     ),
     ...view.boundWork.flatMap((work) =>
       work.kind === undefined && view.members.some(({ name }) => name === work.replica)

@@ -81,7 +81,7 @@ export type HealthView = {
   /** Whether this cluster is suspended as a possible clone, or shares its backup location with another cluster. */
   readonly suspension: SuspensionHealth;
   /** The rejoin requests that are waiting for approval. */
-  readonly rejoins: readonly (Omit<HealthCheckFacts['REJOIN_WAITING'], 'agoMs'> & { readonly askedAtMs: number })[];
+  readonly rejoins: readonly (Omit<HealthCheckFacts['REJOIN_WAITING'], 'agoMs'> & { readonly requestedAtMs: number })[];
   readonly failingChannels: readonly HealthCheckFacts['ALERTS_FAILING'][];
   /** Names of the nodes whose VMs unexpectedly run as the daemon's user. */
   readonly sharedUserNodes?: readonly string[];
@@ -100,7 +100,7 @@ export type HealthView = {
   /** Null if no upgrade is in progress. */
   readonly upgrade: (Omit<HealthCheckFacts['UPGRADE_RUNNING'], 'sinceMs'> & { readonly roundAtMs: number }) | null;
   /** The cluster restore that has not finished on this replica, or null if there is none. */
-  readonly restore: (Omit<HealthCheckFacts['RESTORE_RUNNING'], 'agoMs'> & { readonly beganAtMs: number }) | null;
+  readonly restore: (Omit<HealthCheckFacts['RESTORE_RUNNING'], 'agoMs'> & { readonly startedAtMs: number }) | null;
   /** The keys of the stored records that could not be decoded. */
   readonly unreadableKeys: readonly string[];
 };

@@ -35,7 +35,7 @@ export const pendingMessages = {
     why: {
       removed: 'The replica was removed from the cluster, either while it was offline or by mistake.',
       fenced: 'The cluster was recovered or restored without this replica.',
-      damaged:
+      corrupt:
         'The data of this replica is corrupt. The replica must rejoin as a new member and copy the data from the leader.',
     }[reason],
     evidence: `last requested ${formatTimeAgo(agoMs)}; waiting for approval`,

@@ -11,7 +11,7 @@ import { buildHealthCheck, RESTORE_OVERDUE_MS } from './message-catalog';
 const isSwitchingToRestoredData = ({ restore, nowMs }: HealthView): boolean =>
   restore !== null &&
   (restore.phase === 'committed' || restore.phase === 'switched') &&
-  nowMs - restore.beganAtMs < RESTORE_OVERDUE_MS;
+  nowMs - restore.startedAtMs < RESTORE_OVERDUE_MS;
 
 /** Reports a lost quorum, a missing leader, zero failure tolerance and an even number of voters. */
 export const evaluateQuorum = (view: HealthView): HealthCheck[] => {

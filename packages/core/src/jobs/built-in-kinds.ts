@@ -5,7 +5,7 @@
 import type { Role, Scope } from '../access/role';
 
 /** Queues that are reserved for built-in kinds. Using or controlling one requires the permissions of its kinds. */
-export const SYSTEM_QUEUES = ['machines', 'backup', 'cluster-maintenance'] as const;
+export const SYSTEM_QUEUES = ['vms', 'backup', 'cluster-maintenance'] as const;
 
 /** The permissions and restrictions of a built-in job kind. */
 export type KindRule = {
@@ -35,7 +35,7 @@ export type KindRule = {
 const GENERAL = { role: 'operator', scope: 'jobs' } as const;
 const MAINTENANCE = { role: 'operator', scope: 'cluster', queue: 'cluster-maintenance' } as const;
 const CLUSTER_BACKUP = { role: 'operator', scope: 'backups', queue: 'backup' } as const;
-const COMPUTE = { role: 'operator', scope: 'vms', queue: 'machines' } as const;
+const COMPUTE = { role: 'operator', scope: 'vms', queue: 'vms' } as const;
 const NAMED = { ...COMPUTE, subjectField: 'name' } as const;
 const VM_BACKUP = { ...COMPUTE, subjectField: 'vm' } as const;
 
@@ -68,13 +68,13 @@ export const BUILT_IN_KINDS = {
   'vm.resume': { ...NAMED, command: 'quorate vm resume' },
   'vm.cloud-init': { ...NAMED, command: 'quorate vm cloud-init set' },
   'vm.edit': { ...NAMED, command: 'quorate vm set' },
-  'vm.grow': { ...NAMED, command: 'quorate vm resize' },
+  'vm.resize': { ...NAMED, command: 'quorate vm resize' },
   'vm.add-disk': { ...NAMED, command: 'quorate vm disk create' },
   'vm.delete-disk': { ...NAMED, command: 'quorate vm disk delete', isDestructive: true },
   'vm.snapshot': { ...NAMED, command: 'quorate vm snapshot create' },
   'vm.revert': { ...NAMED, command: 'quorate vm snapshot revert', isDestructive: true },
   'vm.delete-snapshot': { ...NAMED, command: 'quorate vm snapshot delete', isDestructive: true },
-  'vm.move': { ...NAMED, command: 'quorate vm migrate', isClusterOperation: true },
+  'vm.migrate': { ...NAMED, command: 'quorate vm migrate', isClusterOperation: true },
   'vm.delete': { ...NAMED, command: 'quorate vm delete', isDestructive: true },
   'vm.backup-policy': {
     ...COMPUTE,
@@ -83,7 +83,7 @@ export const BUILT_IN_KINDS = {
     scheduleCommand: 'quorate vm backup policy',
   },
   'vm.backup': VM_BACKUP,
-  'vm.backup-prove': VM_BACKUP,
+  'vm.backup-verify': VM_BACKUP,
   'vm.backup-scan': COMPUTE,
   'vm.backup-check': COMPUTE,
   'vm.backup-prune': COMPUTE,

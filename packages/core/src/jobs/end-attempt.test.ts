@@ -39,7 +39,7 @@ describe('endAttempt', () => {
   });
 
   it('does not count an attempt that the worker released', () => {
-    expect(finish(job, { kind: 'handed-back' })).toMatchObject({ phase: 'queued', record: { attempts: 1 } });
+    expect(finish(job, { kind: 'released' })).toMatchObject({ phase: 'queued', record: { attempts: 1 } });
   });
 
   it('requeues the job after a lost worker, and quarantines it after three in a row', () => {

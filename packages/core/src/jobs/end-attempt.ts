@@ -23,7 +23,7 @@ export type AttemptEnd =
    */
   | { readonly kind: 'failed'; readonly error: Failure; readonly isFinal: boolean; readonly retryAfterMs?: number }
   | { readonly kind: 'cancelled'; readonly error: Failure }
-  | { readonly kind: 'handed-back' }
+  | { readonly kind: 'released' }
   /** `wasClusterAway` means that the lease expired during a cluster outage, which is not the job's fault. */
   | { readonly kind: 'worker-lost'; readonly wasClusterAway: boolean };
 
@@ -79,8 +79,8 @@ const toJobEvent = (end: AttemptEnd, { delayMs, lost }: { delayMs: number | null
       return delayMs === null ? 'give-up' : 'fail';
     case 'cancelled':
       return 'cancel';
-    case 'handed-back':
-      return 'hand-back';
+    case 'released':
+      return 'release';
     case 'worker-lost':
       return lost >= MAX_LOST_WORKERS ? 'quarantine' : 'lose-worker';
   }
@@ -88,7 +88,7 @@ const toJobEvent = (end: AttemptEnd, { delayMs, lost }: { delayMs: number | null
 
 /** Returns false if the attempt ended through no fault of the job or its worker, so that it does not use up a retry. */
 const isCounted = (end: AttemptEnd): boolean =>
-  end.kind !== 'handed-back' && !(end.kind === 'worker-lost' && end.wasClusterAway);
+  end.kind !== 'released' && !(end.kind === 'worker-lost' && end.wasClusterAway);
 
 /**
  * Returns the job with the attempt added to its history. The previous error, lost-worker count and retry time are

@@ -47,7 +47,7 @@ describe('jobs in projects', () => {
     const caller = { ...admin, role: 'member', projectRoles: { shop: 'developer', blog: 'viewer' } } as const;
     const cancel = (kind: string, project: string) => () => requireCancelJob(caller, { id: '1', kind, project });
     expect(cancel('vm.create', 'shop')).not.toThrow();
-    expect(cancel('vm.move', 'shop')).toThrow('requires the role');
+    expect(cancel('vm.migrate', 'shop')).toThrow('requires the role');
     expect(cancel('vm.create', 'blog')).toThrow('requires the role');
     expect(cancel('vm.create', 'default')).toThrow('does not exist');
   });

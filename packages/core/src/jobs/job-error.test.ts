@@ -7,7 +7,7 @@ const attempt = { number: 1, replica: 'n1', worker: 'w1', startedAtMs: 1 };
 const createRecord = (kind: string): JobRecord => ({
   v: 1,
   kind,
-  queue: 'machines',
+  queue: 'vms',
   payload: { name: 'web' },
   createdAtMs: 0,
   createdBy: 'ada',

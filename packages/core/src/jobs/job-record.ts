@@ -17,7 +17,7 @@ export const AttemptRecordSchema = z.object({
   worker: z.string(),
   startedAtMs: z.number(),
   endedAtMs: z.number(),
-  outcome: z.enum(['succeeded', 'failed', 'cancelled', 'handed-back', 'worker-lost']),
+  outcome: z.enum(['succeeded', 'failed', 'cancelled', 'released', 'worker-lost']),
   error: ErrorSchema.nullable(),
   /** The attempt's fencing token, which distinguishes an external worker's retried request from a stale one. */
   fence: z.string().optional(),
@@ -33,7 +33,7 @@ export const JobRecordSchema = z.object({
   queue: z.string(),
   payload: z.record(z.string(), JsonSchema),
   /** The secret payload fields, encrypted with the cluster key. `payload` contains placeholders in their place. */
-  sealed: z.string().optional(),
+  ciphertext: z.string().optional(),
   createdAtMs: z.number(),
   createdBy: z.string(),
   /** The number of attempts that have ended. Attempts that a worker released are not counted. */
@@ -75,7 +75,7 @@ export const changeJob = (
     kind: job.kind,
     queue: job.queue,
     payload: job.payload,
-    sealed: job.sealed,
+    ciphertext: job.ciphertext,
     createdAtMs: job.createdAtMs,
     createdBy: job.createdBy,
     attempts: changes.attempts,
@@ -113,7 +113,7 @@ export const toFinishedJobRecord = (
     kind: job.kind,
     queue: job.queue,
     payload: job.payload,
-    sealed: job.sealed,
+    ciphertext: job.ciphertext,
     createdAtMs: job.createdAtMs,
     createdBy: job.createdBy,
     attempts: job.attempts,

@@ -33,7 +33,7 @@ export const JOB_EVENTS = [
   'succeed',
   'fail',
   'give-up',
-  'hand-back',
+  'release',
   'lose-worker',
   'quarantine',
   'cancel',
@@ -45,7 +45,7 @@ export type JobEvent = (typeof JOB_EVENTS)[number];
  * The next phase for each phase and event. An event that is not listed is rejected.
  * - `fail`: the attempt failed, and another will follow
  * - `give-up`: the attempt failed, and no other will follow
- * - `hand-back`: the worker released the job, so the attempt is not counted
+ * - `release`: the worker released the job, so the attempt is not counted
  * - `lose-worker`: the worker's lease expired
  * - `retry`: a user requested a retry
  */
@@ -56,7 +56,7 @@ export const jobTransitions = {
     succeed: 'succeeded',
     fail: 'retrying',
     'give-up': 'failed',
-    'hand-back': 'queued',
+    release: 'queued',
     'lose-worker': 'queued',
     quarantine: 'quarantined',
     cancel: 'cancelled',

@@ -68,7 +68,7 @@ describe('decideRejoin', () => {
 
   it('lets a replica with corrupt data replace its own member, unless that member is running', () => {
     const decideWithCorruptData = (overrides: Partial<RejoinFacts>) =>
-      decideRejoin(facts({ reason: 'damaged', member: 'away', leftAtMs: NOW, ...overrides })).kind;
+      decideRejoin(facts({ reason: 'corrupt', member: 'away', leftAtMs: NOW, ...overrides })).kind;
     expect([
       decideWithCorruptData({}),
       decideWithCorruptData({ row: storedRequest('approved') }),

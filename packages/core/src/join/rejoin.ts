@@ -17,10 +17,10 @@ export type RejoinPolicy = (typeof REJOIN_POLICIES)[number];
 export const AUTOMATIC_WITHIN_MS = 24 * 3_600_000;
 
 /**
- * `removed`: the member was removed. `fenced`: the cluster has moved to a newer generation. `damaged`: the replica's
+ * `removed`: the member was removed. `fenced`: the cluster has moved to a newer generation. `corrupt`: the replica's
  * data is corrupt.
  */
-export const REJOIN_REASONS = ['removed', 'fenced', 'damaged'] as const;
+export const REJOIN_REASONS = ['removed', 'fenced', 'corrupt'] as const;
 export type RejoinReason = (typeof REJOIN_REASONS)[number];
 
 /** The body of `POST /v1/replica/rejoin`. The replica authenticates with its old certificate, from any generation. */
@@ -57,7 +57,7 @@ export const RejoinRecordSchema = z.object({
   /** The hash of the public key in the replica's certificate. A decision applies only to the host with this key. */
   publicKeySha256: z.string(),
   state: z.enum(['waiting', 'approved', 'refused']),
-  askedAtMs: z.number().int(),
+  requestedAtMs: z.number().int(),
   /** The user who approved or denied the request, or null while it is pending. */
   by: z.string().nullable(),
 });
@@ -100,7 +100,7 @@ export const decideRejoin = ({
   publicKeySha256,
 }: RejoinFacts): RejoinDecision => {
   // Only a replica with corrupt data may replace its existing member.
-  if ((member === 'away' || member === 'in-contact') && reason !== 'damaged')
+  if ((member === 'away' || member === 'in-contact') && reason !== 'corrupt')
     return { kind: 'refuse', why: 'a member with this name is still in the cluster and must be removed first' };
   if (policy === 'never') return { kind: 'refuse', why: 'rejoining is disabled (membership.rejoin is "never")' };
   // Never replace a running member. Either it stopped only a moment ago, or two hosts share one certificate.

@@ -46,15 +46,15 @@ export const GenerationResponseSchema = z.object({
 export type GenerationResponse = z.output<typeof GenerationResponseSchema>;
 
 /**
- * With `goesOn`, the caller reports that it keeps running next to a newer generation, so both sides know of the
+ * With `isCompeting`, the caller reports that it keeps running next to a newer generation, so both sides know of the
  * conflict.
  */
-export const GenerationQuerySchema = z.object({ goesOn: z.stringbool().default(false) });
+export const GenerationQuerySchema = z.object({ isCompeting: z.stringbool().default(false) });
 
 type GenerationView = {
   readonly generation: number;
   readonly nowMs: number;
-  readonly answers: readonly GenerationResponse[];
+  readonly responses: readonly GenerationResponse[];
   /** Returns whether this replica had quorum at the given time, by its own clock. */
   readonly hadQuorumAt: (atMs: number) => boolean;
   /** The newer generations that this replica is already known to have outlived. */
@@ -67,11 +67,11 @@ type GenerationView = {
  */
 export const hasOutlived = (
   later: GenerationResponse,
-  { generation, nowMs, answers, hadQuorumAt: livedAt, outlived }: GenerationView,
+  { generation, nowMs, responses, hadQuorumAt: livedAt, outlived }: GenerationView,
 ): boolean =>
   outlived.some((entry) => isSameGeneration(entry, later)) ||
   livedAt(nowMs - (later.ageMs ?? 0)) ||
-  answers.some(
+  responses.some(
     (entry) =>
       entry.generation === generation &&
       entry.hasQuorum === true &&

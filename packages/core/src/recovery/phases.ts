@@ -1,7 +1,7 @@
 /**
  * The phases of a quorum recovery on one host, followed by the phases of undoing it.
- * - `begun`: the data has been copied, and nothing else has changed.
- * - `proven`: the new member's data is ready, and etcd has run on it once.
+ * - `started`: the data has been copied, and nothing else has changed.
+ * - `verified`: the new member's data is ready, and etcd has run on it once.
  * - `clearing`: the old data is being set aside.
  * - `cleared`: the old data is set aside, and the new data is being moved into place.
  * - `done`: the recovery is complete.
@@ -10,8 +10,8 @@
  * - `undone`: the old data is back. The record remains so that the generation number is not reused.
  */
 export const RECOVERY_PHASES = [
-  'begun',
-  'proven',
+  'started',
+  'verified',
   'clearing',
   'cleared',
   'done',

@@ -20,7 +20,12 @@ const report = (name: string, overrides: Partial<SurvivorReport> = {}): Survivor
     members: MEMBERS,
     ...overrides,
   });
-const unreachable = (n: number): OtherMember => ({ id: `${n}a`, name: `n${n}`, answersAt: [], generation: null });
+const unreachable = (n: number): OtherMember => ({
+  id: `${n}a`,
+  name: `n${n}`,
+  reachableAddresses: [],
+  generation: null,
+});
 const plan = (
   local: SurvivorReport,
   reports: readonly SurvivorReport[] = [],
@@ -52,7 +57,7 @@ describe('planRecovery', () => {
     expect(plan(report('n1'))).toMatchObject({
       fromGeneration: 1,
       toGeneration: 2,
-      freshest: 'n1',
+      mostRecent: 'n1',
       missing: ['n2', 'n3'],
       losses: [expect.stringContaining('acknowledged only by n2 and n3 after 2026-11-21 03:00:00 UTC')],
       blockers: [],
@@ -75,8 +80,8 @@ describe('planRecovery', () => {
   });
 
   it('names a survivor with a newer log, and how far ahead it is', () => {
-    const { blockers, losses, freshest, survivors } = plan(report('n1'), [report('n2', { lastIndex: '140' })]);
-    expect(freshest).toBe('n2');
+    const { blockers, losses, mostRecent, survivors } = plan(report('n1'), [report('n2', { lastIndex: '140' })]);
+    expect(mostRecent).toBe('n2');
     expect(losses[0]).toBe('up to 40 log entries stored on n2 but not on n1');
     expect(blockers.map(({ fix }) => fix)).toContain('Run the recovery on n2 instead.');
     expect(survivors.map(({ memberName, entriesBehind }) => [memberName, entriesBehind])).toEqual([
@@ -102,14 +107,14 @@ describe('planRecovery', () => {
       'a member that still responds',
       report('n1'),
       [],
-      { ...unreachable(2), answersAt: ['https://n2:2380'] },
+      { ...unreachable(2), reachableAddresses: ['https://n2:2380'] },
       /n2 is still responding at/,
     ],
     [
       'a cluster that was recovered without this host',
       report('n1'),
       [],
-      { ...unreachable(2), generation: 2, answersAt: ['https://n2:8443'] },
+      { ...unreachable(2), generation: 2, reachableAddresses: ['https://n2:8443'] },
       /is at generation 2/,
     ],
     [

@@ -15,7 +15,7 @@ export type OtherMember = {
   readonly id: string;
   readonly name: string;
   /** The member's addresses that accepted a connection. */
-  readonly answersAt: readonly string[];
+  readonly reachableAddresses: readonly string[];
   /** The generation that the member's replica listener reported, or null if it reported none. */
   readonly generation: number | null;
 };
@@ -41,7 +41,7 @@ export type RecoveryPlan = {
   readonly toGeneration: number;
   /** The members whose logs are known, newest log first. */
   readonly survivors: readonly (SurvivorReport & { readonly entriesBehind: string })[];
-  readonly freshest: string;
+  readonly mostRecent: string;
   /** The voters for which there is no report. */
   readonly missing: readonly string[];
   /** Messages that describe what may be lost. Empty if nothing is lost. */
@@ -60,7 +60,7 @@ export const planRecovery = (facts: RecoveryFacts): RecoveryPlan => {
     .filter(({ role, name }) => role === 'voter' && !reported.has(name))
     .map(({ name, id }) => name || id)
     .sort();
-  const freshest = survivors[0] ?? local;
+  const mostRecent = survivors[0] ?? local;
   // Never reuse a generation, or replicas from an undone recovery could be mistaken for members of this one.
   const toGeneration = Math.max(local.generation, facts.usedGeneration) + 1;
   return {
@@ -70,12 +70,12 @@ export const planRecovery = (facts: RecoveryFacts): RecoveryPlan => {
     toGeneration,
     survivors: survivors.map((survivor) => ({
       ...survivor,
-      entriesBehind: (BigInt(freshest.lastIndex) - BigInt(survivor.lastIndex)).toString(),
+      entriesBehind: (BigInt(mostRecent.lastIndex) - BigInt(survivor.lastIndex)).toString(),
     })),
-    freshest: freshest.memberName,
+    mostRecent: mostRecent.memberName,
     missing,
-    losses: describeLosses(local, { freshest, missing }),
-    blockers: findBlockers(facts, { survivors, freshest }),
+    losses: describeLosses(local, { mostRecent, missing }),
+    blockers: findBlockers(facts, { survivors, mostRecent }),
     confirmation: `${local.memberName}-g${toGeneration}`,
   };
 };
@@ -97,12 +97,12 @@ const rankSurvivors = ({ local, reports }: RecoveryFacts): SurvivorReport[] => {
 
 const describeLosses = (
   local: SurvivorReport,
-  { freshest, missing }: { freshest: SurvivorReport; missing: readonly string[] },
+  { mostRecent, missing }: { mostRecent: SurvivorReport; missing: readonly string[] },
 ): string[] => {
   const losses: string[] = [];
-  if (compareLogs(freshest, local) > 0)
+  if (compareLogs(mostRecent, local) > 0)
     losses.push(
-      `up to ${pluralize(BigInt(freshest.lastIndex) - BigInt(local.lastIndex), 'log entry', 'log entries')} stored on ${freshest.memberName} but not on ${local.memberName}`,
+      `up to ${pluralize(BigInt(mostRecent.lastIndex) - BigInt(local.lastIndex), 'log entry', 'log entries')} stored on ${mostRecent.memberName} but not on ${local.memberName}`,
     );
   const voters = local.members.filter(({ role }) => role === 'voter').length;
   // A write needs a majority. If the missing voters are a minority, every acknowledged write is in a surviving log.
@@ -115,7 +115,7 @@ const describeLosses = (
 
 const findBlockers = (
   facts: RecoveryFacts,
-  { survivors, freshest }: { survivors: readonly SurvivorReport[]; freshest: SurvivorReport },
+  { survivors, mostRecent }: { survivors: readonly SurvivorReport[]; mostRecent: SurvivorReport },
 ): RecoveryBlocker[] => [
   ...localBlockers(facts.local),
   ...facts.reports
@@ -123,13 +123,13 @@ const findBlockers = (
     .map((report) => mismatchedReportBlocker(report, facts.local)),
   ...facts.others.flatMap((other) => peerBlockers(other, facts.local)),
   ...quorumBlockers(facts.local, survivors),
-  ...(compareLogs(freshest, facts.local) > 0
+  ...(compareLogs(mostRecent, facts.local) > 0
     ? [
         {
-          text: `${freshest.memberName} has a more recent Raft log (term ${freshest.lastTerm}, index ${freshest.lastIndex}) than this replica (term ${facts.local.lastTerm}, index ${facts.local.lastIndex})`,
-          fix: facts.local.members.some(({ name, role }) => name === freshest.memberName && role !== 'voter')
+          text: `${mostRecent.memberName} has a more recent Raft log (term ${mostRecent.lastTerm}, index ${mostRecent.lastIndex}) than this replica (term ${facts.local.lastTerm}, index ${facts.local.lastIndex})`,
+          fix: facts.local.members.some(({ name, role }) => name === mostRecent.memberName && role !== 'voter')
             ? `That replica is not a voter, so the cluster cannot be recovered from it. Writes that exist only on that replica will be lost.`
-            : `Run the recovery on ${freshest.memberName} instead.`,
+            : `Run the recovery on ${mostRecent.memberName} instead.`,
           canAccept: true,
         },
       ]
@@ -177,7 +177,10 @@ const mismatchedReportBlocker = (report: SurvivorReport, local: SurvivorReport):
   };
 };
 
-const peerBlockers = ({ name, id, answersAt, generation }: OtherMember, local: SurvivorReport): RecoveryBlocker[] => {
+const peerBlockers = (
+  { name, id, reachableAddresses, generation }: OtherMember,
+  local: SurvivorReport,
+): RecoveryBlocker[] => {
   const label = name || id;
   if (generation !== null && generation > local.generation)
     return [
@@ -187,10 +190,10 @@ const peerBlockers = ({ name, id, answersAt, generation }: OtherMember, local: S
         canAccept: false,
       },
     ];
-  if (answersAt.length === 0) return [];
+  if (reachableAddresses.length === 0) return [];
   return [
     {
-      text: `${label} is still responding at ${answersAt.join(' and ')}`,
+      text: `${label} is still responding at ${reachableAddresses.join(' and ')}`,
       fix: `Stop quorated on ${label} to prevent split brain.`,
       canAccept: false,
     },

@@ -4,7 +4,7 @@ import { decideStart, type KnownMemberResponse, type StartFacts } from './stale-
 const response = (overrides: Partial<KnownMemberResponse> = {}): KnownMemberResponse => ({
   index: '100',
   hasQuorum: true,
-  wentBack: false,
+  hasStaleData: false,
   ...overrides,
 });
 const facts = (overrides: Partial<StartFacts>): StartFacts => ({
@@ -51,7 +51,7 @@ describe('decideStart', () => {
     ],
     [
       'starts if the quorum was also started from stale data',
-      { ownIndex: 90n, others: [response({ wentBack: true }), response()] },
+      { ownIndex: 90n, others: [response({ hasStaleData: true }), response()] },
       'start',
     ],
     ['starts if the member is the only voter', { ownIndex: 90n, others: [], otherVoters: 0 }, 'start'],

@@ -14,7 +14,7 @@ export const KnownMemberResponseSchema = z.object({
   /** Whether the cluster has quorum without the starting member. */
   hasQuorum: z.boolean(),
   /** True if the responder itself started with stale data, because there was no quorum otherwise. */
-  wentBack: z.boolean(),
+  hasStaleData: z.boolean(),
 });
 export type KnownMemberResponse = z.output<typeof KnownMemberResponseSchema>;
 
@@ -60,7 +60,7 @@ export const decideStart = ({
   if (!isStale || otherVoters === 0) return 'start';
   const withQuorum = others.filter(({ hasQuorum }) => hasQuorum);
   // If the quorum also started from stale data, this member was rolled back together with it and may start.
-  if (withQuorum.length > 0) return withQuorum.some(({ wentBack }) => wentBack) ? 'start' : 'refuse';
+  if (withQuorum.length > 0) return withQuorum.some(({ hasStaleData }) => hasStaleData) ? 'start' : 'refuse';
   if (others.length === 0) return 'wait';
   return waitedMs >= (others.length >= otherVoters ? ELECTION_WAIT_MS : MISSING_VOTER_WAIT_MS) ? 'start' : 'wait';
 };

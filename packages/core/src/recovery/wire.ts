@@ -12,7 +12,7 @@ import { SurvivorReportSchema } from './survivor-report';
 export const PeerRecoverySchema = z.object({
   report: SurvivorReportSchema,
   /** The reason why the replica would not stop its etcd, or null if it would. */
-  refusal: z.string().nullable(),
+  rejection: z.string().nullable(),
 });
 export type PeerRecovery = z.output<typeof PeerRecoverySchema>;
 

@@ -45,8 +45,8 @@ export const RestoreOperationSchema = z.object({
   /** The name of the user who requested the operation. */
   by: z.string().max(200),
   /** The requester's audit details, or null if they are unknown. */
-  asker: RestoreRequesterSchema.nullable().default(null),
-  beganAtMs: z.number(),
+  requester: RestoreRequesterSchema.nullable().default(null),
+  startedAtMs: z.number(),
   source: RestoreSourceSchema.nullable(),
   /** All voters of the cluster, including the coordinator. */
   voters: z.array(RestoreVoterSchema).min(1).max(9),
@@ -101,7 +101,7 @@ export const RestoreRecordSchema = z.object({
   /** When each phase was reached. */
   steps: z.array(z.object({ atMs: z.number(), text: z.string() })).max(200),
   /** Whether the outcome has been written to the audit log and the event log of the data now being served. */
-  isTold: z.boolean().default(true),
+  isReported: z.boolean().default(true),
   /** The user who aborted the operation manually, or null if none did. */
   endedBy: RestoreRequesterSchema.nullable().default(null),
   /** The restored records, counted before the first write. Null if nothing was restored or counted. */

@@ -27,7 +27,7 @@ export const RestoreReadinessSchema = z.object({
     .object({ generation: z.number().int().positive(), firstRevision: z.string().regex(/^\d{1,19}$/) })
     .optional(),
   /** The replica's unfinished operation, if any. */
-  underWay: OperationIdSchema.nullable(),
+  inProgress: OperationIdSchema.nullable(),
   /** The operation that the replica can undo, if any. */
   undoable: OperationIdSchema.nullable(),
 });

@@ -6,15 +6,15 @@ const confirmation = { by: 'ada', atMs: 2 };
 
 describe('lineage', () => {
   it('starts a new lineage for restored data and records all ancestors', () => {
-    const copy = withNewLineage(ORIGINAL_CLUSTER, { lineage: 'g2-aaaaaa', hold, said: null });
+    const copy = withNewLineage(ORIGINAL_CLUSTER, { lineage: 'g2-aaaaaa', hold, confirmation: null });
     expect(copy).toMatchObject({ lineage: 'g2-aaaaaa', former: [''], hold });
-    expect(withNewLineage(copy, { lineage: 'g3-bbbbbb', hold, said: null }).former).toEqual(['', 'g2-aaaaaa']);
+    expect(withNewLineage(copy, { lineage: 'g3-bbbbbb', hold, confirmation: null }).former).toEqual(['', 'g2-aaaaaa']);
   });
 
   it('keeps the lineage on takeover, unless another cluster uses the same lineage', () => {
-    const copy = withNewLineage(ORIGINAL_CLUSTER, { lineage: 'g2-aaaaaa', hold, said: null });
-    const takeover = { lineage: 'g2-cccccc', said: confirmation };
-    expect(withTakeover(copy, takeover)).toEqual({ ...copy, hold: null, said: confirmation });
+    const copy = withNewLineage(ORIGINAL_CLUSTER, { lineage: 'g2-aaaaaa', hold, confirmation: null });
+    const takeover = { lineage: 'g2-cccccc', confirmation };
+    expect(withTakeover(copy, takeover)).toEqual({ ...copy, hold: null, confirmation });
     expect(withTakeover({ ...copy, hold: { ...hold, why: 'cloned' } }, takeover)).toMatchObject({
       lineage: 'g2-cccccc',
       former: ['', 'g2-aaaaaa'],

@@ -27,7 +27,7 @@ export const SuspensionRecordSchema = z.object({
   /** Set if another cluster writes to the same backup location (`place`). This cluster then stops writing there. */
   contested: z.object({ place: z.string(), what: z.string(), sinceMs: z.number() }).nullable(),
   /** The latest takeover: who confirmed that this cluster replaces the original, and when. */
-  said: z.object({ by: z.string(), atMs: z.number() }).nullable(),
+  confirmation: z.object({ by: z.string(), atMs: z.number() }).nullable(),
 });
 export type SuspensionRecord = z.output<typeof SuspensionRecordSchema>;
 export type Suspension = NonNullable<SuspensionRecord['hold']>;
@@ -39,7 +39,7 @@ export const ORIGINAL_CLUSTER: SuspensionRecord = {
   former: [],
   hold: null,
   contested: null,
-  said: null,
+  confirmation: null,
 };
 
 /**
@@ -54,14 +54,14 @@ export const formatLineage = (generation: number, random: string): string => `g$
  */
 export const withNewLineage = (
   before: SuspensionRecord,
-  { lineage, hold, said: confirmation }: Pick<SuspensionRecord, 'lineage' | 'hold' | 'said'>,
+  { lineage, hold, confirmation }: Pick<SuspensionRecord, 'lineage' | 'hold' | 'confirmation'>,
 ): SuspensionRecord => ({
   ...before,
   lineage,
   former: [...before.former, before.lineage],
   hold,
   contested: null,
-  said: confirmation,
+  confirmation,
 });
 
 /**
@@ -70,11 +70,11 @@ export const withNewLineage = (
  */
 export const withTakeover = (
   before: SuspensionRecord,
-  { lineage, said: confirmation }: { readonly lineage: string; readonly said: SuspensionRecord['said'] },
+  { lineage, confirmation }: { readonly lineage: string; readonly confirmation: SuspensionRecord['confirmation'] },
 ): SuspensionRecord =>
   before.contested !== null || before.hold?.why === 'cloned'
-    ? withNewLineage(before, { lineage, hold: null, said: confirmation })
-    : { ...before, hold: null, said: confirmation };
+    ? withNewLineage(before, { lineage, hold: null, confirmation })
+    : { ...before, hold: null, confirmation };
 
 /**
  * Returns the record after a quorum recovery, or undefined if this generation already has its own lineage. A recovery

@@ -4,8 +4,8 @@ import type { RESTORE_PHASES } from '@quorate/core/restore/operation';
 
 /** The label that the CLIs print for each phase of a quorum recovery. */
 export const RECOVERY_PHASE_TEXT: Readonly<Record<(typeof RECOVERY_PHASES)[number], string>> = {
-  begun: 'started',
-  proven: 'recovered data verified',
+  started: 'started',
+  verified: 'recovered data verified',
   clearing: 'moving the old data',
   cleared: 'installing the recovered data',
   done: 'done',

@@ -59,10 +59,10 @@ export const createUdpForwards = (host: Host) => {
   let applied: readonly LocalForward[] = [];
 
   const reservePorts = async (forwards: readonly LocalForward[], address: string): Promise<Failure[]> => {
-    const wanted = new Map(forwards.map(({ hostPort }) => [`${address}:${hostPort}`, hostPort]));
-    for (const [key, socket] of reservations) if (!wanted.has(key) && reservations.delete(key)) socket.close();
+    const desired = new Map(forwards.map(({ hostPort }) => [`${address}:${hostPort}`, hostPort]));
+    for (const [key, socket] of reservations) if (!desired.has(key) && reservations.delete(key)) socket.close();
     const failures: Failure[] = [];
-    for (const [key, hostPort] of wanted) {
+    for (const [key, hostPort] of desired) {
       if (reservations.has(key)) continue;
       const socket = createSocket('udp4').unref();
       try {

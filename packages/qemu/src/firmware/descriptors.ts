@@ -25,6 +25,7 @@ const DescriptorSchema = z.object({
     executable: RawFileSchema,
     'nvram-template': RawFileSchema,
   }),
+  // terminology-ignore: QEMU defines this format.
   targets: z.array(z.object({ architecture: z.string(), machines: z.array(z.string()) })),
   features: z.array(z.string()),
 });

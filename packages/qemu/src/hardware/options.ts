@@ -24,7 +24,7 @@ export type HardwareInput = {
   /** How QEMU accesses each writable disk, by path. The default is the host's page cache. */
   readonly fileAccess?: ReadonlyMap<string, FileAccess>;
   /** The QEMU machine type, or null for the latest. Saved or migrated memory requires the type on which it ran. */
-  readonly board: string | null;
+  readonly machineType: string | null;
 };
 
 /** Formats an option whose value is JSON. Undefined properties are left out. */

@@ -44,8 +44,8 @@ export const buildVersion2 = (input: HardwareInput): string[] => {
   ];
 };
 
-const buildPcBoard = ({ spec, board }: HardwareInput): string[] => [
-  ...['-machine', `${board ?? 'q35'},dump-guest-core=off`],
+const buildPcBoard = ({ spec, machineType }: HardwareInput): string[] => [
+  ...['-machine', `${machineType ?? 'q35'},dump-guest-core=off`],
   // A guest that suspends itself would keep its memory allocated and look like an outage.
   ...['-global', 'ICH9-LPC.disable_s3=1', '-global', 'ICH9-LPC.disable_s4=1'],
   ...(getVmSettings(spec).profile === 'windows' ? ['-rtc', 'base=localtime,driftfix=slew'] : []),
@@ -54,8 +54,8 @@ const buildPcBoard = ({ spec, board }: HardwareInput): string[] => [
   ...device({ driver: 'vmgenid', guid: getGenerationId(spec) }),
 ];
 
-const buildArmBoard = ({ accel, board }: HardwareInput): string[] => [
-  ...['-machine', `${board ?? 'virt'},gic-version=${accel === 'kvm' ? 'host' : '3'},dump-guest-core=off`],
+const buildArmBoard = ({ accel, machineType }: HardwareInput): string[] => [
+  ...['-machine', `${machineType ?? 'virt'},gic-version=${accel === 'kvm' ? 'host' : '3'},dump-guest-core=off`],
   ...onRootBus('1', { driver: 'virtio-gpu-pci' }),
   ...onRootBus('7', { driver: 'pvpanic-pci' }),
   ...onRootBus('8', { driver: 'virtio-scsi-pci', id: 'scsi' }),

@@ -36,7 +36,7 @@ const fakeCa = (record: <T>(name: string, args: unknown[], result: T) => T): Api
   }),
   findSuccessor: async (fingerprint) =>
     fingerprint === `sha256:${'00'.repeat(32)}` ? `sha256:${'ab'.repeat(32)}` : null,
-  abort: async ({ actor }) => record('caRotationAbort', [actor.name], { rotation: caRotation({ phase: 'take-back' }) }),
+  abort: async ({ actor }) => record('caRotationAbort', [actor.name], { rotation: caRotation({ phase: 'roll-back' }) }),
 });
 
 /** Builds the status of a cluster key rotation. By default, the rotation is done. */
@@ -48,14 +48,14 @@ export const keyRotation = (overrides: Partial<KeyRotationStatus> = {}): KeyRota
   startedAt: '2026-06-06T04:00:00.000Z',
   startedBy: 'ada',
   now: null,
-  replicas: [{ memberId: '6e31', name: 'n1', holdsNew: true, usesNew: true, isStepComplete: true }],
+  replicas: [{ memberId: '6e31', name: 'n1', hasNewKey: true, usesNewKey: true, isStepComplete: true }],
   ...overrides,
 });
 
 const fakeClusterKey = (record: <T>(name: string, args: unknown[], result: T) => T): ApiServices['clusterKey'] => ({
   rotation: async () => ({ rotation: keyRotation() }),
   start: async ({ actor }) =>
-    record('keyRotationStart', [actor.name], { rotation: keyRotation({ phase: 'hand-out', now: 'waiting for n1' }) }),
+    record('keyRotationStart', [actor.name], { rotation: keyRotation({ phase: 'distribute', now: 'waiting for n1' }) }),
 });
 
 /** Creates the fake `ca` and `clusterKey` services. `record` logs a call and returns its result. */

@@ -26,7 +26,7 @@ export const fakeDuties = (
     const fitness = new Map(
       readyMembers.map((member) => [
         member.id,
-        { memberId: member.id, isServing: true, raftAppliedIndex: '1', fsyncMs: 1, answerMs: 1 },
+        { memberId: member.id, isServing: true, raftAppliedIndex: '1', fsyncMs: 1, responseMs: 1 },
       ]),
     );
     return evaluateShutdownSafety({ members, conditions, committedIndex: 1n, fitness }, findMember(members, id));

@@ -9,7 +9,7 @@ type CopyState = StoredFile['replicas'][number]['has'];
 
 const buildFile = (content: FileContent, phase: StoredFile['phase'], copyStates: readonly CopyState[]): StoredFile => {
   const storedBytes = (state: CopyState): number =>
-    ({ all: content.sizeBytes, part: Math.floor(content.sizeBytes / 3), nothing: 0, 'no-answer': 0 })[state];
+    ({ all: content.sizeBytes, part: Math.floor(content.sizeBytes / 3), nothing: 0, 'no-response': 0 })[state];
   const copies = copyStates.filter((state) => state === 'all').length;
   const replicas = copyStates.map((state, index) => ({
     replica: `quorate-${index}`,

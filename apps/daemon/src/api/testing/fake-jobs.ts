@@ -102,7 +102,7 @@ export const fakeJobs = ({
         lines: page,
         dropped: 0,
         nextAfter: remaining.length > PAGE_SIZE ? (page.at(-1)?.seq ?? null) : null,
-        isOver: isJobFinished(phase),
+        isFinished: isJobFinished(phase),
       };
     },
     watchLog: async function* ({ id, after }) {
@@ -112,7 +112,7 @@ export const fakeJobs = ({
         const batch = remaining.slice(from, from + PAGE_SIZE);
         yield {
           seq: batch.at(-1)?.seq ?? 0,
-          message: { lines: batch, dropped: 3, isOver: from + PAGE_SIZE >= remaining.length },
+          message: { lines: batch, dropped: 3, isFinished: from + PAGE_SIZE >= remaining.length },
         };
       }
     },

@@ -31,9 +31,9 @@ export const recoveryReport = (): RecoveryReport => ({
       isSelf: true,
       role: 'voter',
       report: survivorReport(),
-      answersAt: [],
+      reachableAddresses: [],
       generation: 1,
-      refusal: null,
+      rejection: null,
     },
     {
       id: '2a',
@@ -41,9 +41,9 @@ export const recoveryReport = (): RecoveryReport => ({
       isSelf: false,
       role: 'voter',
       report: null,
-      answersAt: [],
+      reachableAddresses: [],
       generation: null,
-      refusal: null,
+      rejection: null,
     },
     {
       id: '3a',
@@ -51,9 +51,9 @@ export const recoveryReport = (): RecoveryReport => ({
       isSelf: false,
       role: 'voter',
       report: null,
-      answersAt: [],
+      reachableAddresses: [],
       generation: null,
-      refusal: null,
+      rejection: null,
     },
   ],
 });
@@ -66,7 +66,7 @@ export const recoveryPlan = (overrides: Partial<RecoveryPlanOutput> = {}): Recov
   toGeneration: 2,
   ...recoveryReport(),
   survivors: [{ ...survivorReport(), entriesBehind: '0' }],
-  freshest: 'n1',
+  mostRecent: 'n1',
   missing: ['n2', 'n3'],
   losses: ['writes acknowledged only by n2 and n3 after 2026-05-28 20:26:40 UTC, the time of the last log write on n1'],
   blockers: [],
@@ -81,9 +81,9 @@ export const recoveryStatus = (overrides: Partial<RecoveryStatus> = {}): Recover
   generation: 1,
   lostForMs: 45_000,
   neededMs: 20_000,
-  refusal: null,
+  rejection: null,
   recovery: null,
-  undoRefusal: 'there is no recovery to undo',
+  undoRejection: 'there is no recovery to undo',
   undoConfirmation: null,
   ...overrides,
 });
@@ -94,7 +94,7 @@ export const recovered = (
 ): NonNullable<RecoveryStatus['recovery']> => ({
   kind: 'recover',
   by: 'ada',
-  askedAt: '2026-05-28T20:27:40.000Z',
+  requestedAt: '2026-05-28T20:27:40.000Z',
   outcome: 'done',
   phase: 'done',
   fromGeneration: 1,
@@ -123,7 +123,7 @@ export const fakeRecovery = (record: <T>(name: string, args: unknown[], result: 
 
 /** Creates the fake recovery operations of the replica listener. */
 export const fakeRecoveryReplica = (overrides: Partial<RecoveryReplicaPort> = {}): RecoveryReplicaPort => ({
-  view: async () => ({ report: survivorReport(), refusal: null }),
-  handleOrder: async () => ({ report: survivorReport(), refusal: null }),
+  view: async () => ({ report: survivorReport(), rejection: null }),
+  handleOrder: async () => ({ report: survivorReport(), rejection: null }),
   ...overrides,
 });

@@ -8,7 +8,7 @@ export const rejoin = (overrides: Partial<Rejoin> = {}): Rejoin => ({
   reason: 'removed',
   generation: 1,
   state: 'waiting',
-  askedAt: '2026-01-02T03:04:05.000Z',
+  requestedAt: '2026-01-02T03:04:05.000Z',
   by: null,
   ...overrides,
 });

@@ -75,7 +75,7 @@ export const fakeRestoreReplica = (overrides: Partial<RestoreReplicaPort> = {}):
     freeBytes: 10 ** 12,
     versions: { quorate: '0.1.0', etcd: '3.5.16' },
     problem: null,
-    underWay: null,
+    inProgress: null,
     undoable: null,
   }),
   handleOrder: async (): Promise<RestoreProgress> => ({ name: 'n1', id: RESTORE_ID, phase: 'preparing', reason: null }),

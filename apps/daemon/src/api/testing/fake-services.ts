@@ -140,7 +140,7 @@ const defragmentState = (overrides: Partial<PeerDefragmentState>): PeerDefragmen
       what: 'defragment',
       member: 'n1',
       phase: 'done',
-      words: 'took 9 ms',
+      message: 'took 9 ms',
       bytesBefore: 1_900_000_000,
       bytesAfter: 400_000_000,
     },
@@ -300,7 +300,7 @@ export const fakeServices = (overrides: Partial<ApiServices> = {}): FakeServices
         name: null,
         lines: [],
         error: null,
-        askedAt: null,
+        requestedAt: null,
         endedAt: null,
       }),
     },
@@ -334,7 +334,7 @@ export const fakeServices = (overrides: Partial<ApiServices> = {}): FakeServices
       list: async (input) => record('events', [input], { events: [], nextCursor: null }),
       follow: async function* (lastEventId) {
         record('followEvents', [lastEventId], null);
-        yield { id: '41', message: { kind: lastEventId === null ? 'reset' : 'news', events: [] } };
+        yield { id: '41', message: { kind: lastEventId === null ? 'reset' : 'events', events: [] } };
       },
     },
     writes: { enter: () => ({ leave: () => undefined }) },

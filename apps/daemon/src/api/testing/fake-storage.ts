@@ -246,7 +246,7 @@ export const fakeVmBackups = (hasSampleData = false, job = defaultJob): ApiServi
     }),
     verify: async (id) => {
       backups.set(id, { ...find(backups, id), verification: passedVerification() });
-      return { id, jobId: await job('vm.backup-prove', { id }) };
+      return { id, jobId: await job('vm.backup-verify', { id }) };
     },
     copy: async ({ id }) => ({
       id: addBackup(find(backups, id).vm, { copyOf: id, verification: null }),

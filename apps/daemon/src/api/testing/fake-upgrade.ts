@@ -48,7 +48,7 @@ export const upgradeStatus = (overrides: Partial<UpgradeStatus> = {}): UpgradeSt
     isLeader: name === 'n1',
     quorate: '0.1.1',
     etcd: name === 'n2' ? '3.6.17' : '3.5.36',
-    isThere: name === 'n2',
+    isStepComplete: name === 'n2',
   })),
   ...overrides,
 });

@@ -16,7 +16,7 @@ export const idleReplicaServer = async (): Promise<TcpServer> => {
     identify: () => null,
     revokedAt: () => null,
     describeGeneration: () => ({ ...generation, sinceMs: null, ageMs: null, outlived: [] }),
-    describeMember: () => ({ index: null, hasQuorum: true, wentBack: false }),
+    describeMember: () => ({ index: null, hasQuorum: true, hasStaleData: false }),
     certificate: () => certificate,
     caCertPem: () => pki.ca.certPem,
     install: { programDir: '/nowhere', caPem: () => pki.ca.certPem },

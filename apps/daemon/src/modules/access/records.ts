@@ -17,5 +17,5 @@ export const accessRecords = {
   'access/sessions': sessionCodec.decode,
   'access/api-tokens': apiTokenCodec.decode,
   'access/groups': groupCodec.decode,
-  'access/account-pauses': accountLockoutCodec.decode,
+  'access/account-lockouts': accountLockoutCodec.decode,
 } satisfies RecordDecoders;

@@ -92,7 +92,7 @@ export const openClusterModule = (context: ClusterContext, deps: ClusterDeps) =>
     mayStart: mayRestart,
   });
   const certs = createCertificatesService(context, {
-    contexts: { secondFactor: totpEncryptionContext, payload: payloadContext, channel: channelContext },
+    contexts: { twoFactor: totpEncryptionContext, payload: payloadContext, channel: channelContext },
     isRestoring: deps.isRestoring,
     isUpgrading: upgrades.mayRestartReplicas,
   });

@@ -1,18 +1,18 @@
 import type { RecordDecoders } from '../../platform/store/record-decoders';
-import { vmBackupPolicyCodec } from './definitions/vm-backup-policy';
-import { repositoryCodec, vmBackupCodec } from './definitions/vm-backup';
 import { catalogCodec } from './definitions/catalog';
 import { loadBalancerCodec } from './definitions/load-balancer';
-import { vnisCodec } from './networks/assignments';
-import { networkRulesCodec } from './definitions/network-rules';
 import { networkCodec } from './definitions/network';
+import { networkRulesCodec } from './definitions/network-rules';
 import { nodeCodec } from './definitions/node';
 import { imageCodec, poolCodec } from './definitions/pool';
-import { projectDeletionCodec } from './projects/deletions';
 import { projectCodec } from './definitions/project';
 import { securityGroupCodec } from './definitions/security-group';
 import { sshKeysCodec } from './definitions/ssh-key';
 import { vmCodec } from './definitions/vm';
+import { repositoryCodec, vmBackupCodec } from './definitions/vm-backup';
+import { vmBackupPolicyCodec } from './definitions/vm-backup-policy';
+import { vnisCodec } from './networks/assignments';
+import { projectDeletionCodec } from './projects/deletions';
 
 /** The decoders of the records that the compute module stores, by record kind. */
 export const computeRecords = {

@@ -13,11 +13,11 @@ import { type DeclaredJobKind, defineJobKind, type JobKind } from '../jobs/job-k
 /** Retries for about two minutes, which is long enough for a node to restart. */
 export const VM_JOB_RETRY = { attempts: 16, first: 250, factor: 2, cap: 10_000 };
 
-/** Builds a job for the queue of VM jobs, which is named `machines`. */
+/** Builds a job for the queue of VM jobs. */
 export const buildVmJob = (kind: BuiltInKind, payload: EnqueueJob['payload']): EnqueueJob => ({
   kind,
   payload,
-  queue: 'machines',
+  queue: 'vms',
   priority: JOB_PRIORITY.default,
   after: [],
 });

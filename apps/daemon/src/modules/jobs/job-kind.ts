@@ -26,10 +26,10 @@ export type JobRun = {
   /** The attempt number, starting at 1. */
   readonly attempt: number;
   /**
-   * Reports progress. `percent` is 0 to 100, or null if unknown, and `words` is a status message. Progress is stored at
-   * most once per second. Never blocks or throws.
+   * Reports progress. `percent` is 0 to 100, or null if unknown, and `message` is a status message. Progress is stored
+   * at most once per second. Never blocks or throws.
    */
-  readonly progress: (jobRun: { readonly percent: number | null; readonly words: string }) => void;
+  readonly progress: (jobRun: { readonly percent: number | null; readonly message: string }) => void;
   /** Appends a line to the job's size-limited log. Never blocks or throws. */
   readonly log: (text: string, stream?: 'out' | 'err' | 'note') => void;
 };

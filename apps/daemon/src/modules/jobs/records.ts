@@ -16,11 +16,11 @@ import {
 export const jobsRecords = {
   schedules: createDecoder(ScheduleRecordSchema),
   'jobs/pages': checkPage,
-  'jobs/ends': endsCodec.decode,
+  'jobs/completions': endsCodec.decode,
   'jobs/own': decodeJob,
   'jobs/waiting': decodeJob,
   'jobs/quarantined': decodeJob,
-  'jobs/over': decodeFinishedJob,
+  'jobs/finished': decodeFinishedJob,
   'jobs/log': logChunkCodec.decode,
   'jobs/queues': queueCodec.decode,
   'jobs/workers': workerCodec.decode,

@@ -67,7 +67,7 @@ export const createRejectionRecorder = (deps: RecorderDeps) => {
     flush,
     note: async (rejection: Rejection): Promise<void> => {
       const { kind, id, name } = rejection.actor;
-      const key = kind === 'anonymous' ? 'strangers' : JSON.stringify([kind, id ?? name]);
+      const key = kind === 'anonymous' ? 'unknownVolumes' : JSON.stringify([kind, id ?? name]);
       const existing = windows.get(key);
       const nowMs = deps.clock.monotonic();
       if (existing !== undefined && existing.endsAtMs <= nowMs) await close(key, existing);

@@ -39,7 +39,7 @@ export const createAuditService = (
   const chainPending = async (runSignal: AbortSignal): Promise<void> => {
     if (mayWrite()) await store.chainPending({ signal: runSignal });
   };
-  const chainLoop = runLoop({ name: 'audit-owed', everyMs: LOOP_INTERVAL_MS, signal, logger, run: chainPending });
+  const chainLoop = runLoop({ name: 'audit-pending', everyMs: LOOP_INTERVAL_MS, signal, logger, run: chainPending });
   const chainSoon = coalesce(() => chainLoop.wake(), { everyMs: CHAIN_DELAY_MS, signal, isLazy: true });
   const rejections = createRejectionRecorder({
     clock,

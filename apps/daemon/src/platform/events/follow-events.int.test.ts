@@ -63,7 +63,7 @@ describe('followEvents', () => {
     });
     await write('three');
     await expect.poll(() => follower.seen.length).toBe(2);
-    expect(follower.seen[1]?.message).toMatchObject({ kind: 'news', events: [{ subject: 'three' }] });
+    expect(follower.seen[1]?.message).toMatchObject({ kind: 'events', events: [{ subject: 'three' }] });
     await follower.stop();
   });
 
@@ -78,7 +78,7 @@ describe('followEvents', () => {
     await write('after the position');
     expect(position).toMatch(/^\d{19}$/);
     expect((await firstMessage(999_999, position))?.message).toMatchObject({
-      kind: 'news',
+      kind: 'events',
       events: [{ subject: 'after the position' }],
     });
     for (const other of [1, 999_998]) expect((await firstMessage(other, position))?.message.kind).toBe('reset');
@@ -95,7 +95,7 @@ describe('followEvents', () => {
     await expect.poll(() => second.seen.length).toBe(3);
     await write('live');
     await expect.poll(() => second.subjects()).toEqual(['missed 1', 'missed 2', 'missed 3', 'live']);
-    expect(second.seen.map(({ message }) => message.kind)).toEqual(['news', 'news', 'news', 'news']);
+    expect(second.seen.map(({ message }) => message.kind)).toEqual(['events', 'events', 'events', 'events']);
     await second.stop();
   });
 

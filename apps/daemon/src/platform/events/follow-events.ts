@@ -69,6 +69,6 @@ export async function* resumeEvents(
 const toUpdate = lazyPerKey(
   ({ events, revision }: EventBatch): EventsUpdate => ({
     id: String(revision),
-    message: { kind: 'news', events: [...events] },
+    message: { kind: 'events', events: [...events] },
   }),
 );

@@ -92,7 +92,7 @@ export const RECORD_TIMEOUT_MS = 5_000;
 export const RECORD_SHORT_TIMEOUT_MS = 300;
 
 /** Returns the encryption context that binds a stored response to its mutation ID. */
-export const toEncryptionContext = (id: string): string => `once/${id}`;
+export const toEncryptionContext = (id: string): string => `responses/${id}`;
 
 /**
  * Returns the mutation's `seed` function. It gives the same bytes for the same nonce and label on every replica.
@@ -104,7 +104,7 @@ export const createSeed = (
   { id, mutation }: Pick<IdentifiedMutation, 'id' | 'mutation'>,
   nonce: string,
 ): ((label: string) => Buffer) => {
-  const secret = (mutation.key === null ? null : deps.clusterKey()?.deriveKey('once')) ?? randomHex(32);
+  const secret = (mutation.key === null ? null : deps.clusterKey()?.deriveKey('idempotency')) ?? randomHex(32);
   return (label) => createHmac('sha256', secret).update(`${id}\0${nonce}\0${label}`).digest();
 };
 
@@ -126,9 +126,9 @@ export const toStoredResponse = (
     digest,
     replica: deps.replica,
     startedAtMs,
-    answeredAtMs: deps.clock.now(),
-    outcome: outcome.ok ? 'answer' : 'refusal',
-    sealed: ciphertext,
+    respondedAtMs: deps.clock.now(),
+    outcome: outcome.ok ? 'response' : 'rejection',
+    ciphertext,
   };
 };
 
@@ -181,12 +181,12 @@ export const classifyOutcome = (outcome: Outcome): Finality => {
 export const isStoreUnavailable = (error: AppError): boolean =>
   ['NO_QUORUM', 'NO_LEADER', 'ETCD_UNAVAILABLE', 'NO_SPACE', 'ETCD_CORRUPT'].includes(error.code);
 
-/** The stored outcome. The kind `answer` is a success, and `refusal` is an error. */
+/** The stored outcome of a mutation. */
 const StoredOutcomeSchema = z.union([
-  z.object({ kind: z.literal('answer'), data: z.unknown().optional() }).strict(),
+  z.object({ kind: z.literal('response'), data: z.unknown().optional() }).strict(),
   z
     .object({
-      kind: z.literal('refusal'),
+      kind: z.literal('rejection'),
       problem: z.object({
         code: z.string(),
         message: z.string(),
@@ -199,9 +199,9 @@ const StoredOutcomeSchema = z.union([
 
 /** Serializes an outcome to JSON, which the caller encrypts. */
 export const serializeOutcome = (outcome: Outcome): string => {
-  if (outcome.ok) return JSON.stringify({ kind: 'answer', data: outcome.data });
+  if (outcome.ok) return JSON.stringify({ kind: 'response', data: outcome.data });
   const { code, message, hint, data } = outcome.error;
-  return JSON.stringify({ kind: 'refusal', problem: { code, message, hint, data } });
+  return JSON.stringify({ kind: 'rejection', problem: { code, message, hint, data } });
 };
 
 /**
@@ -215,7 +215,7 @@ export const parseOutcome = (text: string): Outcome => {
       message: 'the stored response for this idempotency key has an invalid format',
       cause: parsed.error,
     });
-  if (parsed.data.kind === 'answer') return { ok: true, data: parsed.data.data };
+  if (parsed.data.kind === 'response') return { ok: true, data: parsed.data.data };
   const { code, ...rest } = parsed.data.problem;
   return { ok: false, error: new AppError(isErrorCode(code) ? code : 'INTERNAL', rest) };
 };

@@ -88,7 +88,7 @@ export const createMutationRunner = (deps: IdempotencyDeps) => {
     if ('response' in owned) return owned.response;
     const seed = createSeed(deps, request, owned.record.value.nonce);
     const result = await run({ idempotency: { seed, isRetry: owned.isRetry } });
-    deps.failpoint('once:ran');
+    deps.failpoint('mutation:ran');
     const outcome = await settle(deps, { mutation: request.mutation, owned, ran: result }).catch((error: unknown) => {
       throw withUnknownOutcome(toAppError(error));
     });
@@ -149,7 +149,7 @@ const sha256 = (text: string): string => createHash('sha256').update(text).diges
  * someone who can read etcd must not be able to test guesses against it.
  */
 const hashRequest = (deps: IdempotencyDeps, { entry, rawInput }: Mutation): string =>
-  createHmac('sha256', deps.clusterKey()?.deriveKey('once-request') ?? '')
+  createHmac('sha256', deps.clusterKey()?.deriveKey('idempotency-request') ?? '')
     .update(canonicalJson({ procedure: entry.action, input: rawInput ?? null }))
     .digest('hex');
 
@@ -195,11 +195,11 @@ const acquire = async (
     entry: mutation.entry,
   };
   const first = await store.begin(id, newRecord, { signal, fence });
-  if (first.kind === 'begun') return { id, digest, record: first.record, isRetry: false };
+  if (first.kind === 'started') return { id, digest, record: first.record, isRetry: false };
   let found: typeof first | null = first;
   for (let waitedMs = 0; ; ) {
     if (found === null) return acquire(deps, { id, digest, mutation });
-    if (found.kind === 'answered') return { response: decryptOutcome(deps, id, { record: found.record, digest }) };
+    if (found.kind === 'completed') return { response: decryptOutcome(deps, id, { record: found.record, digest }) };
     if (found.record.value.digest !== digest) throw mismatchError();
     if (found.record.value.phase === 'retry' || waitedMs >= TAKEOVER_AFTER_MS) {
       const next = { ...newRecord, nonce: found.record.value.nonce };
@@ -210,7 +210,7 @@ const acquire = async (
     await clock.sleep(POLL_INTERVAL_MS, signal);
     waitedMs += POLL_INTERVAL_MS;
     const current = await store.find(id, { signal });
-    found = current?.kind === 'begun' ? null : current;
+    found = current?.kind === 'started' ? null : current;
   }
 };
 
@@ -234,7 +234,7 @@ const decryptOutcome = (
       message:
         'this replica cannot read the stored response for this idempotency key yet, because it does not have the cluster key',
     });
-  return parseOutcome(key.cipher.decrypt(record.sealed, toEncryptionContext(id)).toString('utf8'));
+  return parseOutcome(key.cipher.decrypt(record.ciphertext, toEncryptionContext(id)).toString('utf8'));
 };
 
 type FinishedAttempt = { readonly mutation: Mutation; readonly owned: OwnedMutation; readonly ran: MutationResult };
@@ -283,7 +283,7 @@ const writeOutcome = async (
     if (appended.ok) return outcome;
     // Another attempt assumed that this one was dead and took over, or the sweep recorded the outcome as unknown.
     const found = deps.store.parseReads(appended.reads);
-    if (found?.kind === 'answered')
+    if (found?.kind === 'completed')
       return decryptOutcome(deps, owned.id, { record: found.record, digest: owned.digest });
     if (found === null) return writeAuditEntryOnly(deps, { entry, outcome, totalMs });
     record = found.record;
@@ -313,7 +313,7 @@ const toSettlement = (
 ): Parameters<IdempotencyStore['settle']>[2] => {
   if (digest === null) return { kind: 'forgotten' };
   const response = toStoredResponse(deps, { id, digest, startedAtMs: record.value.startedAtMs, outcome });
-  return response === null ? { kind: 'retry' } : { kind: 'answered', record: response };
+  return response === null ? { kind: 'retry' } : { kind: 'completed', record: response };
 };
 
 /**
@@ -335,7 +335,7 @@ const runOneWrite = async (
   const result = await run({
     idempotency: { seed, isRetry: false, deferTxn: (txn) => void txns.push(txn) },
   });
-  deps.failpoint('once:ran');
+  deps.failpoint('mutation:ran');
   const { outcome } = result;
   const [change, ...others] = txns;
   if (!outcome.ok || change === undefined) return null;

@@ -44,35 +44,35 @@ const MutationRecordSchema = z.object({
 export type MutationRecord = z.infer<typeof MutationRecordSchema>;
 
 /**
- * The stored response for a key. `outcome` is `answer` for a success and `refusal` for an error. `sealed` is the
- * encrypted outcome, because responses can contain secrets that are shown only once.
+ * The stored response for a key. `outcome` is `response` for a success and `rejection` for an error. `ciphertext` is
+ * the encrypted outcome, because responses can contain secrets that are shown only once.
  */
 const StoredResponseSchema = z.object({
   v: z.literal(1),
   digest: z.string(),
   replica: z.string(),
   startedAtMs: z.number().int(),
-  answeredAtMs: z.number().int(),
-  outcome: z.enum(['answer', 'refusal']),
-  sealed: z.string(),
+  respondedAtMs: z.number().int(),
+  outcome: z.enum(['response', 'rejection']),
+  ciphertext: z.string(),
 });
 export type StoredResponse = z.infer<typeof StoredResponseSchema>;
 
 /**
- * The state of a mutation ID: newly created by this call (`begun`), owned by another attempt (`running`), or finished
- * with a stored response (`answered`).
+ * The state of a mutation ID: newly created by this call (`started`), owned by another attempt (`running`), or finished
+ * with a stored response (`completed`).
  */
 export type MutationState =
-  | { readonly kind: 'begun'; readonly record: Stored<MutationRecord> }
+  | { readonly kind: 'started'; readonly record: Stored<MutationRecord> }
   | { readonly kind: 'running'; readonly record: Stored<MutationRecord> }
-  | { readonly kind: 'answered'; readonly record: StoredResponse };
+  | { readonly kind: 'completed'; readonly record: StoredResponse };
 
 /**
  * What happens to the mutation record in the transaction that writes the audit entry. It is replaced by a stored
- * response (`answered`), marked for a retry (`retry`), or deleted (`forgotten`).
+ * response (`completed`), marked for a retry (`retry`), or deleted (`forgotten`).
  */
 export type Settlement =
-  | { readonly kind: 'answered'; readonly record: StoredResponse }
+  | { readonly kind: 'completed'; readonly record: StoredResponse }
   | { readonly kind: 'retry' }
   | { readonly kind: 'forgotten' };
 
@@ -88,7 +88,7 @@ const mutationCodec = createCodec(MutationRecordSchema);
 const responseCodec = createCodec(StoredResponseSchema);
 
 const toMutationState = (response: KeyValue | null, mutation: KeyValue | null): MutationState | null => {
-  if (response !== null) return { kind: 'answered', record: responseCodec.decode(response).value };
+  if (response !== null) return { kind: 'completed', record: responseCodec.decode(response).value };
   return mutation === null ? null : { kind: 'running', record: mutationCodec.decode(mutation) };
 };
 
@@ -170,7 +170,7 @@ export const createIdempotencyStore = (
         });
         if (result.ok)
           return {
-            kind: 'begun',
+            kind: 'started',
             record: { value: record, modRevision: result.revision, createRevision: result.revision, lease },
           };
         const found = toMutationState(result.reads[0] ?? null, result.reads[1] ?? null);

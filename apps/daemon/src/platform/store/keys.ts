@@ -75,10 +75,10 @@ export const keys = {
   session: (id: string) => `${ROOT}/access/sessions/${id}`,
   apiToken: (id: string) => `${ROOT}/access/api-tokens/${id}`,
   group: (id: string) => `${ROOT}/access/groups/${id}`,
-  accountLockout: (id: string) => `${ROOT}/access/account-pauses/${id}`,
+  accountLockout: (id: string) => `${ROOT}/access/account-lockouts/${id}`,
   addressCount: (id: string) => `${ROOT}/access/address-counts/${id}`,
   /** Exists if a single-use secret has been used. */
-  spent: (id: string) => `${ROOT}/access/spent/${id}`,
+  spent: (id: string) => `${ROOT}/access/used-nonces/${id}`,
   joinTokens: `${ROOT}/join-tokens/`,
   joinToken: (id: string) => `${ROOT}/join-tokens/${id}`,
   joins: `${ROOT}/joins/`,
@@ -104,24 +104,24 @@ export const keys = {
   /** The sequence number and hash of the newest audit entry. */
   auditHead: `${ROOT}/audit-head`,
   /** Pending audit entries, which are stored but have no sequence number yet. */
-  auditPending: `${ROOT}/audit-owed/`,
-  auditPendingEntry: (id: string) => `${ROOT}/audit-owed/${id}`,
+  auditPending: `${ROOT}/audit-pending/`,
+  auditPendingEntry: (id: string) => `${ROOT}/audit-pending/${id}`,
   /** Where the retained part of the audit log starts. */
   auditAnchor: `${ROOT}/audit-anchor`,
   /** Stored responses for idempotency keys. */
-  storedResponses: `${ROOT}/once/`,
-  storedResponse: (id: string) => `${ROOT}/once/${id}`,
+  storedResponses: `${ROOT}/responses/`,
+  storedResponse: (id: string) => `${ROOT}/responses/${id}`,
   /** Mutations that have started and are not yet recorded in the audit log. */
-  runningMutations: `${ROOT}/once-running/`,
-  runningMutation: (id: string) => `${ROOT}/once-running/${id}`,
+  runningMutations: `${ROOT}/running-mutations/`,
+  runningMutation: (id: string) => `${ROOT}/running-mutations/${id}`,
   /** Job schedules, by name. */
   schedules: `${ROOT}/schedules/`,
   schedule: (name: string) => `${ROOT}/schedules/${name}`,
   /** Exists while a member is being defragmented. */
   defragmenting: `${ROOT}/maintenance/defragmenting`,
   /** Pending defragmentation requests, by member ID. A request exists while its caller waits. */
-  defragmentRequests: `${ROOT}/maintenance/defragment-wishes/`,
-  defragmentRequest: (memberId: string) => `${ROOT}/maintenance/defragment-wishes/${memberId}`,
+  defragmentRequests: `${ROOT}/maintenance/defragment-requests/`,
+  defragmentRequest: (memberId: string) => `${ROOT}/maintenance/defragment-requests/${memberId}`,
   /** The prefix of all cluster backup records. */
   backups: `${ROOT}/backups/`,
   /** One record for each snapshot file on a replica's disk, by replica name and file name. */
@@ -134,11 +134,11 @@ export const keys = {
   backupStates: `${ROOT}/backups/states/`,
   backupState: (replica: string) => `${ROOT}/backups/states/${replica}`,
   /** A lock that a replica holds while it takes the cluster's snapshot. */
-  backupLock: `${ROOT}/backups/turn`,
+  backupLock: `${ROOT}/backups/lock`,
   /** The progress of the continuous backup. */
   continuous: `${ROOT}/backups/continuous`,
   /** A lock held by the replica that uploads the continuous backup. */
-  continuousLock: `${ROOT}/backups/continuous-turn`,
+  continuousLock: `${ROOT}/backups/continuous-lock`,
   /** Snapshot files to delete, recorded while the replica that has the file was unavailable. */
   snapshotDeletions: `${ROOT}/backups/deletions/`,
   snapshotDeletion: (replica: string, name: string) => `${ROOT}/backups/deletions/${replica}/${name}`,
@@ -148,14 +148,14 @@ export const keys = {
   recordUndos: (id: string) => `${ROOT}/backups/record-undos/${id}/`,
   recordUndo: (id: string, part: number) => `${ROOT}/backups/record-undos/${id}/${String(part).padStart(6, '0')}`,
   /** The prefix of the records that control the cluster's external actions. */
-  suspension: `${ROOT}/outward/`,
+  suspension: `${ROOT}/suspension/`,
   /** Whether external actions are suspended. If the key is absent, they are allowed. */
-  suspensionState: `${ROOT}/outward/state`,
+  suspensionState: `${ROOT}/suspension/state`,
   /** The latest markers that this cluster wrote to its backup destination, so that it can recognize its own uploads. */
-  placeMark: `${ROOT}/outward/place-mark`,
+  placeMark: `${ROOT}/suspension/place-mark`,
   /** Replicas that now run on a different host, by member ID. A record remains until an unmoved replica has seen it. */
-  movedReplicas: `${ROOT}/outward/moved/`,
-  movedReplica: (memberId: string) => `${ROOT}/outward/moved/${memberId}`,
+  movedReplicas: `${ROOT}/suspension/moved/`,
+  movedReplica: (memberId: string) => `${ROOT}/suspension/moved/${memberId}`,
   /** The latest restore of this data. The first replica that serves the restored data writes it once. */
   restored: `${ROOT}/restored`,
   /** The job queue. `modules/jobs/DESIGN.md` explains each key. */
@@ -169,18 +169,19 @@ export const keys = {
     queueOpenPrefix: (queueId: string) => `${JOBS}/open/${queueId}/`,
     /** The entry of a claimable page or job. Entries sort in claim order. */
     open: (id: string) => `${JOBS}/open/${getJobQueueId(id)}/${getJobRank(id)}/${id}`,
-    completionsPrefix: `${JOBS}/ends/`,
+    completionsPrefix: `${JOBS}/completions/`,
     /** The prefix of a page's completion records, each keyed by its first slot. Pages sort newest first. */
-    pageCompletions: (page: string) => `${JOBS}/ends/${newestFirst(page.slice(10))}/${getJobQueueId(page)}/${page}/`,
+    pageCompletions: (page: string) =>
+      `${JOBS}/completions/${newestFirst(page.slice(10))}/${getJobQueueId(page)}/${page}/`,
     /** A job that has its own record. */
     own: (id: string) => `${JOBS}/own/${id}`,
     waitingPrefix: `${JOBS}/waiting/`,
     waiting: (id: string) => `${JOBS}/waiting/${id}`,
     duePrefix: `${JOBS}/due/`,
     due: (atMs: number, id: string) => `${JOBS}/due/${encodeTime(atMs)}/${id}`,
-    finishedPrefix: (phase: string) => `${JOBS}/over/${phase}/`,
+    finishedPrefix: (phase: string) => `${JOBS}/finished/${phase}/`,
     /** A finished job. Jobs sort newest first within a phase. */
-    finished: (phase: string, id: string) => `${JOBS}/over/${phase}/${newestFirst(id.slice(10))}/${id}`,
+    finished: (phase: string, id: string) => `${JOBS}/finished/${phase}/${newestFirst(id.slice(10))}/${id}`,
     quarantinedPrefix: `${JOBS}/quarantined/`,
     quarantined: (id: string) => `${JOBS}/quarantined/${id}`,
     workers: `${JOBS}/workers/`,
@@ -212,6 +213,6 @@ export const keys = {
     /** The progress of a running job. */
     progress: (id: string) => `${JOBS}/progress/${id}`,
     unique: (digest: string) => `${JOBS}/unique/${digest}`,
-    idempotencyKey: (digest: string) => `${JOBS}/once/${digest}`,
+    idempotencyKey: (digest: string) => `${JOBS}/idempotency-keys/${digest}`,
   },
 } as const;

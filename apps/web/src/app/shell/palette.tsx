@@ -75,11 +75,11 @@ export const Palette = ({ members, onHelp, onClose }: PaletteProps) => {
       run: () => void session.end(false).catch(() => undefined),
     },
     ...(roleAllows(role, 'operator') ? memberActions(members) : []),
-    ...withoutCatalogGuides(documents.data ?? [], catalog).map(({ path, title, words }) => ({
+    ...withoutCatalogGuides(documents.data ?? [], catalog).map(({ path, title, keywords }) => ({
       id: path,
       group: 'Help',
       label: title,
-      keywords: words,
+      keywords,
       icon: BookOpen,
       isSearchOnly: true,
       run: openDocument(path),
@@ -123,7 +123,7 @@ const documentsQuery = queryOptions({
   queryKey: ['documents'],
   queryFn: async ({
     signal,
-  }): Promise<readonly { readonly path: string; readonly title: string; readonly words: string }[]> =>
+  }): Promise<readonly { readonly path: string; readonly title: string; readonly keywords: string }[]> =>
     (await fetch(toHref('/docs/titles.json'), { signal })).json().then((list) => (Array.isArray(list) ? list : [])),
   staleTime: Number.POSITIVE_INFINITY,
   retry: false,

@@ -24,7 +24,7 @@ import { RevokeSessionsDialog } from './user-dialogs';
 
 const methodLabels = {
   password: 'password',
-  'password+second-factor': 'password and 2FA',
+  'password+two-factor': 'password and 2FA',
   passkey: 'passkey',
   oidc: 'single sign-on',
   setup: 'setup secret',

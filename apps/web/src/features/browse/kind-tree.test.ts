@@ -7,7 +7,7 @@ const kind = (name: string, records: number, bytes: number | null = records * 10
   family: name.split('/')[0] ?? '',
   records,
   bytes,
-  isInternal: name === 'once',
+  isInternal: name === 'responses',
 });
 
 describe('record kind tree', () => {
@@ -38,7 +38,7 @@ describe('record kind tree', () => {
 
   it('chooses a prefix that matches a single-record kind but not kinds with longer names', () => {
     expect(getKindPrefix(kind('access/setup', 1), ['access/setup'])).toBe('access/setup');
-    expect(getKindPrefix(kind('once', 1), ['once', 'once-running'])).toBe('once/');
+    expect(getKindPrefix(kind('audit', 1), ['audit', 'audit-head'])).toBe('audit/');
     expect(getKindPrefix(kind('jobs/own', 9), ['jobs/own'])).toBe('jobs/own/');
   });
 });

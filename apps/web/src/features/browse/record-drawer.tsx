@@ -147,7 +147,7 @@ const FindRecord = ({ path }: { readonly path: string }) => {
           {search.searched.map(({ name, outcome }) => (
             <li key={name} className="flex flex-wrap gap-x-3 px-3 py-1.5">
               <span className="font-mono wrap-anywhere">{name}</span>
-              <span className={outcome === 'there' ? 'font-medium' : 'text-soft'}>{outcomeLabels[outcome]}</span>
+              <span className={outcome === 'found' ? 'font-medium' : 'text-soft'}>{outcomeLabels[outcome]}</span>
             </li>
           ))}
         </ul>

@@ -15,7 +15,7 @@ const record: RecordHead = {
 };
 const response = (name: string, overrides: Partial<LastSeenOutput> = {}): LastSeenOutput => ({
   found: null,
-  searched: [{ name, outcome: 'not-there' }],
+  searched: [{ name, outcome: 'not-found' }],
   nextName: null,
   ...overrides,
 });
@@ -28,7 +28,7 @@ describe('search for the latest backup that contains a record', () => {
     expect(second).toMatchObject({ phase: 'searching', nextName: B });
     const found = withResponse(
       second,
-      response(B, { searched: [{ name: B, outcome: 'there' }], found: { name: B, record }, nextName: C }),
+      response(B, { searched: [{ name: B, outcome: 'found' }], found: { name: B, record }, nextName: C }),
     );
     expect(found).toMatchObject({ phase: 'found', searched: [{ name: A }, { name: B }] });
     expect(describeSearch(found)).toBe(`The latest backup that contains this record is ${B}.`);
@@ -38,7 +38,7 @@ describe('search for the latest backup that contains a record', () => {
     const searched: LastSeenOutput['searched'] = [
       { name: A, outcome: 'elsewhere' },
       { name: B, outcome: 'broken' },
-      { name: C, outcome: 'not-there' },
+      { name: C, outcome: 'not-found' },
     ];
     const exhausted = withResponse(withStart(idleSearch, A), { found: null, searched, nextName: null });
     expect(exhausted.phase).toBe('exhausted');

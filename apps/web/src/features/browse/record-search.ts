@@ -48,15 +48,15 @@ export const withFailure = (search: RecordSearch, failure: ApiFailure): RecordSe
   search.phase === 'searching' ? { ...search, phase: 'failed', failure } : search;
 
 export const outcomeLabels = {
-  there: 'Found',
-  'not-there': 'Not found',
+  found: 'Found',
+  'not-found': 'Not found',
   elsewhere: 'Skipped: stored on another replica',
   broken: 'Skipped: failed to open',
 } as const satisfies Record<LastSeenOutput['searched'][number]['outcome'], string>;
 
 /** Describes the progress or result of the search. Returns an empty string if the search is idle or has failed. */
 export const describeSearch = ({ phase, searched, found, nextName }: RecordSearch): string => {
-  const searchedCount = searched.filter(({ outcome }) => outcome === 'there' || outcome === 'not-there').length;
+  const searchedCount = searched.filter(({ outcome }) => outcome === 'found' || outcome === 'not-found').length;
   const skipped = searched.length - searchedCount;
   const skippedNote =
     skipped === 0 ? '' : ` ${skipped} ${skipped === 1 ? 'backup' : 'backups'} could not be searched on this replica.`;

@@ -63,12 +63,17 @@ describe('sideBySide', () => {
 
   it('marks a changed secret even though both sides are redacted', () => {
     const lines = compare(
-      { user: 'ada', second: { sealed: '[redacted]' } },
-      { user: 'ada', second: { sealed: '[redacted]' } },
-      ['second.sealed'],
+      { user: 'ada', second: { ciphertext: '[redacted]' } },
+      { user: 'ada', second: { ciphertext: '[redacted]' } },
+      ['second.ciphertext'],
     );
     expect(lines.filter(({ isHidden }) => isHidden)).toEqual([
-      { before: '    "sealed": "[redacted]"', after: '    "sealed": "[redacted]"', mark: 'changed', isHidden: true },
+      {
+        before: '    "ciphertext": "[redacted]"',
+        after: '    "ciphertext": "[redacted]"',
+        mark: 'changed',
+        isHidden: true,
+      },
     ]);
     expect(compare('[redacted]', '[redacted]', [''])).toMatchObject([{ mark: 'changed', isHidden: true }]);
   });

@@ -21,7 +21,7 @@ describe('rotation steps and badges', () => {
 
   it('lists no steps for a rotation that is finished or rolling back', () => {
     expect(listCaRotationSteps({ phase: 'done', now: null })).toEqual([]);
-    expect(listCaRotationSteps({ phase: 'take-back', now: 'n2 restarts' })).toEqual([]);
+    expect(listCaRotationSteps({ phase: 'roll-back', now: 'n2 restarts' })).toEqual([]);
     expect(listKeyRotationSteps({ phase: 'done', now: null })).toEqual([]);
   });
 
@@ -30,7 +30,7 @@ describe('rotation steps and badges', () => {
       [
         null,
         { phase: 'issue' as const },
-        { phase: 'take-back' as const },
+        { phase: 'roll-back' as const },
         { phase: 'done' as const },
         { phase: 'aborted' as const },
       ].map((rotation) => getCaRotationBadge(rotation).label),

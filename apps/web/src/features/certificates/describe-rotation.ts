@@ -15,9 +15,9 @@ const CA_STEPS = [
   { phase: 'drop-old', text: 'Stop trusting the old CA (each replica restarts once)' },
 ] as const;
 const KEY_STEPS = [
-  { phase: 'hand-out', text: 'Distribute the new key to all voters' },
+  { phase: 'distribute', text: 'Distribute the new key to all voters' },
   { phase: 'use', text: 'Encrypt new data with the new key' },
-  { phase: 'reseal', text: 'Re-encrypt stored secrets' },
+  { phase: 'reencrypt', text: 'Re-encrypt stored secrets' },
 ] as const;
 
 const toSteps = (
@@ -36,7 +36,7 @@ export const listCaRotationSteps = ({
   phase,
   now,
 }: Pick<CaRotationStatus, 'phase' | 'now'>): readonly RotationStep[] =>
-  now === null || phase === 'take-back' ? [] : toSteps(CA_STEPS, phase);
+  now === null || phase === 'roll-back' ? [] : toSteps(CA_STEPS, phase);
 /** Lists the steps of a cluster key rotation. The list is empty if the rotation has finished. */
 export const listKeyRotationSteps = ({
   phase,
@@ -49,7 +49,7 @@ export const getCaRotationBadge = (rotation: Pick<CaRotationStatus, 'phase'> | n
   if (rotation === null) return { tone: 'neutral', label: 'Never rotated' };
   if (rotation.phase === 'done') return { tone: 'ok', label: 'Rotated' };
   if (rotation.phase === 'aborted') return { tone: 'neutral', label: 'Rolled back' };
-  return { tone: 'warning', label: rotation.phase === 'take-back' ? 'Rolling back' : 'In progress' };
+  return { tone: 'warning', label: rotation.phase === 'roll-back' ? 'Rolling back' : 'In progress' };
 };
 
 /** Returns the status badge of the most recent cluster key rotation. Null means that the key was never rotated. */

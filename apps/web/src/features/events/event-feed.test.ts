@@ -17,7 +17,7 @@ const ids = (list: readonly QuorateEvent[]): string => list.map(({ id }) => id).
 describe('merging streamed events', () => {
   it('sorts events newest first and removes duplicates', () => {
     const first = applyMessage([], { kind: 'reset', events: events('3', '2', '1') });
-    expect(ids(applyMessage(first, { kind: 'news', events: events('3', '4', '5') }))).toBe('5 4 3 2 1');
+    expect(ids(applyMessage(first, { kind: 'events', events: events('3', '4', '5') }))).toBe('5 4 3 2 1');
   });
 
   it('returns the same array when a message has no new events', () => {

@@ -8,10 +8,10 @@ const line = (seq: number) => ({
   stream: 'out' as const,
   text: `line ${seq}`,
 });
-const message = (from: number, to: number, isOver = false) => ({
+const message = (from: number, to: number, isFinished = false) => ({
   lines: Array.from({ length: to - from + 1 }, (_, index) => line(from + index)),
   dropped: 0,
-  isOver,
+  isFinished,
 });
 
 describe('appendLogMessage', () => {
@@ -23,7 +23,7 @@ describe('appendLogMessage', () => {
 
   it('keeps the same array if a message has no lines, to avoid a re-render', () => {
     const view = appendLogMessage(emptyLog, message(1, 2));
-    expect(appendLogMessage(view, { lines: [], dropped: 0, isOver: true }).lines).toBe(view.lines);
+    expect(appendLogMessage(view, { lines: [], dropped: 0, isFinished: true }).lines).toBe(view.lines);
   });
 
   it('keeps the newest lines and counts the dropped lines', () => {
@@ -38,7 +38,7 @@ describe('appendLogMessage', () => {
 
   it('marks the log as finished, and as unfinished again after a retry', () => {
     const finished = appendLogMessage(emptyLog, message(1, 1, true));
-    expect(finished.isOver).toBe(true);
-    expect(appendLogMessage(finished, message(2, 2)).isOver).toBe(false);
+    expect(finished.isFinished).toBe(true);
+    expect(appendLogMessage(finished, message(2, 2)).isFinished).toBe(false);
   });
 });

@@ -9,10 +9,10 @@ export type LogView = {
   /** The number of lines that the cluster or the dashboard has dropped. */
   readonly dropped: number;
   /** True if the job has finished, so that no more lines are expected. */
-  readonly isOver: boolean;
+  readonly isFinished: boolean;
 };
 
-export const emptyLog: LogView = { lines: [], dropped: 0, isOver: false };
+export const emptyLog: LogView = { lines: [], dropped: 0, isFinished: false };
 
 /**
  * Appends the lines of a stream message. Known lines are skipped, because a line can be sent twice after a failover to
@@ -26,7 +26,7 @@ export const appendLogMessage = (view: LogView, message: JobLogMessage): LogView
   return {
     lines: excess === 0 ? all : all.slice(excess),
     dropped: Math.max(view.dropped, message.dropped) + excess,
-    isOver: message.isOver,
+    isFinished: message.isFinished,
   };
 };
 

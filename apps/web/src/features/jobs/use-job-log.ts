@@ -42,7 +42,7 @@ export const useJobLog = (
           setView((previous) => appendLogMessage(previous, data));
           setIsLoaded(true);
           setFailure(null);
-          if (data.isOver) {
+          if (data.isFinished) {
             subscription.unsubscribe();
             onFinishedRef.current();
           }

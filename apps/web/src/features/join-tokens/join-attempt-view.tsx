@@ -77,7 +77,7 @@ const JoinAttemptBody = ({ attempt: { name, outcome, join, error } }: { readonly
     case 'failed':
       return (
         <>
-          {join && <FinishedJoin name={name} saga={{ phase: join.phase, isOver: true }} />}
+          {join && <FinishedJoin name={name} saga={{ phase: join.phase, isFinished: true }} />}
           {error ? (
             <Notice tone="critical" title={<TextWithTimes text={capitalizeSentence(error.message)} />}>
               <p>{error.hint}</p>

@@ -116,7 +116,7 @@ const StateView = ({ state, join }: { readonly state: AdoptState; readonly join:
     case 'failed':
       return (
         <>
-          <FinishedJoin name={getHostLabel(state)} saga={{ phase: join?.phase ?? 'reserved', isOver: true }} />
+          <FinishedJoin name={getHostLabel(state)} saga={{ phase: join?.phase ?? 'reserved', isFinished: true }} />
           <Notice tone="critical" role="alert" title={`${getHostLabel(state)} failed to join`}>
             <p>
               <TextWithTimes text={capitalizeSentence(state.error?.message ?? 'only the preflight checks were run.')} />

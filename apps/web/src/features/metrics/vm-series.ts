@@ -44,7 +44,7 @@ export const buildVmCharts = (samples: readonly VmSample[], cpus: number): reado
   };
   return [
     {
-      id: 'processor',
+      id: 'cpu',
       title: 'CPU',
       meaning: "Host CPU used by the VM's process. 100% means that all vCPUs are fully used.",
       times,

@@ -19,7 +19,7 @@ const plan = (
   live: { name: 'live', revision: '12' },
   counts: { create: 0, change: 0, equal: 0, refused: 0, ...counts },
   records: [],
-  refusedKinds: [],
+  rejectedKinds: [],
   onlyLive: 0,
   ...overrides,
 });
@@ -53,7 +53,7 @@ describe('record restore descriptions', () => {
     expect(describePlan(plan({ create: 1, change: 2, equal: 1 }))).toBe(
       '1 record will be created, 2 records will be updated and 1 record is unchanged.',
     );
-    const kinds = { refusedKinds: [{ kind: 'access/sessions', records: 3, reason: 'x' }], onlyLive: 2 };
+    const kinds = { rejectedKinds: [{ kind: 'access/sessions', records: 3, reason: 'x' }], onlyLive: 2 };
     expect(describePlan(plan({ refused: 1 }, kinds))).toBe(
       '4 records cannot be restored and 2 newer records will be kept.',
     );

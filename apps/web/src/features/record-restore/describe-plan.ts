@@ -41,7 +41,7 @@ export const countWrites = ({ counts }: RecordRestorePlan): number => counts.cre
 /** Summarizes a plan in one sentence. */
 export const describePlan = (plan: RecordRestorePlan): string => {
   const { counts, onlyLive } = plan;
-  const unrestorableCount = counts.refused + plan.refusedKinds.reduce((sum, { records }) => sum + records, 0);
+  const unrestorableCount = counts.refused + plan.rejectedKinds.reduce((sum, { records }) => sum + records, 0);
   const parts = [
     ...(counts.create > 0 ? [`${formatPlural(counts.create, 'record')} will be created`] : []),
     ...(counts.change > 0 ? [`${formatPlural(counts.change, 'record')} will be updated`] : []),

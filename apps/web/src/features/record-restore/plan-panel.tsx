@@ -29,9 +29,9 @@ export const PlanPanel = ({ plan }: { readonly plan: RecordRestorePlan }) => {
           )}
         </section>
       )}
-      {plan.refusedKinds.length > 0 && (
+      {plan.rejectedKinds.length > 0 && (
         <ul aria-label="Records that cannot be restored" className="flex flex-col gap-1 text-soft">
-          {plan.refusedKinds.map(({ kind, records, reason }) => (
+          {plan.rejectedKinds.map(({ kind, records, reason }) => (
             <li key={kind}>
               <span className="font-mono text-xs">{kind}</span>: {formatPlural(records, 'record')} ({reason})
             </li>

@@ -5,7 +5,7 @@ import { describeSurvivor, getRecoveryDisabledReason, getRecoveryStage, secondsT
 const recovery: NonNullable<RecoveryStatus['recovery']> = {
   kind: 'recover',
   by: 'ada',
-  askedAt: '2026-11-21T03:00:00.000Z',
+  requestedAt: '2026-11-21T03:00:00.000Z',
   outcome: 'done',
   phase: 'done',
   fromGeneration: 1,
@@ -22,9 +22,9 @@ const status = (overrides: Partial<RecoveryStatus> = {}): RecoveryStatus => ({
   generation: 1,
   lostForMs: 45_000,
   neededMs: 20_000,
-  refusal: null,
+  rejection: null,
   recovery: null,
-  undoRefusal: 'there is no recovery to take back',
+  undoRejection: 'there is no recovery to take back',
   undoConfirmation: null,
   ...overrides,
 });
@@ -34,9 +34,9 @@ const survivor = (overrides: Partial<Survivor> = {}): Survivor => ({
   isSelf: false,
   role: 'voter',
   report: null,
-  answersAt: [],
+  reachableAddresses: [],
   generation: null,
-  refusal: null,
+  rejection: null,
   ...overrides,
 });
 const report: NonNullable<Survivor['report']> = {
@@ -61,7 +61,7 @@ const plan: RecoveryPlanOutput = {
   toGeneration: 2,
   members: [],
   survivors: [],
-  freshest: 'n1',
+  mostRecent: 'n1',
   missing: [],
   losses: [],
   blockers: [],
@@ -77,7 +77,7 @@ describe('getRecoveryStage and secondsToWait', () => {
     ['a recovery was requested', { recovery: { ...recovery, outcome: 'open', phase: null } }, 'in-progress'],
     [
       'this replica runs as the only voter',
-      { lostForMs: null, generation: 2, recovery, undoRefusal: null },
+      { lostForMs: null, generation: 2, recovery, undoRejection: null },
       'recovered',
     ],
     ['the recovered replica has restarted and is not serving yet', { generation: 2, recovery }, 'recovered'],
@@ -85,7 +85,7 @@ describe('getRecoveryStage and secondsToWait', () => {
     ['quorum is lost again after replicas joined', { generation: 2, recovery: { ...recovery, isPast: true } }, 'lost'],
     [
       'the replicas that joined were removed again',
-      { lostForMs: null, generation: 2, recovery: { ...recovery, isPast: true }, undoRefusal: null },
+      { lostForMs: null, generation: 2, recovery: { ...recovery, isPast: true }, undoRejection: null },
       'recovered',
     ],
     ['the quorum of a later generation is lost', { generation: 3, recovery }, 'lost'],
@@ -123,32 +123,35 @@ describe('describeSurvivor', () => {
     ['an unreachable member', {}, 'Unreachable', null],
     [
       'a running member',
-      { report, answersAt: ['https://n2:8443'] },
+      { report, reachableAddresses: ['https://n2:8443'] },
       'Running',
       'This replica will be stopped and must rejoin after the recovery.',
     ],
     [
       'a member that reports quorum',
-      { report, answersAt: ['https://n2:8443'], refusal: 'there is a quorum' },
+      { report, reachableAddresses: ['https://n2:8443'], rejection: 'there is a quorum' },
       'Reachable',
       'there is a quorum',
     ],
     [
       'a member that responds only on its peer port',
-      { answersAt: ['https://n2:2380'] },
+      { reachableAddresses: ['https://n2:2380'] },
       'Reachable',
       'Stop this replica before you start the recovery.',
     ],
     [
       'a member of a later generation',
-      { generation: 2, answersAt: ['https://n2:8443'] },
+      { generation: 2, reachableAddresses: ['https://n2:8443'] },
       'Generation 2',
       'The cluster has already been recovered without this replica.',
     ],
   ] as const)('%s', (_title, overrides, label, detail) => {
     expect(
       describeSurvivor(
-        survivor({ ...overrides, answersAt: [...('answersAt' in overrides ? overrides.answersAt : [])] }),
+        survivor({
+          ...overrides,
+          reachableAddresses: [...('reachableAddresses' in overrides ? overrides.reachableAddresses : [])],
+        }),
         plan,
       ),
     ).toMatchObject({ label, detail });
@@ -159,7 +162,7 @@ describe('getRecoveryDisabledReason', () => {
   const blocker = { text: 'n2 has a more recent Raft log', fix: 'Run the recovery on n2 instead.', canAccept: true };
   it.each([
     ['waits in case quorum returns', status({ lostForMs: 19_500 }), {}, /recovery in 1 s/],
-    ['reports a conflicting operation', status({ refusal: 'a restore is under way' }), {}, /cannot start: a restore/],
+    ['reports a conflicting operation', status({ rejection: 'a restore is under way' }), {}, /cannot start: a restore/],
     ['reports a blocker', status(), { plan: { ...plan, blockers: [blocker] } }, /more recent Raft log/],
     [
       'reports a blocker that cannot be overridden',

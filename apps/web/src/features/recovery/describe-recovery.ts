@@ -17,7 +17,7 @@ import type { Tone } from '../../ui/tone';
 export type RecoveryStage = 'has-quorum' | 'lost' | 'in-progress' | 'recovered' | 'undone';
 
 /** Returns the wizard's stage for a recovery status. */
-export const getRecoveryStage = ({ recovery, lostForMs, generation, undoRefusal }: RecoveryStatus): RecoveryStage => {
+export const getRecoveryStage = ({ recovery, lostForMs, generation, undoRejection }: RecoveryStatus): RecoveryStage => {
   if (recovery?.outcome === 'open') return 'in-progress';
   const isDone = recovery?.outcome === 'done';
   const isForCurrentLoss = lostForMs !== null && recovery?.isPast === false;
@@ -25,7 +25,7 @@ export const getRecoveryStage = ({ recovery, lostForMs, generation, undoRefusal 
     isDone &&
     recovery.kind === 'recover' &&
     recovery.toGeneration === generation &&
-    (undoRefusal === null || isForCurrentLoss)
+    (undoRejection === null || isForCurrentLoss)
   )
     return 'recovered';
   if (isDone && recovery.kind === 'undo' && isForCurrentLoss) return 'undone';
@@ -47,14 +47,14 @@ export type SurvivorDescription = { readonly tone: Tone; readonly label: string;
 /** Returns the status label of a member that may have survived, and what that status means for the recovery. */
 export const describeSurvivor = (
   survivor: Survivor,
-  plan: Pick<RecoveryPlanOutput, 'fromGeneration' | 'freshest'>,
+  plan: Pick<RecoveryPlanOutput, 'fromGeneration' | 'mostRecent'>,
 ): SurvivorDescription => {
-  const { isSelf, report, answersAt, generation, refusal: rejectionReason, name } = survivor;
+  const { isSelf, report, reachableAddresses, generation, rejection: rejectionReason, name } = survivor;
   if (isSelf)
     return {
       tone: 'info',
       label: 'This replica',
-      detail: name === plan.freshest ? null : `${plan.freshest} has a more recent Raft log.`,
+      detail: name === plan.mostRecent ? null : `${plan.mostRecent} has a more recent Raft log.`,
     };
   if (generation !== null && generation > plan.fromGeneration)
     return {
@@ -68,7 +68,7 @@ export const describeSurvivor = (
       label: 'Running',
       detail: 'This replica will be stopped and must rejoin after the recovery.',
     };
-  if (answersAt.length > 0)
+  if (reachableAddresses.length > 0)
     return {
       tone: 'critical',
       label: 'Reachable',
@@ -79,7 +79,7 @@ export const describeSurvivor = (
 
 /** Returns the reason why the recovery cannot be started, or null if it can. */
 export const getRecoveryDisabledReason = (
-  status: Pick<RecoveryStatus, 'refusal' | 'lostForMs' | 'neededMs'>,
+  status: Pick<RecoveryStatus, 'rejection' | 'lostForMs' | 'neededMs'>,
   {
     plan,
     acceptLoss,
@@ -89,7 +89,7 @@ export const getRecoveryDisabledReason = (
   const waitSeconds = secondsToWait(status);
   if (waitSeconds !== null)
     return `Quorum may still return automatically. You can start the recovery in ${waitSeconds} s.`;
-  if (status.refusal !== null) return `The recovery cannot start: ${status.refusal}.`;
+  if (status.rejection !== null) return `The recovery cannot start: ${status.rejection}.`;
   const blocker = plan.blockers.find(({ canAccept }) => !(canAccept && acceptLoss));
   if (blocker !== undefined) return `The recovery is blocked: ${blocker.text}.`;
   return typed.trim() === plan.confirmation ? null : `Type ${plan.confirmation} to confirm.`;

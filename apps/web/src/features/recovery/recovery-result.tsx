@@ -60,10 +60,10 @@ export const RecoveryResult = ({ status, currentUser }: RecoveryResultProps) => 
 const UndoRecoveryButton = ({ status, currentUser }: RecoveryResultProps) => {
   const [isConfirming, setIsConfirming] = useState(false);
   const mutation = useUndoRecovery();
-  const { name, undoConfirmation, undoRefusal } = status;
+  const { name, undoConfirmation, undoRejection } = status;
   const disabledReason =
     currentUser.role === 'admin'
-      ? undoRefusal
+      ? undoRejection
       : `This action requires the admin role. Your role is ${currentUser.role}.`;
   return (
     <div>

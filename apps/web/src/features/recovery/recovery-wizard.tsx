@@ -32,7 +32,10 @@ type RecoveryWizardProps = {
 export const RecoveryWizard = ({ status, stage, isUnreachable, currentUser }: RecoveryWizardProps) => {
   const isAwaitingConfirmation = stage === 'lost';
   const query = useQuery(
-    recoveryPlanQuery(useTRPC(), useApi(), { enabled: isAwaitingConfirmation, since: status.recovery?.askedAt ?? '' }),
+    recoveryPlanQuery(useTRPC(), useApi(), {
+      enabled: isAwaitingConfirmation,
+      since: status.recovery?.requestedAt ?? '',
+    }),
   );
   const plan = isAwaitingConfirmation ? query.data : undefined;
   const planningStepState = isAwaitingConfirmation ? 'active' : 'done';

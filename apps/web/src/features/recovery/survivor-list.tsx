@@ -19,7 +19,7 @@ export const SurvivorList = ({ plan }: { readonly plan: RecoveryPlanOutput }) =>
 );
 
 const SurvivorItem = ({ survivor, plan }: { readonly survivor: Survivor; readonly plan: RecoveryPlanOutput }) => {
-  const { report, answersAt, role } = survivor;
+  const { report, reachableAddresses, role } = survivor;
   const description = describeSurvivor(survivor, plan);
   const entriesBehind = plan.survivors.find(({ memberId }) => memberId === survivor.id)?.entriesBehind ?? null;
   return (
@@ -34,8 +34,8 @@ const SurvivorItem = ({ survivor, plan }: { readonly survivor: Survivor; readonl
         </StatusLabel>
       </div>
       {description.detail !== null && <p className="text-soft wrap-anywhere">{description.detail}</p>}
-      {answersAt.length > 0 && description.tone === 'critical' && (
-        <p className="font-mono text-xs text-soft wrap-anywhere">{answersAt.join(' ')}</p>
+      {reachableAddresses.length > 0 && description.tone === 'critical' && (
+        <p className="font-mono text-xs text-soft wrap-anywhere">{reachableAddresses.join(' ')}</p>
       )}
       {report === null ? (
         <p className="text-soft">The state of this replica's data is unknown.</p>

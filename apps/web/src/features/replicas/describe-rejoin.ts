@@ -8,7 +8,7 @@ export const describeRejoin = ({ reason, generation, state, by }: Rejoin): Rejoi
   const cause = {
     removed: 'This replica was removed from the cluster.',
     fenced: `The cluster was restored or recovered without this replica, which still has data from generation ${generation}.`,
-    damaged: "This replica's data is corrupt, so its etcd member will be replaced.",
+    corrupt: "This replica's data is corrupt, so its etcd member will be replaced.",
   }[reason];
   if (state === 'approved')
     return {

@@ -58,7 +58,7 @@ const RejoinItem = ({
     run: (input: { readonly name: string }, idempotency) => api.cluster.denyRejoin.mutate(input, idempotency),
     onSettled,
   });
-  const { name, state, askedAt } = rejoin;
+  const { name, state, requestedAt } = rejoin;
   const description = describeRejoin(rejoin);
   const failure = approve.failure ?? deny.failure;
   return (
@@ -71,7 +71,7 @@ const RejoinItem = ({
               {description.label}
             </StatusLabel>
             <span className="text-xs text-faint">
-              requested <TimeText at={askedAt} />
+              requested <TimeText at={requestedAt} />
             </span>
           </p>
           <p className="max-w-prose text-soft">{description.message}</p>

@@ -12,7 +12,7 @@ const TICKET_KEY = 'quorate-sign-in';
  * The storage key of the callback URL of an identity link. The URL is stored from when it is removed from the address
  * bar until it is sent to the server.
  */
-const CALLBACK_URL_KEY = 'quorate-answer';
+const CALLBACK_URL_KEY = 'quorate-oidc-callback';
 
 /** Stores the ticket before the browser is redirected to the provider. */
 export const saveTicket = (ticket: string): void => sessionStorage.setItem(TICKET_KEY, ticket);

@@ -14,7 +14,7 @@ import { Panel } from '../../ui/panel';
 
 const methodLabels = {
   password: 'password',
-  'password+second-factor': 'password and 2FA',
+  'password+two-factor': 'password and 2FA',
   passkey: 'passkey',
   oidc: 'single sign-on',
   setup: 'setup secret',

@@ -1,21 +1,21 @@
 // Converts a simulation result to the nodes and links of the topology drawing on the simulator page.
 
-import type { ReplicaOutlook } from '@quorate/core/api/cluster';
+import type { ReplicaPrediction } from '@quorate/core/api/cluster';
 import type { LinkPair } from '@quorate/core/cluster/partitions';
 import type { DrawnLink } from '../../components/topology/topology-link';
 import type { DrawnNode } from '../../components/topology/topology-node';
 import type { Tone } from '../../ui/tone';
 import { isAddedMember, isSamePair, type Scenario, type SimulationResult } from './scenario';
 
-/** The label and color for each simulated state (`outlook`) of a replica. */
-export const OUTLOOK_DISPLAY = {
+/** The label and color for each simulated state (`prediction`) of a replica. */
+export const PREDICTION_DISPLAY = {
   leads: { tone: 'ok', label: 'Leader' },
   follows: { tone: 'ok', label: 'Follower' },
   copies: { tone: 'info', label: 'Replicating' },
   undecided: { tone: 'warning', label: 'Uncertain' },
   alone: { tone: 'warning', label: 'Read-only' },
   down: { tone: 'critical', label: 'Down' },
-} as const satisfies Record<ReplicaOutlook['outlook'], { readonly tone: Tone; readonly label: string }>;
+} as const satisfies Record<ReplicaPrediction['prediction'], { readonly tone: Tone; readonly label: string }>;
 
 /**
  * Lists the link between every pair of members. `isCutNow` means that the link is really down, and `isCutInScenario`
@@ -41,15 +41,15 @@ export const drawSimulation = (
     return {
       id: replica.id,
       label: replica.name,
-      caption: isCandidate ? 'Candidate' : OUTLOOK_DISPLAY[replica.outlook].label,
-      variant: toNodeStyle(replica.outlook),
-      percent: replica.outlook === 'copies' ? 100 : null,
+      caption: isCandidate ? 'Candidate' : PREDICTION_DISPLAY[replica.prediction].label,
+      variant: toNodeStyle(replica.prediction),
+      percent: replica.prediction === 'copies' ? 100 : null,
       isGhost: isAddedMember(replica.id),
-      isMuted: replica.outlook === 'alone' || replica.outlook === 'undecided',
+      isMuted: replica.prediction === 'alone' || replica.prediction === 'undecided',
     };
   });
   const isDown = (id: string): boolean =>
-    projected.replicas.some((replica) => replica.id === id && replica.outlook === 'down');
+    projected.replicas.some((replica) => replica.id === id && replica.prediction === 'down');
   const links = listLinks(simulated, scenario).map(({ pair: [fromId, toId], isCutNow, isCutInScenario }): DrawnLink => {
     const state = isDown(fromId) || isDown(toId) ? 'off' : isCutNow || isCutInScenario ? 'cut' : 'up';
     return { fromId, toId, state, label: null };
@@ -57,8 +57,8 @@ export const drawSimulation = (
   return { nodes, links };
 };
 
-const toNodeStyle = (outlook: ReplicaOutlook['outlook']): DrawnNode['variant'] => {
-  if (outlook === 'leads') return 'leader';
-  if (outlook === 'down') return 'down';
-  return outlook === 'copies' ? 'learner' : 'voter';
+const toNodeStyle = (prediction: ReplicaPrediction['prediction']): DrawnNode['variant'] => {
+  if (prediction === 'leads') return 'leader';
+  if (prediction === 'down') return 'down';
+  return prediction === 'copies' ? 'learner' : 'voter';
 };

@@ -10,7 +10,7 @@ import { CopyButton } from '../../ui/copy-button';
 import { Panel } from '../../ui/panel';
 import { drawSimulation } from './draw-simulation';
 import { GrowthPanel } from './growth-panel';
-import { OutlookTable } from './outlook-table';
+import { PredictionTable } from './prediction-table';
 import { listPresets } from './presets';
 import {
   type ChangeScenario,
@@ -84,7 +84,7 @@ export const SimulatorPage = ({ status }: { readonly status: ClusterStatus }) =>
               }
             />
           </Panel>
-          <OutlookTable simulated={simulated} />
+          <PredictionTable simulated={simulated} />
           <VmOutcomesPanel simulated={simulated} scenario={scenario} />
         </div>
         <div className="flex min-w-0 flex-col gap-4 md:grid md:grid-cols-2 md:items-start xl:flex xl:items-stretch">

@@ -16,10 +16,10 @@ export const SimulatorVerdict = ({
 }) => {
   const { current, projected } = simulated;
   const availability = projected.report.hasQuorum ? 'Writes available' : 'Writes unavailable';
-  // Omit the lines about individual replicas, because `OutlookTable` shows them.
+  // Omit the lines about individual replicas, because `PredictionTable` shows them.
   const effects = isChanged
     ? describeSimulation(projected).filter(
-        (line) => !projected.replicas.some((replica) => line === `${replica.name}: ${replica.ability}`),
+        (line) => !projected.replicas.some((replica) => line === `${replica.name}: ${replica.capability}`),
       )
     : [];
   return (

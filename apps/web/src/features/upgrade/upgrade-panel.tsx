@@ -112,7 +112,7 @@ const UpgradeProgress = ({
         </>
       }
     >
-      {replicas.map(({ memberId, name, isReachable, quorate, etcd, isThere: isUpgraded }) => (
+      {replicas.map(({ memberId, name, isReachable, quorate, etcd, isStepComplete: isUpgraded }) => (
         <tr key={memberId}>
           <RowHead>{name || memberId}</RowHead>
           <Cell>{quorate ?? 'Unknown'}</Cell>

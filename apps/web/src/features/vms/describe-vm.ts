@@ -77,7 +77,7 @@ const JOB_LABELS: Readonly<Record<string, readonly [inProgress: string, infiniti
   'vm.reset': ['Resetting', 'reset the VM'],
   'vm.pause': ['Pausing', 'pause the VM'],
   'vm.resume': ['Resuming', 'resume the VM'],
-  'vm.grow': ['Resizing a disk', 'resize a disk'],
+  'vm.resize': ['Resizing a disk', 'resize a disk'],
   'vm.add-disk': ['Adding a disk', 'add a disk'],
   'vm.delete-disk': ['Deleting a disk', 'delete a disk'],
   'vm.snapshot': ['Creating a snapshot', 'create a snapshot'],
@@ -88,7 +88,7 @@ const JOB_LABELS: Readonly<Record<string, readonly [inProgress: string, infiniti
   'vm.clone': ['Cloning', 'clone the VM'],
   'vm.import': ['Importing', 'import the VM'],
   'vm.restore': ['Restoring', 'restore the VM'],
-  'vm.move': ['Migrating', 'migrate the VM'],
+  'vm.migrate': ['Migrating', 'migrate the VM'],
   'vm.delete': ['Deleting', 'delete the VM'],
 } satisfies Record<TaskKindName, readonly [string, string]>;
 

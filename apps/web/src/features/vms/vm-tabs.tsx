@@ -203,7 +203,7 @@ export const VmEventsPanel = ({ name }: { readonly name: string }) => {
   );
   const events = query.data?.pages.flatMap((page) => page.events) ?? [];
   const jobsLink = (
-    <PageLink href={`/jobs?queue=machines&search=${name}`} className={`text-xs ${LINK_CLASSES}`}>
+    <PageLink href={`/jobs?queue=vms&search=${name}`} className={`text-xs ${LINK_CLASSES}`}>
       View jobs for this VM
     </PageLink>
   );

@@ -16,8 +16,8 @@ const PREFETCH_TIMEOUT_MS = 300;
  * on later calls, if no requests were sent, or if there was no response in time.
  */
 export const takePrefetchedResponses = (): Promise<PrefetchedResponses | null> => {
-  const globals = globalThis as { quorateEarlyAnswers?: Promise<PrefetchedResponses | null> | undefined };
-  const pending = globals.quorateEarlyAnswers ?? Promise.resolve(null);
-  globals.quorateEarlyAnswers = undefined;
+  const globals = globalThis as { quoratePrefetchedResponses?: Promise<PrefetchedResponses | null> | undefined };
+  const pending = globals.quoratePrefetchedResponses ?? Promise.resolve(null);
+  globals.quoratePrefetchedResponses = undefined;
   return Promise.race([pending, platformPorts.sleep(PREFETCH_TIMEOUT_MS).then(() => null)]);
 };

@@ -88,7 +88,7 @@ export const createFakeBackups = (base: BackupServices, status: () => ClusterSta
       ...base.recovery,
       status: async () =>
         status().quorum.hasQuorum
-          ? recoveryStatus({ name: 'quorate-0', lostForMs: null, refusal: 'the cluster has quorum' })
+          ? recoveryStatus({ name: 'quorate-0', lostForMs: null, rejection: 'the cluster has quorum' })
           : recoveryStatus({ name: 'quorate-0' }),
       plan: async () => buildRecoveryPlan(status()),
     },
@@ -131,12 +131,12 @@ const buildRecoveryPlan = ({ members, clusterId }: ClusterStatus): RecoveryPlanO
       role,
       isSelf: name === self.name,
       report: name === self.name ? report : null,
-      answersAt: [],
+      reachableAddresses: [],
       generation: name === self.name ? 1 : null,
-      refusal: null,
+      rejection: null,
     })),
     survivors: [{ ...report, entriesBehind: '0' }],
-    freshest: self.name,
+    mostRecent: self.name,
     missing: names,
     losses: [
       `writes acknowledged only by ${names.join(' and ')} after ${formatTime(nowMs - HOUR_MS)}, the time of the last log write on ${self.name}`,

@@ -123,7 +123,7 @@ export const createFakeBrowse = (
           liveRevision: isDeleted ? null : '48250',
         };
       }),
-      refusedKinds: [],
+      rejectedKinds: [],
       onlyLive: 0,
     }),
   },

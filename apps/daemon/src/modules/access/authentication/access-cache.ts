@@ -33,7 +33,7 @@ const CacheSchema = z.object({
       z.object({
         epoch: z.number().int(),
         hasPassword: z.boolean(),
-        hasSecondFactor: z.boolean(),
+        hasTwoFactor: z.boolean(),
         mustChangePassword: z.boolean(),
         lastSignInAtMs: z.number().int().nullable(),
       }),

@@ -24,7 +24,7 @@ import { byUserName, createOrderedTable, newestFirst } from './ordered-table';
 export type CredentialSummary = {
   readonly epoch: number;
   readonly hasPassword: boolean;
-  readonly hasSecondFactor: boolean;
+  readonly hasTwoFactor: boolean;
   readonly mustChangePassword: boolean;
   readonly lastSignInAtMs: number | null;
 };
@@ -246,7 +246,7 @@ const put = <T>(table: Map<string, T>, id: string, value: T | null): void => {
 const toCredentialSummary = (record: CredentialsRecord): CredentialSummary => ({
   epoch: record.epoch,
   hasPassword: record.password !== null,
-  hasSecondFactor: record.secondFactor !== null,
+  hasTwoFactor: record.twoFactor !== null,
   mustChangePassword: record.mustChangePassword,
   lastSignInAtMs: record.lastSignInAtMs,
 });

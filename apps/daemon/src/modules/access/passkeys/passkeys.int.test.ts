@@ -62,8 +62,8 @@ const registerPasskey = async ({ origin = REPLICA1_URL, ...options }: ResponseOp
 };
 const createAssertion = (key: Authenticator, { origin = REPLICA1_URL, ...options }: ResponseOptions = {}) =>
   key.authenticate(replica1.service.session.passkeyStart(origin), { origin, ...options });
-const finishSignIn = (proof: PasskeyAssertion, replica = replica2) =>
-  replica.service.session.passkeyFinish(proof, CLIENT_ORIGIN, NEVER_ABORTED);
+const finishSignIn = (assertion: PasskeyAssertion, replica = replica2) =>
+  replica.service.session.passkeyFinish(assertion, CLIENT_ORIGIN, NEVER_ABORTED);
 const list = async () => (await replica1.service.account.listPasskeys(requestBy(ada))).passkeys;
 
 describe('signing in with a passkey', () => {
@@ -86,12 +86,12 @@ describe('signing in with a passkey', () => {
 
   it('accepts a challenge only once across replicas, and only within five minutes', async () => {
     const key = await registerPasskey();
-    const proof = createAssertion(key);
+    const assertion = createAssertion(key);
     const late = createAssertion(key);
     expect(
       (
         await Promise.all(
-          [replica1, replica2, replica2].map((replica) => errorCodeOf(() => finishSignIn(proof, replica))),
+          [replica1, replica2, replica2].map((replica) => errorCodeOf(() => finishSignIn(assertion, replica))),
         )
       ).sort(),
     ).toEqual(['SIGN_IN_REFUSED', 'SIGN_IN_REFUSED', null]);
@@ -102,7 +102,7 @@ describe('signing in with a passkey', () => {
   it('rejects a wrong signature, a wrong user handle and a registration ticket', async () => {
     const key = await registerPasskey();
     const other = await registerPasskey();
-    const proof = createAssertion(key);
+    const assertion = createAssertion(key);
     const forged = [
       {
         signature: other.authenticate(
@@ -114,11 +114,11 @@ describe('signing in with a passkey', () => {
       { userHandle: undefined },
     ];
     for (const overrides of forged)
-      await expect(finishSignIn({ ...proof, ...overrides })).rejects.toThrow(/not registered for any account/);
+      await expect(finishSignIn({ ...assertion, ...overrides })).rejects.toThrow(/not registered for any account/);
     await expect(finishSignIn(key.authenticate(await startRegistration(), { origin: REPLICA1_URL }))).rejects.toThrow(
       /challenge is invalid/,
     );
-    expect(await errorCodeOf(() => finishSignIn(proof))).toBeNull();
+    expect(await errorCodeOf(() => finishSignIn(assertion))).toBeNull();
   });
 
   it('rejects a signature counter that did not increase', async () => {
@@ -145,7 +145,7 @@ describe('signing in with a passkey', () => {
       { code: URI.parse(uri).generate({ timestamp: replicas.clock.now() }) },
       requestBy(ada),
     );
-    const proof = createAssertion(key, { isVerified: false });
+    const assertion = createAssertion(key, { isVerified: false });
     const signIn = (overrides: object) =>
       replica2.service.session.signIn(
         { userName: 'ada', password: PASSWORD, ...overrides },
@@ -154,16 +154,14 @@ describe('signing in with a passkey', () => {
       );
     await expect(signIn({})).rejects.toMatchObject({
       code: 'TWO_FACTOR_REQUIRED',
-      data: { passkeys: [proof.credentialId] },
+      data: { passkeys: [assertion.credentialId] },
     });
-    expect(await errorCodeOf(() => signIn({ assertion: proof, password: 'wrong, and long enough' }))).toBe(
-      'SIGN_IN_REFUSED',
-    );
+    expect(await errorCodeOf(() => signIn({ assertion, password: 'wrong, and long enough' }))).toBe('SIGN_IN_REFUSED');
     expect(await errorCodeOf(() => signIn({ assertion: createAssertion(createSoftAuthenticator()) }))).toBe(
       'TWO_FACTOR_INVALID',
     );
-    expect(await errorCodeOf(() => signIn({ assertion: proof }))).toBeNull();
-    expect(await errorCodeOf(() => signIn({ assertion: proof }))).toBe('TWO_FACTOR_INVALID');
+    expect(await errorCodeOf(() => signIn({ assertion }))).toBeNull();
+    expect(await errorCodeOf(() => signIn({ assertion }))).toBe('TWO_FACTOR_INVALID');
   });
 
   it('counts failures toward the rate limit of the IP address', async () => {

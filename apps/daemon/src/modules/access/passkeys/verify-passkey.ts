@@ -13,7 +13,7 @@ export type PasskeyDeps = ChallengeDeps & {
  * One use of a passkey. `isPasswordless` is false if the passkey is the second factor. `by` identifies the request, and
  * stays the same when the request retries after a conflict.
  */
-type PasskeyUse = { readonly proof: PasskeyAssertion; readonly isPasswordless: boolean; readonly by: string };
+type PasskeyUse = { readonly assertion: PasskeyAssertion; readonly isPasswordless: boolean; readonly by: string };
 
 /** The purpose of sign-in challenges, which distinguishes them from registration challenges. */
 export const SIGN_IN_PURPOSE = 'sign-in';
@@ -30,7 +30,7 @@ export const verifyPasskey = async (
   credentials: CredentialsRecord | null,
   use: PasskeyUse & { signal: AbortSignal },
 ): Promise<CredentialsRecord> => {
-  const { proof, isPasswordless } = use;
+  const { assertion: proof, isPasswordless } = use;
   const rejection = (message: string, hint = 'Try again, or sign in with the password.') =>
     new AppError(isPasswordless ? 'SIGN_IN_REFUSED' : 'TWO_FACTOR_INVALID', {
       message,

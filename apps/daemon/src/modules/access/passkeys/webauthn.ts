@@ -36,8 +36,8 @@ export const verifyRegistration = async (
 };
 
 /** Verifies an assertion, and returns null if it is invalid. The caller must check the returned signature counter. */
-export const verifyAssertion = async (proof: PasskeyAssertion, expected: Expected, publicKey: string) => {
-  const { credentialId: id, clientData: clientDataJSON, authenticatorData, signature } = proof;
+export const verifyAssertion = async (assertion: PasskeyAssertion, expected: Expected, publicKey: string) => {
+  const { credentialId: id, clientData: clientDataJSON, authenticatorData, signature } = assertion;
   const result = await verifyAuthenticationResponse({
     ...toExpectedOptions(expected),
     credential: { id, publicKey: new Uint8Array(Buffer.from(publicKey, 'base64url')), counter: 0 },

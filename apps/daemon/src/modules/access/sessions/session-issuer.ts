@@ -122,7 +122,7 @@ export const createSessionIssuer = (deps: SessionIssuerDeps) => {
       const credentialSummary = {
         epoch: credentials.epoch,
         hasPassword: credentials.password !== null,
-        hasSecondFactor: credentials.secondFactor !== null,
+        hasTwoFactor: credentials.twoFactor !== null,
         mustChangePassword: credentials.mustChangePassword,
         lastSignInAtMs: nowMs,
       };

@@ -66,10 +66,10 @@ export const createSignIn = (deps: SignInDeps) => ({
    *
    * @throws AppError `SIGN_IN_REFUSED` or `RATE_LIMITED`.
    */
-  passkeyFinish: (proof: PasskeyAssertion, origin: Origin, signal: AbortSignal): Promise<SignInResult> =>
+  passkeyFinish: (assertion: PasskeyAssertion, origin: Origin, signal: AbortSignal): Promise<SignInResult> =>
     withThrottle(deps, { attempt: { account: null, from: origin.from, isTrusted: false }, signal }, async () => {
-      const userId = Buffer.from(proof.userHandle ?? '', 'base64url').toString('utf8');
-      const passkeyUse = { proof, isPasswordless: true, by: randomHex(16), signal };
+      const userId = Buffer.from(assertion.userHandle ?? '', 'base64url').toString('utf8');
+      const passkeyUse = { assertion, isPasswordless: true, by: randomHex(16), signal };
       for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
         const stored = await deps.users.get(/^[a-z0-9]{1,64}$/.test(userId) ? userId : 'none', signal);
         const credentials = await verifyPasskey(
@@ -133,7 +133,12 @@ const signInWithPassword = async (
   signal: AbortSignal,
 ): Promise<SignInResult> => {
   const password = normalizePassword(input.password);
-  const passkeyUse = input.assertion && { proof: input.assertion, isPasswordless: false, by: randomHex(16), signal };
+  const passkeyUse = input.assertion && {
+    assertion: input.assertion,
+    isPasswordless: false,
+    by: randomHex(16),
+    signal,
+  };
   let verifiedHash: string | null = null;
   for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
     const stored = await deps.users.byName(input.userName, signal);
@@ -145,11 +150,11 @@ const signInWithPassword = async (
     verifiedHash = hash;
     const { value: before } = stored.credentials;
     const afterSecondFactor =
-      passkeyUse && before.secondFactor !== null
+      passkeyUse && before.twoFactor !== null
         ? await verifyPasskey(deps, before, passkeyUse)
         : verifySecondFactor(deps, stored, input.code);
     const credentials = await rehashIfWeak(deps, afterSecondFactor, password);
-    const method = credentials.secondFactor === null ? 'password' : 'password+second-factor';
+    const method = credentials.twoFactor === null ? 'password' : 'password+two-factor';
     const signedIn = await deps.sessionIssuer.startSession(stored, { credentials, method, origin }, signal);
     if (signedIn !== null) return signedIn;
   }
@@ -163,21 +168,21 @@ const signInWithPassword = async (
  */
 const verifySecondFactor = (deps: SignInDeps, stored: StoredUser, code: string | undefined): CredentialsRecord => {
   const credentials = stored.credentials.value;
-  if (credentials.secondFactor === null) return credentials;
+  if (credentials.twoFactor === null) return credentials;
   const passkeys = (credentials.passkeys ?? []).map(({ credentialId }) => credentialId);
   if (code === undefined)
     throw new AppError('TWO_FACTOR_REQUIRED', {
       message: 'a two-factor authentication code is required',
       data: { passkeys },
     });
-  const secondFactor = consumeCode(requireKey(deps.key), credentials.secondFactor, {
+  const twoFactor = consumeCode(requireKey(deps.key), credentials.twoFactor, {
     code,
     userId: credentials.id,
     nowMs: deps.clock.now(),
   });
-  if (secondFactor === null)
+  if (twoFactor === null)
     throw new AppError('TWO_FACTOR_INVALID', { message: 'the authentication code is incorrect or was already used' });
-  return { ...credentials, secondFactor };
+  return { ...credentials, twoFactor };
 };
 
 const rehashIfWeak = async (

@@ -16,7 +16,7 @@ export type AccessKey = {
   readonly former?: readonly Pick<AccessKey, 'deriveKey'>[];
   readonly cipher: {
     readonly encrypt: (plaintext: string, context: string) => string;
-    readonly decrypt: (sealed: string, context: string) => Buffer;
+    readonly decrypt: (ciphertext: string, context: string) => Buffer;
   };
 };
 /** Returns the cluster key, or null if this replica does not have it. */

@@ -21,7 +21,7 @@ export const SessionRecordSchema = z.object({
   expiresAtMs: z.number().int(),
   from: z.string(),
   agent: z.string(),
-  method: z.enum(['password', 'password+second-factor', 'passkey', 'oidc', 'setup']),
+  method: z.enum(['password', 'password+two-factor', 'passkey', 'oidc', 'setup']),
   /** The encrypted ID token of an OIDC session, which is used as a hint for signing out at the provider. */
   idToken: z.string().optional(),
 });

@@ -7,7 +7,7 @@ import { Secret, TOTP } from 'otpauth';
 import type { CredentialsRecord } from '../users/store';
 import type { AccessKey } from './signed-secrets';
 
-export type SecondFactor = NonNullable<CredentialsRecord['secondFactor']>;
+export type SecondFactor = NonNullable<CredentialsRecord['twoFactor']>;
 
 export const STEP_MS = 30_000;
 /** The tolerated clock skew of an authenticator app, in time steps in either direction. */
@@ -40,18 +40,18 @@ export const checkTotp = (
  */
 export const consumeCode = (
   key: AccessKey,
-  secondFactor: SecondFactor,
+  twoFactor: SecondFactor,
   input: { code: string; userId: string; nowMs: number },
 ): SecondFactor | null => {
   const code = input.code.replace(/[\s-]/g, '').toLowerCase();
   if (/^\d{6}$/.test(code)) {
-    const base32 = key.cipher.decrypt(secondFactor.sealed, totpEncryptionContext(input.userId)).toString('utf8');
-    const step = checkTotp(base32, code, { nowMs: input.nowMs, lastStep: secondFactor.lastStep });
-    return step === null ? null : { ...secondFactor, lastStep: step };
+    const base32 = key.cipher.decrypt(twoFactor.ciphertext, totpEncryptionContext(input.userId)).toString('utf8');
+    const step = checkTotp(base32, code, { nowMs: input.nowMs, lastStep: twoFactor.lastStep });
+    return step === null ? null : { ...twoFactor, lastStep: step };
   }
   const digest = hashRecoveryCode(code);
-  const remaining = secondFactor.recovery.filter((storedDigest) => !constantTimeEquals(storedDigest, digest));
-  return remaining.length < secondFactor.recovery.length ? { ...secondFactor, recovery: remaining } : null;
+  const remaining = twoFactor.recovery.filter((storedDigest) => !constantTimeEquals(storedDigest, digest));
+  return remaining.length < twoFactor.recovery.length ? { ...twoFactor, recovery: remaining } : null;
 };
 
 /**

@@ -130,7 +130,7 @@ const createTwoFactorMethods = (deps: AccountDeps) => ({
     await verifyPassword(deps, { stored, password: input.password }, mutation);
     const { id, userName } = stored.user.value;
     await updateCallerCredentials(deps, mutation, (credentials) => {
-      if (credentials.secondFactor !== null)
+      if (credentials.twoFactor !== null)
         throw new AppError('CONFLICT', {
           message: 'two-factor authentication is already enabled',
           hint: 'To get new recovery codes, run "quorate account 2fa recovery-codes". To use another authenticator app, run "quorate account 2fa disable" first.',
@@ -138,7 +138,7 @@ const createTwoFactorMethods = (deps: AccountDeps) => ({
       return {
         ...credentials,
         pending: {
-          sealed: requireKey(deps.key).cipher.encrypt(base32, totpEncryptionContext(id)),
+          ciphertext: requireKey(deps.key).cipher.encrypt(base32, totpEncryptionContext(id)),
           atMs: deps.clock.now(),
         },
       };
@@ -162,7 +162,7 @@ const createTwoFactorMethods = (deps: AccountDeps) => ({
       if (hasRecoveryDigests(credentials, recovery)) return null;
       const { pending, id } = credentials;
       const nowMs = deps.clock.now();
-      if (pending === null && credentials.secondFactor !== null)
+      if (pending === null && credentials.twoFactor !== null)
         throw new AppError('CONFLICT', {
           message: 'two-factor authentication is already enabled, and its recovery codes cannot be shown again',
           hint: 'Generate new recovery codes on the Account page, or with "quorate account 2fa recovery-codes".',
@@ -171,7 +171,9 @@ const createTwoFactorMethods = (deps: AccountDeps) => ({
         throw new AppError('CONFLICT', {
           message: 'the setup of two-factor authentication was not started or has expired; start the setup again',
         });
-      const base32 = requireKey(deps.key).cipher.decrypt(pending.sealed, totpEncryptionContext(id)).toString('utf8');
+      const base32 = requireKey(deps.key)
+        .cipher.decrypt(pending.ciphertext, totpEncryptionContext(id))
+        .toString('utf8');
       const step = checkTotp(base32, input.code, { nowMs, lastStep: 0 });
       if (step === null)
         throw new AppError('TWO_FACTOR_INVALID', {
@@ -180,7 +182,7 @@ const createTwoFactorMethods = (deps: AccountDeps) => ({
       return {
         ...credentials,
         pending: null,
-        secondFactor: { sealed: pending.sealed, confirmedAtMs: nowMs, lastStep: step, recovery },
+        twoFactor: { ciphertext: pending.ciphertext, confirmedAtMs: nowMs, lastStep: step, recovery },
       };
     });
     return { recoveryCodes };
@@ -194,9 +196,9 @@ const createTwoFactorMethods = (deps: AccountDeps) => ({
   disableTwoFactor: async (input: { password: string }, mutation: ActorMutationContext): Promise<void> => {
     await verifyPassword(deps, { stored: await loadCallerAccount(deps, mutation), password: input.password }, mutation);
     await updateCallerCredentials(deps, mutation, (credentials) =>
-      credentials.secondFactor === null && credentials.pending === null
+      credentials.twoFactor === null && credentials.pending === null
         ? null
-        : { ...credentials, secondFactor: null, pending: null },
+        : { ...credentials, twoFactor: null, pending: null },
     );
   },
 
@@ -213,11 +215,11 @@ const createTwoFactorMethods = (deps: AccountDeps) => ({
     const recoveryCodes = deriveRecoveryCodes(mutation);
     const recovery = recoveryCodes.map(hashRecoveryCode);
     await updateCallerCredentials(deps, mutation, (credentials) => {
-      if (credentials.secondFactor === null)
+      if (credentials.twoFactor === null)
         throw new AppError('CONFLICT', { message: 'two-factor authentication is not enabled' });
       return hasRecoveryDigests(credentials, recovery)
         ? null
-        : { ...credentials, secondFactor: { ...credentials.secondFactor, recovery } };
+        : { ...credentials, twoFactor: { ...credentials.twoFactor, recovery } };
     });
     return { recoveryCodes };
   },
@@ -230,8 +232,8 @@ const deriveRecoveryCodes = ({ idempotency }: ActorMutationContext): string[] =>
 
 /** Returns true if these digests are already stored, which means that an earlier attempt of the request succeeded. */
 const hasRecoveryDigests = (credentials: CredentialsRecord, recovery: readonly string[]): boolean =>
-  credentials.secondFactor !== null &&
-  recovery.every((digest, index) => credentials.secondFactor?.recovery[index] === digest);
+  credentials.twoFactor !== null &&
+  recovery.every((digest, index) => credentials.twoFactor?.recovery[index] === digest);
 
 /**
  * Reads the caller's user and credentials from etcd.

@@ -26,7 +26,7 @@ type DescribeContext = {
 const EMPTY_CREDENTIAL_SUMMARY: CredentialSummary = {
   epoch: 0,
   hasPassword: false,
-  hasSecondFactor: false,
+  hasTwoFactor: false,
   mustChangePassword: false,
   lastSignInAtMs: null,
 };
@@ -49,7 +49,7 @@ export const describeUser = (
     state: record.isDisabled ? 'disabled' : isLocked ? 'locked' : 'active',
     lockedUntil: isLocked ? toIso(blockedUntilMs) : null,
     hasPassword: credentialSummary.hasPassword,
-    hasTwoFactor: credentialSummary.hasSecondFactor,
+    hasTwoFactor: credentialSummary.hasTwoFactor,
     mustChangePassword: credentialSummary.mustChangePassword,
     oidcSubject: record.oidcSubject,
     createdAt: toIso(record.createdAtMs),
@@ -69,7 +69,7 @@ export const describeSessionUser = (
   userName: record.userName,
   displayName: record.displayName,
   ...getUserRoles(view, record),
-  hasTwoFactor: credentialSummary?.hasSecondFactor ?? false,
+  hasTwoFactor: credentialSummary?.hasTwoFactor ?? false,
   mustChangePassword: credentialSummary?.mustChangePassword ?? false,
   hasPassword: credentialSummary?.hasPassword ?? false,
   hasIdentity: record.oidcSubject !== null,

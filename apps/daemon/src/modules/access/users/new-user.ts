@@ -33,7 +33,7 @@ export const newCredentials = (
   mustChangePassword: options.mustChange,
   epoch: 1,
   lastSignInAtMs: null,
-  secondFactor: null,
+  twoFactor: null,
   pending: null,
   resetTag: null,
 });

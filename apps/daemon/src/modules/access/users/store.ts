@@ -37,9 +37,9 @@ export const UserRecordSchema = z.object({
 });
 export type UserRecord = z.infer<typeof UserRecordSchema>;
 
-const SecondFactorSchema = z.object({
+const TwoFactorRecordSchema = z.object({
   /** The TOTP secret, encrypted with the cluster key. */
-  sealed: z.string(),
+  ciphertext: z.string(),
   confirmedAtMs: z.number().int(),
   /** The last 30-second time step whose code was used. Codes up to this step are rejected. */
   lastStep: z.number().int(),
@@ -75,9 +75,9 @@ export const CredentialsRecordSchema = z.object({
   /** A session is valid only while it has this epoch, so incrementing the epoch revokes all sessions. */
   epoch: z.number().int(),
   lastSignInAtMs: z.number().int().nullable(),
-  secondFactor: SecondFactorSchema.nullable(),
+  twoFactor: TwoFactorRecordSchema.nullable(),
   /** An encrypted TOTP secret that the user has not confirmed yet. */
-  pending: z.object({ sealed: z.string(), atMs: z.number().int() }).nullable(),
+  pending: z.object({ ciphertext: z.string(), atMs: z.number().int() }).nullable(),
   /**
    * Identifies the reset request that set the current password, so that a retry is recognized. Null if the password was
    * set in another way.

@@ -82,7 +82,7 @@ export const createUsersService = (deps: UsersDeps) => {
         requireUnscoped(actor, getUserRoles(view, stored.user.value));
         const before = stored.credentials.value;
         if (before.resetTag === resetTag) return { user: getUser(deps, input.id, stored.user), password };
-        const twoFactorReset = input.disableTwoFactor ? { secondFactor: null, pending: null } : {};
+        const twoFactorReset = input.disableTwoFactor ? { twoFactor: null, pending: null } : {};
         const credentials = {
           ...before,
           ...twoFactorReset,

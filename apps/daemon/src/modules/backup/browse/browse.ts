@@ -304,7 +304,7 @@ const searchSnapshot = async (
   try {
     return await withSides(deps, { names: [name], signal }, async ([side]) => {
       const kv = side === undefined ? null : await readRecord(side, path, signal);
-      return kv === null ? notFound('not-there') : { outcome: 'there' as const, record: toRecordHead(kv) };
+      return kv === null ? notFound('not-found') : { outcome: 'found' as const, record: toRecordHead(kv) };
     });
   } catch (error) {
     if (isAppError(error, 'SNAPSHOT_NOT_LOCAL') || isAppError(error, 'NOT_FOUND')) return notFound('elsewhere');

@@ -54,9 +54,9 @@ export const toAuditChange = (units: readonly RestoreUnit[]): { readonly before:
   const created = pathsWithAction('create');
   const changed = pathsWithAction('change');
   return {
-    before: { there: changed.length, absent: created.length },
+    before: { existing: changed.length, absent: created.length },
     after: {
-      made: created.length,
+      created: created.length,
       changed: changed.length,
       records: [...created, ...changed].slice(0, MAX_LISTED_PATHS),
     },

@@ -60,7 +60,7 @@ describe('toUndoRecord', () => {
     };
     expect(toUndoRecord({ evaluation })).toEqual({
       keys: [{ path: 'schedules/a', before: Buffer.from(before).toString('base64') }],
-      said: 'mine',
+      fingerprint: 'mine',
       admin: null,
     });
   });

@@ -58,7 +58,7 @@ export const toUndoRecord = ({ evaluation: { writes, admin } }: EvaluatedUnit): 
     path: keyToPath(key),
     before: before === null ? null : Buffer.from(before).toString('base64'),
   })),
-  said: getEditFingerprint(toWrittenKeyValue(writes[0])),
+  fingerprint: getEditFingerprint(toWrittenKeyValue(writes[0])),
   admin,
 });
 

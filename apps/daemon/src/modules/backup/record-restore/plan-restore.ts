@@ -73,10 +73,10 @@ export const planRecordRestore = async (
         await limitCheck.check(pair.path, await evaluateRecord({ snapshot: pair.snapshot, live: pair.live }, context)),
       );
   }
-  const refusedKinds = prefix === undefined ? [] : await listRejectedKinds(snapshot, prefix, options.signal);
+  const rejectedKinds = prefix === undefined ? [] : await listRejectedKinds(snapshot, prefix, options.signal);
   const describeSide = ({ name, revision }: ReadSide) => ({ name, revision: String(revision) });
   return {
-    plan: { snapshot: describeSide(snapshot), live: describeSide(live), ...tally.summary(), refusedKinds, onlyLive },
+    plan: { snapshot: describeSide(snapshot), live: describeSide(live), ...tally.summary(), rejectedKinds, onlyLive },
     units: tally.units,
   };
 };
@@ -195,8 +195,8 @@ const listRejectedKinds = async (
   { etcd, revision }: ReadSide,
   prefix: string,
   signal: AbortSignal,
-): Promise<RecordRestorePlan['refusedKinds']> => {
-  const rejected: RecordRestorePlan['refusedKinds'] = [];
+): Promise<RecordRestorePlan['rejectedKinds']> => {
+  const rejected: RecordRestorePlan['rejectedKinds'] = [];
   for (const [kind, total] of await countKinds(etcd, revision, signal)) {
     const reason = getUnrestorableReason(kind);
     if (reason === null || !isKindUnderPrefix(kind, prefix)) continue;

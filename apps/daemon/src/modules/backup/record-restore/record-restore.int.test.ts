@@ -170,7 +170,7 @@ describe('schedules', () => {
       ['change', 'schedules/nightly', 'isPaused'],
       ['create', 'schedules/weekly'],
     ]);
-    expect([plan.onlyLive, plan.refusedKinds]).toEqual([1, []]);
+    expect([plan.onlyLive, plan.rejectedKinds]).toEqual([1, []]);
     expect(await read(keys.schedules)).toEqual(before);
 
     const { restore, counts } = await applyPlan(plan, { prefix: 'schedules/' }, 'k1');
@@ -296,7 +296,7 @@ describe('users', () => {
     expect(restored?.credentials.value).toMatchObject({
       mustChangePassword: true,
       epoch: 4,
-      secondFactor: { recovery: [] },
+      twoFactor: { recovery: [] },
     });
     expect((await store().admins(signal))?.value.ids).toEqual(['ada', 'bob']);
     expect(noted()).toMatchObject({ target: `${NAME} access/users/bob`, before: null, after: { displayName: 'Bob' } });
@@ -365,16 +365,16 @@ describe('selections with nothing to restore', () => {
     });
 
     const prefixPlan = await service().plan({ name: NAME, prefix: 'access/' }, signal);
-    expect(prefixPlan.refusedKinds.map(({ kind, records }) => [kind, records])).toEqual([
+    expect(prefixPlan.rejectedKinds.map(({ kind, records }) => [kind, records])).toEqual([
       ['access/admins', 1],
       ['access/credentials', 2],
       ['access/sessions', 1],
       ['access/user-names', 2],
     ]);
-    expect((await service().plan({ name: NAME, prefix: 'other:/registry/' }, signal)).refusedKinds).toMatchObject([
+    expect((await service().plan({ name: NAME, prefix: 'other:/registry/' }, signal)).rejectedKinds).toMatchObject([
       { kind: 'other', records: 1 },
     ]);
-    expect((await service().plan({ name: NAME, prefix: 'events/e' }, signal)).refusedKinds).toMatchObject([
+    expect((await service().plan({ name: NAME, prefix: 'events/e' }, signal)).rejectedKinds).toMatchObject([
       { kind: 'events', records: 1 },
     ]);
     await expect(applyPlan(prefixPlan, { prefix: 'events/' }, 'r2')).rejects.toMatchObject({ code: 'INVALID_INPUT' });

@@ -229,10 +229,10 @@ const createProgress = (fields: NewRestoreFields) => ({
  *
  * @throws AppError `INVALID_INPUT` otherwise.
  */
-const assertRestorableSelection = ({ counts, records, refusedKinds }: RecordRestorePlan): void => {
+const assertRestorableSelection = ({ counts, records, rejectedKinds }: RecordRestorePlan): void => {
   if (counts.equal > 0) return;
   const record = records.find(({ action }) => action === 'refused');
-  const [kind] = refusedKinds;
+  const [kind] = rejectedKinds;
   const reason = record === undefined ? kind && `${kind.kind} ${kind.reason}` : `${record.path} ${record.reason}`;
   throw new AppError('INVALID_INPUT', {
     message: `none of the selected records can be restored: ${reason ?? 'the backup contains no matching record'}`,

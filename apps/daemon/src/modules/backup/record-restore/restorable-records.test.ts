@@ -176,7 +176,7 @@ describe('restoring a user', () => {
     expect(json(evaluation.writes[1]?.value)).toMatchObject({
       mustChangePassword: true,
       epoch: 4,
-      secondFactor: { sealed: 'qs1.x', recovery: [] },
+      twoFactor: { ciphertext: 'qs1.x', recovery: [] },
       pending: null,
       resetTag: null,
     });
@@ -184,12 +184,12 @@ describe('restoring a user', () => {
 
   it('does not require a password change for a user without a password', async () => {
     const evaluation = expectWrite(
-      await evaluate(user('u1'), null, createContext([credentials('u1', { password: null, secondFactor: null })])),
+      await evaluate(user('u1'), null, createContext([credentials('u1', { password: null, twoFactor: null })])),
     );
     expect(json(evaluation.writes[1]?.value)).toMatchObject({
       password: null,
       mustChangePassword: false,
-      secondFactor: null,
+      twoFactor: null,
     });
   });
 

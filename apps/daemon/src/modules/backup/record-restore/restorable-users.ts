@@ -89,7 +89,7 @@ const resetCredentials = (restored: CredentialsRecord): CredentialsRecord => ({
   ...restored,
   mustChangePassword: restored.password !== null,
   epoch: restored.epoch + 1,
-  secondFactor: restored.secondFactor && { ...restored.secondFactor, recovery: [] },
+  twoFactor: restored.twoFactor && { ...restored.twoFactor, recovery: [] },
   pending: null,
   resetTag: null,
   passkeys: undefined,

@@ -24,7 +24,7 @@ const plan: RecordRestorePlan = {
       liveRevision: null,
     },
   ],
-  refusedKinds: [],
+  rejectedKinds: [],
   onlyLive: 0,
 };
 const restore: RecordRestore = {

@@ -44,7 +44,7 @@ const PartSchema = z.object({
        * The edit fingerprint of the written record. While the live record has the same fingerprint, no user has changed
        * it.
        */
-      said: z.string(),
+      fingerprint: z.string(),
       admin: z.object({ id: z.string(), isAdmin: z.boolean() }).nullable(),
     }),
   ),

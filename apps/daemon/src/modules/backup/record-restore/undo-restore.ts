@@ -94,7 +94,7 @@ const planPartUndo = async (
   for (const record of records) {
     const path = record.keys[0]?.path ?? '';
     const current = liveRecords.get(pathToKey(path));
-    if (current === undefined || getEditFingerprint(current) !== record.said) {
+    if (current === undefined || getEditFingerprint(current) !== record.fingerprint) {
       skipped.push(path);
       continue;
     }

@@ -29,7 +29,7 @@ export const auditRecovery = async ({
   recordEvent,
 }: AuditRecoveryDeps): Promise<void> => {
   const request = journal.current();
-  if (request === null || request.isTold || request.outcome !== 'done') return;
+  if (request === null || request.isReported || request.outcome !== 'done') return;
   // An undo was already audited when it was requested, but in the data that is now set aside. The current data needs
   // its own entry.
   await appendAudit(toAuditEntry(request, selfName));
@@ -39,19 +39,19 @@ export const auditRecovery = async ({
       : {
           type: 'cluster.recovery-undone',
           subject: selfName,
-          detail: `Undone by ${request.by.name}. The cluster is back at generation ${request.wish.fromGeneration}.`,
+          detail: `Undone by ${request.by.name}. The cluster is back at generation ${request.parameters.fromGeneration}.`,
         },
   );
   await journal.markRecorded();
 };
 
-const formatEventDetail = ({ by, wish: params }: RecoveryRequest): string =>
+const formatEventDetail = ({ by, parameters: params }: RecoveryRequest): string =>
   `Recovered by ${by.name} as generation ${params.toGeneration}. ${params.losses.length === 0 ? 'No acknowledged writes were lost.' : `Possible data loss: ${params.losses.join('; ')}`}`.slice(
     0,
     1_000,
   );
 
-const toAuditEntry = ({ kind, by, wish: params }: RecoveryRequest, target: string): Entry => {
+const toAuditEntry = ({ kind, by, parameters: params }: RecoveryRequest, target: string): Entry => {
   const { from, requestId, ...actor } = by;
   return {
     actor,

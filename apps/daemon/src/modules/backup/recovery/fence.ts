@@ -32,7 +32,7 @@ const FenceSchema = z.object({
   url: z.string(),
   metAtMs: z.number(),
   sinceMs: z.number().nullable().default(null),
-  beganAtMs: z.number().optional(),
+  startedAtMs: z.number().optional(),
 });
 type Fence = z.output<typeof FenceSchema>;
 
@@ -101,7 +101,7 @@ export const checkGeneration = async (deps: FenceDeps, signal: AbortSignal): Pro
   const evidence = {
     generation: deps.generation,
     nowMs: deps.clock.now(),
-    answers: received,
+    responses: received,
     hadQuorumAt: deps.quorumHistory.hadQuorumAt,
     outlived: deps.quorumHistory.outlived(),
   };
@@ -118,7 +118,7 @@ export const checkGeneration = async (deps: FenceDeps, signal: AbortSignal): Pro
       generation,
       sinceMs,
       metAtMs: evidence.nowMs,
-      ...(ageMs === null ? {} : { beganAtMs: evidence.nowMs - ageMs }),
+      ...(ageMs === null ? {} : { startedAtMs: evidence.nowMs - ageMs }),
     };
     if (savedFence === null || !isSameGeneration(savedFence, fence))
       await writeFileAtomic(fenceFile(deps.dataDir), `${JSON.stringify(fence, null, 2)}\n`);
@@ -129,12 +129,12 @@ export const checkGeneration = async (deps: FenceDeps, signal: AbortSignal): Pro
   // The fence is obsolete if the newer generation was undone (`quorated recover undo`), if this replica has joined it,
   // or if this replica's quorum outlived it.
   const isObsolete = savedFence.generation <= deps.generation || fencingPeerGeneration !== null;
-  const { generation, sinceMs, beganAtMs = savedFence.metAtMs } = savedFence;
+  const { generation, sinceMs, startedAtMs = savedFence.metAtMs } = savedFence;
   const savedGeneration = {
     clusterId: deps.clusterId,
     generation,
     sinceMs,
-    ageMs: Math.max(0, Math.round(evidence.nowMs - beganAtMs)),
+    ageMs: Math.max(0, Math.round(evidence.nowMs - startedAtMs)),
     outlived: [],
   };
   if (isObsolete || hasOutlived(savedGeneration, evidence)) {
@@ -162,7 +162,7 @@ const assertNotRemoved = (deps: FenceDeps, received: readonly PeerResponse[]): v
 
 /**
  * Requests the generation of the replica at `url`. Returns null if it does not respond or belongs to another cluster.
- * The `goesOn` parameter says that this replica has quorum and has outlived a newer generation.
+ * The `isCompeting` parameter says that this replica has quorum and has outlived a newer generation.
  */
 export const fetchGeneration = async (
   deps: Pick<FenceDeps, 'client' | 'clusterId'> & {
@@ -171,7 +171,7 @@ export const fetchGeneration = async (
   url: string,
   signal: AbortSignal,
 ): Promise<GenerationResponse | null> => {
-  const path = `/v1/replica/generation?goesOn=${deps.quorumHistory?.hasQuorum() === true && deps.quorumHistory.outlived().length > 0}`;
+  const path = `/v1/replica/generation?isCompeting=${deps.quorumHistory?.hasQuorum() === true && deps.quorumHistory.outlived().length > 0}`;
   const call = {
     url,
     method: 'GET',

@@ -60,7 +60,7 @@ export type GenerationMonitor = {
     readonly name: string;
     readonly generation: number;
     /** Whether the caller has quorum and has outlived a newer generation. This is a query parameter of the request. */
-    readonly goesOn: boolean;
+    readonly isCompeting: boolean;
   }) => GenerationResponse;
   readonly competingReplicas: () => HealthView['competingReplicas'];
 };
@@ -113,9 +113,10 @@ export const createGenerationMonitor = async (context: GenerationMonitorContext)
         runLoop({ name: 'quorum history', everyMs: SAVE_INTERVAL_MS, signal, logger, run: quorumHistory.save });
       }),
     describe: (caller) => {
-      // An outdated replica stops when it gets this response. A replica that sets `goesOn` has its own quorum and keeps
-      // running, so it is a rival.
-      if (caller.goesOn && caller.generation !== generation) recordCompetingReplica(caller.name, caller.generation);
+      // An outdated replica stops when it gets this response. A replica that sets `isCompeting` has its own quorum and
+      // keeps running, so it is a rival.
+      if (caller.isCompeting && caller.generation !== generation)
+        recordCompetingReplica(caller.name, caller.generation);
       const list = revocations.list();
       const ageMs = generationSinceMs === null ? null : Math.max(0, systemClock.now() - generationSinceMs);
       return {

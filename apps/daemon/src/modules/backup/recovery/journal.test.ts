@@ -45,7 +45,7 @@ describe('the recovery journal', () => {
   it('persists the request, every step and the outcome', async () => {
     const journal = await open();
     expect(journal.current()).toBeNull();
-    await journal.begin({ kind: 'recover', by: REQUESTER, wish: PARAMS });
+    await journal.begin({ kind: 'recover', by: REQUESTER, parameters: PARAMS });
     await Promise.all([journal.note('one'), journal.note('two')]);
     expect((await open()).current()).toMatchObject({
       outcome: 'open',
@@ -56,32 +56,32 @@ describe('the recovery journal', () => {
       ],
     });
     await journal.end('failed', 'no room');
-    expect((await open()).current()).toMatchObject({ outcome: 'failed', problem: 'no room', isTold: false });
-    expect(failpoints).toEqual(['recover:asked', 'recover:ended']);
+    expect((await open()).current()).toMatchObject({ outcome: 'failed', problem: 'no room', isReported: false });
+    expect(failpoints).toEqual(['recover:requested', 'recover:ended']);
   });
 
   it('marks a recovery as past only after it has finished', async () => {
     const journal = await open();
     await journal.markPast();
-    await journal.begin({ kind: 'recover', by: REQUESTER, wish: PARAMS });
+    await journal.begin({ kind: 'recover', by: REQUESTER, parameters: PARAMS });
     await journal.markPast();
     expect((await open()).current()).toMatchObject({ isPast: false });
     await journal.end('done', null);
     await journal.markPast();
     expect((await open()).current()).toMatchObject({ outcome: 'done', isPast: true });
-    await journal.begin({ kind: 'undo', by: REQUESTER, wish: PARAMS });
+    await journal.begin({ kind: 'undo', by: REQUESTER, parameters: PARAMS });
     expect((await open()).current()).toMatchObject({ isPast: false });
   });
 
   it('records an operation of the offline command as already done', async () => {
     const journal = await open();
-    await journal.recordCompleted({ kind: 'undo', by: REQUESTER, wish: PARAMS });
-    expect((await open()).current()).toMatchObject({ kind: 'undo', outcome: 'done', isTold: false });
+    await journal.recordCompleted({ kind: 'undo', by: REQUESTER, parameters: PARAMS });
+    expect((await open()).current()).toMatchObject({ kind: 'undo', outcome: 'done', isReported: false });
   });
 
   it('throws DATA_DIR_CORRUPT for an unreadable file instead of treating it as empty', async () => {
-    await (await open()).recordCompleted({ kind: 'recover', by: REQUESTER, wish: PARAMS });
-    const file = join(dataDir, 'recovery', 'asked.json');
+    await (await open()).recordCompleted({ kind: 'recover', by: REQUESTER, parameters: PARAMS });
+    const file = join(dataDir, 'recovery', 'requests.json');
     await writeFile(file, (await readFile(file, 'utf8')).slice(0, 20));
     await expect(open()).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT' });
   });
@@ -100,7 +100,7 @@ describe('auditRecovery', () => {
   };
 
   it('records the requester, the source address and the possible data loss once', async () => {
-    await (await open()).recordCompleted({ kind: 'recover', by: REQUESTER, wish: PARAMS });
+    await (await open()).recordCompleted({ kind: 'recover', by: REQUESTER, parameters: PARAMS });
     expect(await audit()).toEqual([
       expect.objectContaining({
         action: 'recovery.start',
@@ -119,7 +119,7 @@ describe('auditRecovery', () => {
   });
 
   it('records an undo', async () => {
-    await (await open()).recordCompleted({ kind: 'undo', by: REQUESTER, wish: PARAMS });
+    await (await open()).recordCompleted({ kind: 'undo', by: REQUESTER, parameters: PARAMS });
     expect(await audit()).toEqual([
       expect.objectContaining({ action: 'recovery.undo', before: '{"generation":2}', after: '{"generation":1}' }),
       { type: 'cluster.recovery-undone', subject: 'n1', detail: 'Undone by ada. The cluster is back at generation 1.' },
@@ -128,14 +128,14 @@ describe('auditRecovery', () => {
 
   it('records nothing for a recovery that is in progress or has failed', async () => {
     const journal = await open();
-    await journal.begin({ kind: 'recover', by: REQUESTER, wish: PARAMS });
+    await journal.begin({ kind: 'recover', by: REQUESTER, parameters: PARAMS });
     expect(await audit()).toEqual([]);
     await journal.end('failed', 'no room');
     expect(await audit()).toEqual([]);
   });
 
   it('retries at the next startup if the audit entry could not be written', async () => {
-    await (await open()).recordCompleted({ kind: 'recover', by: REQUESTER, wish: PARAMS });
+    await (await open()).recordCompleted({ kind: 'recover', by: REQUESTER, parameters: PARAMS });
     const failing = {
       selfName: 'n1',
       appendAudit: () => Promise.reject(new Error('no quorum')),
@@ -153,7 +153,7 @@ describe('recovery status', () => {
   it('explains why a recovery cannot be undone', async () => {
     expect(await undoBlocker()).toMatch(/no recovery/);
     const journal = await open();
-    await journal.begin({ kind: 'recover', by: REQUESTER, wish: PARAMS });
+    await journal.begin({ kind: 'recover', by: REQUESTER, parameters: PARAMS });
     expect(await undoBlocker()).toMatch(/still in progress/);
     await journal.end('done', null);
     expect(await undoBlocker({ generation: 3 })).toMatch(/restored or recovered again/);
@@ -162,7 +162,7 @@ describe('recovery status', () => {
 
   it('describes the recovery in the format of the API', async () => {
     const journal = await open();
-    await journal.begin({ kind: 'recover', by: REQUESTER, wish: PARAMS });
+    await journal.begin({ kind: 'recover', by: REQUESTER, parameters: PARAMS });
     const request = journal.current();
     if (request === null) throw new Error('expected a recovery in the journal');
     expect(await describeRecovery(dataDir, request)).toMatchObject({

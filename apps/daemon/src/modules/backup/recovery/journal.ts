@@ -1,5 +1,5 @@
 /**
- * The journal of the latest quorum recovery or undo on this host, stored in `<data_dir>/recovery/asked.json`. It
+ * The journal of the latest quorum recovery or undo on this host, stored in `<data_dir>/recovery/requests.json`. It
  * records who requested the operation (through the running daemon, or offline as root), its parameters and its
  * progress. While the outcome is `open`, every startup of this replica resumes the operation. The state of the data
  * directories is tracked only in `recovery/state.json`.
@@ -30,9 +30,9 @@ const RecoveryRequestSchema = z.object({
   v: z.literal(1),
   kind: z.enum(['recover', 'undo']),
   by: RecoveryRequesterSchema,
-  askedAtMs: z.number(),
+  requestedAtMs: z.number(),
   /** The parameters of the recovery. */
-  wish: z.object({
+  parameters: z.object({
     memberName: z.string(),
     peerUrl: z.string(),
     clusterToken: z.string(),
@@ -47,7 +47,7 @@ const RecoveryRequestSchema = z.object({
    * Whether the event and the audit entry have been written. They can be written only after the resulting cluster has
    * started.
    */
-  isTold: z.boolean(),
+  isReported: z.boolean(),
   /**
    * Whether the cluster has had other voters since the operation finished. If so, a later loss of quorum is a new
    * incident.
@@ -61,13 +61,13 @@ export type RecoveryRequest = z.output<typeof RecoveryRequestSchema>;
 /** Reads and durably updates the latest recovery request. */
 export type RecoveryJournal = {
   readonly current: () => RecoveryRequest | null;
-  readonly begin: (params: Pick<RecoveryRequest, 'kind' | 'by' | 'wish'>) => Promise<void>;
+  readonly begin: (params: Pick<RecoveryRequest, 'kind' | 'by' | 'parameters'>) => Promise<void>;
   /** Records an operation that has already completed. */
-  readonly recordCompleted: (params: Pick<RecoveryRequest, 'kind' | 'by' | 'wish'>) => Promise<void>;
+  readonly recordCompleted: (params: Pick<RecoveryRequest, 'kind' | 'by' | 'parameters'>) => Promise<void>;
   /** Appends a progress message. */
   readonly note: (text: string) => Promise<void>;
   readonly end: (outcome: 'done' | 'failed', problem: string | null) => Promise<void>;
-  /** Sets `isTold`, after the event and the audit entry have been written. */
+  /** Sets `isReported`, after the event and the audit entry have been written. */
   readonly markRecorded: () => Promise<void>;
   /**
    * Sets `isPast`, because the cluster has other voters again. Does nothing if the operation is in progress or already
@@ -85,7 +85,7 @@ type Deps = { readonly dataDir: string; readonly clock: Pick<Clock, 'now'>; read
  *   records whether the data must be switched.
  */
 export const openRecoveryJournal = async ({ dataDir, clock, failpoint }: Deps): Promise<RecoveryJournal> => {
-  const file = join(recoveryDirPath(dataDir), 'asked.json');
+  const file = join(recoveryDirPath(dataDir), 'requests.json');
   let current = await readJournal(file);
   let lastWrite: Promise<void> = Promise.resolve();
 
@@ -105,7 +105,7 @@ export const openRecoveryJournal = async ({ dataDir, clock, failpoint }: Deps): 
     return done;
   };
   const createStep = (text: string) => ({ atMs: clock.now(), text });
-  const createRecord = ({ kind, by, wish: params }: Pick<RecoveryRequest, 'kind' | 'by' | 'wish'>) => {
+  const createRecord = ({ kind, by, parameters: params }: Pick<RecoveryRequest, 'kind' | 'by' | 'parameters'>) => {
     const steps = [
       createStep(
         `${by.name} requested ${kind === 'recover' ? 'recovery as a single-replica cluster on this host' : 'a rollback to the data from before the recovery'}`,
@@ -115,10 +115,10 @@ export const openRecoveryJournal = async ({ dataDir, clock, failpoint }: Deps): 
       v: 1 as const,
       kind,
       by,
-      askedAtMs: clock.now(),
-      wish: params,
+      requestedAtMs: clock.now(),
+      parameters: params,
       problem: null,
-      isTold: false,
+      isReported: false,
       isPast: false,
       steps,
     };
@@ -130,7 +130,7 @@ export const openRecoveryJournal = async ({ dataDir, clock, failpoint }: Deps): 
     current: () => current,
     begin: async (request) => {
       await write(() => ({ ...createRecord(request), outcome: 'open' }));
-      failpoint('recover:asked');
+      failpoint('recover:requested');
     },
     recordCompleted: (request) => write(() => ({ ...createRecord(request), outcome: 'done' })),
     note: (text) => update(({ steps }) => ({ steps: [...steps, createStep(text)].slice(-MAX_STEPS) })),
@@ -142,7 +142,7 @@ export const openRecoveryJournal = async ({ dataDir, clock, failpoint }: Deps): 
       }));
       failpoint('recover:ended');
     },
-    markRecorded: () => update(() => ({ isTold: true })),
+    markRecorded: () => update(() => ({ isReported: true })),
     markPast: () =>
       write((before) =>
         before === null || before.outcome === 'open' || before.isPast ? null : { ...before, isPast: true },

@@ -20,8 +20,8 @@ describe('the state of the other members', () => {
 
   it.each([
     ['runs and agrees', makeRunningPeer('n2'), ['n2']],
-    ['sees a quorum', makeRunningPeer('n2', { refusal: 'there is a quorum' }), []],
-    ['only has an open port', makePeer('n2', { answersAt: ['https://n2:2380'] }), []],
+    ['sees a quorum', makeRunningPeer('n2', { rejection: 'there is a quorum' }), []],
+    ['only has an open port', makePeer('n2', { reachableAddresses: ['https://n2:2380'] }), []],
     [
       'is of another generation',
       makeRunningPeer('n2', { report: makeReport('n2', { generation: 2 }), generation: 2 }),
@@ -50,17 +50,17 @@ describe('buildRecoveryPlan', () => {
   });
 
   it('is blocked by a member that responds but does not agree to stop', () => {
-    const { blockers } = buildRecoveryPlan(makeSurvey([makeRunningPeer('n2', { refusal: 'there is a quorum' })]));
+    const { blockers } = buildRecoveryPlan(makeSurvey([makeRunningPeer('n2', { rejection: 'there is a quorum' })]));
     expect(blockers).toEqual([
       expect.objectContaining({ text: expect.stringContaining('n2 is still responding at'), canAccept: false }),
     ]);
   });
 
   it('reports a member with a newer log, even if that member agrees to stop', () => {
-    const { blockers, freshest } = buildRecoveryPlan(
+    const { blockers, mostRecent } = buildRecoveryPlan(
       makeSurvey([makeRunningPeer('n2', { report: makeReport('n2', { lastIndex: '140' }) })]),
     );
-    expect(freshest).toBe('n2');
+    expect(mostRecent).toBe('n2');
     expect(blockers).toEqual([
       expect.objectContaining({ text: expect.stringContaining('n2 has a more recent Raft log'), canAccept: true }),
     ]);
@@ -91,7 +91,7 @@ describe('assertPlanAccepted', () => {
   });
 
   it('rejects a member that still responds, even with acceptLoss', () => {
-    const plan = buildRecoveryPlan(makeSurvey([makePeer('n2', { answersAt: ['https://n2:2380'] })]));
+    const plan = buildRecoveryPlan(makeSurvey([makePeer('n2', { reachableAddresses: ['https://n2:2380'] })]));
     expect(() => assertPlanAccepted(plan, { confirm: 'n1-g2', acceptLoss: true })).toThrow(
       expect.objectContaining({ code: 'RECOVERY_REFUSED', message: expect.stringContaining('n2 is still responding') }),
     );

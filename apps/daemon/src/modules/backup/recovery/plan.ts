@@ -6,7 +6,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { planRecovery } from '@quorate/core/recovery/recovery-plan';
 import type { SurvivorReport } from '@quorate/core/recovery/survivor-report';
 
-/** The state of another member. `refusal` says why it would not stop its etcd for the recovery. */
+/** The state of another member. `rejection` says why it would not stop its etcd for the recovery. */
 export type PeerState = Omit<Survivor, 'isSelf'> & { readonly replicaUrl: string | null };
 
 /**
@@ -22,7 +22,7 @@ export type ClusterSurvey = {
 /** Returns a predicate for members of the same cluster and generation that are running and agree to stop their etcd. */
 const agreesToStop = (local: SurvivorReport) => (peer: PeerState) =>
   peer.report !== null &&
-  peer.refusal === null &&
+  peer.rejection === null &&
   peer.report.generation === local.generation &&
   peer.report.clusterId === local.clusterId;
 
@@ -38,9 +38,9 @@ export const listMembers = ({ local, others }: ClusterSurvey): RecoveryReport =>
       isSelf: true,
       role: local.members.find(({ id }) => id === local.memberId)?.role ?? 'voter',
       report: local,
-      answersAt: [],
+      reachableAddresses: [],
       generation: local.generation,
-      refusal: null,
+      rejection: null,
     },
     ...others.map(({ replicaUrl: _, ...peer }) => ({ ...peer, isSelf: false })),
   ],
@@ -55,7 +55,7 @@ export const buildRecoveryPlan = (survey: ClusterSurvey): RecoveryPlanOutput => 
   const plan = planRecovery({
     local,
     reports: others.flatMap(({ report }) => (report === null ? [] : [report])),
-    others: others.map((peer) => (peersToStop.has(peer) ? { ...peer, answersAt: [] } : peer)),
+    others: others.map((peer) => (peersToStop.has(peer) ? { ...peer, reachableAddresses: [] } : peer)),
     usedGeneration,
   });
   return {

@@ -62,6 +62,6 @@ it('keeps outlived generations only within the same generation, and discards the
 });
 
 it('starts with an empty history if the file is invalid', async () => {
-  await writeFile(join(dataDir, 'quorum-life.json'), '{"v":1,');
+  await writeFile(join(dataDir, 'quorum-history.json'), '{"v":1,');
   expect((await open()).hadQuorumAt(nowMs)).toBe(false);
 });

@@ -1,7 +1,7 @@
 /**
- * Records the periods in which this replica saw a quorum, in `<data_dir>/quorum-life.json`. The generation check uses
- * this history, also after a restart, to distinguish a replica that missed a recovery from a replica whose cluster kept
- * running. Times are Unix milliseconds of this host, and are compared only with other times of this host.
+ * Records the periods in which this replica saw a quorum, in `<data_dir>/quorum-history.json`. The generation check
+ * uses this history, also after a restart, to distinguish a replica that missed a recovery from a replica whose cluster
+ * kept running. Times are Unix milliseconds of this host, and are compared only with other times of this host.
  */
 import { join } from 'node:path';
 import { type GenerationMark, GenerationMarkSchema, isSameGeneration } from '@quorate/core/recovery/generation';
@@ -39,7 +39,7 @@ const MAX_GAP_MS = 10_000;
 const MAX_SPANS = 100;
 const MAX_OUTLIVED = 64;
 
-const historyFilePath = (dataDir: string): string => join(dataDir, 'quorum-life.json');
+const historyFilePath = (dataDir: string): string => join(dataDir, 'quorum-history.json');
 
 /** Loads the quorum history. It starts empty if the file is unreadable or belongs to another cluster. */
 export const openQuorumHistory = async (

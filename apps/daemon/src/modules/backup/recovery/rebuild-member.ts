@@ -52,14 +52,14 @@ export const rebuiltMemberDir = (workDir: string): string => join(workDir, 'rebu
 /**
  * Builds and verifies the new member in `workDir`.
  *
- * @returns The revision and key count of the replayed data (`proof`), and the new member's first revision.
+ * @returns The revision and key count of the replayed data (`summary`), and the new member's first revision.
  * @throws AppError `NO_SPACE`, `DATA_DIR_CORRUPT`, `ETCD_START_FAILED`, or `RECOVERY_REFUSED` if the new member does
  *   not match the replayed data.
  */
 export const rebuildMember = async (
   deps: RebuildDeps,
   input: RebuildInput,
-): Promise<{ proof: DataSummary; firstRevision: string }> => {
+): Promise<{ summary: DataSummary; firstRevision: string }> => {
   const copy = join(input.workDir, 'copy');
   const rebuilt = join(input.workDir, 'rebuilt');
   // A killed run may have left an etcd process behind. Stop it before deleting its files.
@@ -101,7 +101,7 @@ export const rebuildMember = async (
   await syncTree(rebuilt);
   await rm(copy, { recursive: true, force: true });
   deps.report('verified that the rebuilt etcd member starts and has the same keys');
-  return { proof: replayed, firstRevision };
+  return { summary: replayed, firstRevision };
 };
 
 /**

@@ -113,12 +113,12 @@ describe('recoverMember and undoRecovery', () => {
   it('keeps all data, including uncommitted entries, in a new single-member cluster with a much higher revision', async () => {
     expect(walSummary.lastIndex).toBeGreaterThan(walSummary.commitIndex);
     const state = await recoverMember(deps(), PARAMS);
-    expect(state).toMatchObject({ phase: 'done', proof: { keys: '31' }, losses: ['perhaps'] });
+    expect(state).toMatchObject({ phase: 'done', summary: { keys: '31' }, losses: ['perhaps'] });
     expect(await generation()).toBe(2);
     const served = await readActiveData();
     expect(served).toMatchObject({ known: 30, tail: true, members: [{ name: 'm0', peerUrls: [PARAMS.peerUrl] }] });
     expect(served.clusterId).not.toBe(walSummary.clusterId);
-    expect(served.revision).toBe(BigInt(state.proof?.revision ?? 0) + 1_000_000_000n);
+    expect(served.revision).toBe(BigInt(state.summary?.revision ?? 0) + 1_000_000_000n);
     expect(await readdir(join(dataDir, 'set-aside', state.folder ?? ''))).toEqual(
       expect.arrayContaining(['identity.json', 'member', 'pki']),
     );
@@ -127,7 +127,7 @@ describe('recoverMember and undoRecovery', () => {
   });
 
   it('blocks startup after a crash at any step, and finishes when it is run again', async () => {
-    for (const step of ['copied', 'restored', 'proven', 'clearing', 'cleared', 'installed']) {
+    for (const step of ['copied', 'restored', 'verified', 'clearing', 'cleared', 'installed']) {
       await expect(recoverMember(deps(`recover:${step}`), PARAMS), step).rejects.toThrow(Killed);
       await expect(assertNoUnfinishedRecovery(dataDir), step).rejects.toMatchObject({ code: 'RECOVERY_UNFINISHED' });
     }
@@ -137,7 +137,7 @@ describe('recoverMember and undoRecovery', () => {
     expect(await readActiveData()).toMatchObject({ known: 30, tail: true });
   });
 
-  it.each(['begun', 'proven', 'clearing', 'installed'])(
+  it.each(['started', 'verified', 'clearing', 'installed'])(
     'can be undone after a crash at "%s"',
     { tags: ['extended'] },
     async (step) => {

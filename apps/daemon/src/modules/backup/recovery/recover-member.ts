@@ -39,18 +39,18 @@ export type RecoveryParams = {
 /** Starts a recovery or resumes an unfinished one, and returns its final state. */
 export const recoverMember = async (deps: RecoverDeps, params: RecoveryParams): Promise<RecoveryState> => {
   let state = await prepareRecovery(deps, params);
-  if (state.phase === 'proven' || state.phase === 'clearing') state = await setOldDataAside(deps, state);
+  if (state.phase === 'verified' || state.phase === 'clearing') state = await setOldDataAside(deps, state);
   if (state.phase === 'cleared') state = await install(deps, state);
   return state;
 };
 
 /**
  * Runs the slow part of a recovery, which moves no data. Afterward, the new member is ready and verified (phase
- * `proven`).
+ * `verified`).
  */
 export const prepareRecovery = async (deps: RecoverDeps, params: RecoveryParams): Promise<RecoveryState> => {
   const state = await loadOrCreateState(deps, params);
-  return state.phase === 'begun' ? rebuild(deps, { state, clusterToken: params.clusterToken }) : state;
+  return state.phase === 'started' ? rebuild(deps, { state, clusterToken: params.clusterToken }) : state;
 };
 
 /**
@@ -70,7 +70,7 @@ export const undoRecovery = async (deps: RecoverDeps): Promise<RecoveryState> =>
   const returning = await beginUndo(deps, existing);
   if (returning.folder !== null) await restoreSetAside(listGenerationFiles(deps), returning.folder);
   deps.failpoint('recover:returned');
-  const undone = await writeRecoveryState(dataDir, { ...returning, phase: 'undone', folder: null, proof: null });
+  const undone = await writeRecoveryState(dataDir, { ...returning, phase: 'undone', folder: null, summary: null });
   await rm(workDirPath(deps), { recursive: true, force: true });
   return undone;
 };
@@ -140,19 +140,19 @@ const loadOrCreateState = async (deps: RecoverDeps, params: RecoveryParams): Pro
   const { memberName, peerUrl, fromGeneration, toGeneration } = params;
   const state = await writeRecoveryState(dataDir, {
     v: 1,
-    phase: 'begun',
+    phase: 'started',
     startedAtMs: deps.clock.now(),
     memberName,
     peerUrl,
     fromGeneration,
     toGeneration,
     losses: [...params.losses],
-    proof: null,
+    summary: null,
     firstRevision: existing?.firstRevision,
     folder: null,
     undoneFolder: null,
   });
-  deps.failpoint('recover:begun');
+  deps.failpoint('recover:started');
   return state;
 };
 
@@ -180,8 +180,8 @@ const rebuild = async (
     clusterToken,
     reached,
   });
-  const proven = await writeRecoveryState(deps.paths.dataDir, { ...state, phase: 'proven', ...result });
-  deps.failpoint('recover:proven');
+  const proven = await writeRecoveryState(deps.paths.dataDir, { ...state, phase: 'verified', ...result });
+  deps.failpoint('recover:verified');
   return proven;
 };
 

@@ -68,7 +68,7 @@ const createService = async (overrides: Partial<RecoveryServiceDeps> = {}, other
     canReadWithQuorum: async () => false,
     order: async (url, order) => {
       calls.push(`${order.order} ${url}`);
-      return { report: makeReport('n2'), refusal: null };
+      return { report: makeReport('n2'), rejection: null };
     },
     createRecoverDeps: createFailingDeps,
     stopEtcd: async () => void calls.push('stopped'),
@@ -112,7 +112,7 @@ describe('the preconditions of a recovery', () => {
       code: 'CONFIRMATION_REQUIRED',
     });
     expect(await service.status()).toMatchObject({
-      refusal: null,
+      rejection: null,
       recovery: null,
       lostForMs: 25_000,
       undoConfirmation: null,
@@ -125,18 +125,18 @@ describe('starting a recovery', () => {
     const { service, journal } = await createService({}, [makeRunningPeer('n2')]);
     expect(await service.apply(CONFIRMED, REQUESTER, NEVER)).toMatchObject({
       recovery: { outcome: 'open', by: 'ada', toGeneration: 2 },
-      refusal: expect.stringContaining('in progress'),
+      rejection: expect.stringContaining('in progress'),
     });
     expect(service.isSwitching()).toBe(true);
     await expect(service.apply(CONFIRMED, REQUESTER, NEVER)).rejects.toMatchObject({
       message: expect.stringContaining('in progress'),
     });
-    expect(await service.view()).toMatchObject({ refusal: 'the replica is running its own recovery' });
+    expect(await service.view()).toMatchObject({ rejection: 'the replica is running its own recovery' });
     await expect
       .poll(() => calls, { timeout: 20_000 })
       .toEqual(['stand-aside https://n2:8443', 'stopped', 'release https://n2:8443', 'restarted']);
     expect(journal.current()).toMatchObject({ outcome: 'failed', problem: expect.stringContaining('ENOENT') });
-    expect(await service.status()).toMatchObject({ refusal: null, recovery: { outcome: 'failed', phase: null } });
+    expect(await service.status()).toMatchObject({ rejection: null, recovery: { outcome: 'failed', phase: null } });
   });
 
   it('releases all replicas and does not start if one of them refuses to stop', async () => {
@@ -146,7 +146,7 @@ describe('starting a recovery', () => {
         throw new AppError('RECOVERY_REFUSED', {
           message: 'the cluster has quorum: a majority of voters just confirmed a read',
         });
-      return { report: makeReport('n2'), refusal: null };
+      return { report: makeReport('n2'), rejection: null };
     };
     const { service, journal } = await createService({ order }, [makeRunningPeer('n2'), makeRunningPeer('n3')]);
     await expect(service.apply({ ...CONFIRMED, acceptLoss: true }, REQUESTER, NEVER)).rejects.toMatchObject({
@@ -164,7 +164,7 @@ describe('starting a recovery', () => {
   it("does not start if another replica's log turns out to be newer after it has stopped", async () => {
     const order: RecoveryServiceDeps['order'] = async () => ({
       report: makeReport('n2', { lastIndex: '101' }),
-      refusal: null,
+      rejection: null,
     });
     const { service } = await createService({ order }, [makeRunningPeer('n2')]);
     await expect(service.apply(CONFIRMED, REQUESTER, NEVER)).rejects.toMatchObject({

@@ -141,7 +141,7 @@ const startRecovery = async (deps: RecoveryServiceDeps, request: ApplyRequest, s
   const { memberName, fromGeneration, toGeneration, losses } = plan;
   const clusterToken = `${deps.clusterToken.slice(0, 200)}-recovered-${deps.clock.now().toString(36)}`;
   const params = { memberName, peerUrl: deps.peerUrl, clusterToken, fromGeneration, toGeneration, losses };
-  await deps.journal.begin({ kind: 'recover', by: request.by, wish: params });
+  await deps.journal.begin({ kind: 'recover', by: request.by, parameters: params });
   for (const { name, id } of others) await deps.journal.note(`${name || id} has stopped its etcd for the recovery`);
   void rebuildAndRestart(deps, { others, recoverDeps }).catch((thrown: unknown) => {
     // The next startup resumes the recovery.
@@ -224,9 +224,9 @@ const startUndo = async (
       blocker ?? 'no recovery has been performed on this host',
       'Check "quorate recover status". You can also run "quorated recover undo" as root on the host.',
     );
-  const { memberName, toGeneration } = latest.wish;
+  const { memberName, toGeneration } = latest.parameters;
   assertConfirmed(confirm, `${memberName}-g${toGeneration}`);
-  await deps.journal.begin({ kind: 'undo', by: requester, wish: latest.wish });
+  await deps.journal.begin({ kind: 'undo', by: requester, parameters: latest.parameters });
   deps.restartSoon();
 };
 
@@ -239,9 +239,9 @@ const buildStatus = async (deps: RecoveryServiceDeps, rejection: string | null):
     generation: deps.generation,
     lostForMs: deps.lossTimer.elapsedMs(),
     neededMs: deps.neededMs,
-    refusal: rejection,
+    rejection,
     recovery: latest === null ? null : await describeRecovery(deps.dataDir, latest),
-    undoRefusal: undoRejection,
-    undoConfirmation: canConfirm ? `${latest.wish.memberName}-g${latest.wish.toGeneration}` : null,
+    undoRejection: undoRejection,
+    undoConfirmation: canConfirm ? `${latest.parameters.memberName}-g${latest.parameters.toGeneration}` : null,
   };
 };

@@ -22,7 +22,7 @@ const RecoveryStateSchema = z.object({
   toGeneration: z.number().int().positive(),
   /** The possible data loss that the user accepted. */
   losses: z.array(z.string()),
-  proof: DataSummarySchema.nullable(),
+  summary: DataSummarySchema.nullable(),
   /**
    * The first revision of this host's latest recovery. It is kept after an undo, because clients may have seen those
    * revisions.

@@ -96,7 +96,7 @@ const open = (): Promise<RecoveryJournal> =>
   openRecoveryJournal({ dataDir, clock: systemClock, failpoint: () => undefined });
 const requestOperation = async (kind: 'recover' | 'undo' = 'recover'): Promise<RecoveryJournal> => {
   const journal = await open();
-  await journal.begin({ kind, by: REQUESTER, wish: PARAMS });
+  await journal.begin({ kind, by: REQUESTER, parameters: PARAMS });
   return journal;
 };
 /** Simulates the recovery step of a replica's startup. */
@@ -116,15 +116,15 @@ describe('a recovery requested through the running daemon', () => {
     const journal = await requestOperation();
     expect(await prepareRequestedRecovery({ journal, recoverDeps: deps() })).toBe(true);
     expect(await generation()).toBe(1);
-    expect(await readRecoveryState(dataDir)).toMatchObject({ phase: 'proven', proof: { keys: '20' } });
+    expect(await readRecoveryState(dataDir)).toMatchObject({ phase: 'verified', summary: { keys: '20' } });
     expect((await start()).current()).toMatchObject({ outcome: 'done' });
     expect([await generation(), await countKeys(), await undoBlocker()]).toEqual([2, 20, null]);
   });
 
   it('is finished by the next startup after a crash at each step', async () => {
     const journal = await requestOperation();
-    await expect(prepareRequestedRecovery({ journal, recoverDeps: deps('recover:begun') })).rejects.toThrow(Killed);
-    for (const step of ['proven', 'clearing', 'done']) {
+    await expect(prepareRequestedRecovery({ journal, recoverDeps: deps('recover:started') })).rejects.toThrow(Killed);
+    for (const step of ['verified', 'clearing', 'done']) {
       stopping = new AbortController();
       await expect(start(deps(`recover:${step}`)), step).rejects.toThrow(Killed);
       expect((await open()).current(), step).toMatchObject({ outcome: 'open' });
@@ -154,7 +154,7 @@ describe('a recovery requested through the running daemon', () => {
     expect(journal.current()).toMatchObject({ outcome: 'failed', problem: expect.stringContaining('etcdutl') });
     await start();
     expect([await generation(), await countKeys()]).toEqual([1, 20]);
-    expect(await readdir(join(dataDir, 'recovery'))).toEqual(['asked.json', 'state.json']);
+    expect(await readdir(join(dataDir, 'recovery'))).toEqual(['requests.json', 'state.json']);
   });
 
   it('is aborted if it fails at startup before any data has moved', async () => {
@@ -167,7 +167,7 @@ describe('a recovery requested through the running daemon', () => {
   it('leaves an unfinished recovery to the offline command if the journal has no request', async () => {
     const journal = await requestOperation();
     await prepareRequestedRecovery({ journal, recoverDeps: deps() });
-    await rm(join(dataDir, 'recovery', 'asked.json'));
+    await rm(join(dataDir, 'recovery', 'requests.json'));
     await expect(start()).rejects.toMatchObject({ code: 'RECOVERY_UNFINISHED' });
   });
 });

@@ -16,7 +16,7 @@ export type RunRecoveryDeps = { readonly journal: RecoveryJournal; readonly reco
 export const prepareRequestedRecovery = async ({ journal, recoverDeps }: RunRecoveryDeps): Promise<boolean> => {
   const request = requireOpenRequest(journal);
   try {
-    await prepareRecovery(recoverDeps, request.wish);
+    await prepareRecovery(recoverDeps, request.parameters);
     return true;
   } catch (thrown) {
     if (recoverDeps.signal.aborted) throw thrown;
@@ -41,7 +41,7 @@ export const resumeRecoveryAtBoot = async (
   const initialState = await readRecoveryState(options.dataDir);
   // The process may have been killed after the last step but before the journal was updated. Do not run the operation
   // twice.
-  if (initialState?.toGeneration === request.wish.toGeneration) {
+  if (initialState?.toGeneration === request.parameters.toGeneration) {
     if (initialState.phase === 'done' && request.kind === 'recover') return journal.end('done', null);
     if (initialState.phase === 'undone')
       return request.kind === 'undo' ? journal.end('done', null) : journal.end('failed', 'the recovery was undone');
@@ -53,7 +53,7 @@ export const resumeRecoveryAtBoot = async (
   }
   try {
     if (request.kind === 'undo') await undoRecovery(recoverDeps);
-    else await recoverMember(recoverDeps, request.wish);
+    else await recoverMember(recoverDeps, request.parameters);
   } catch (thrown) {
     if (recoverDeps.signal.aborted || (await isPartlyMoved(options.dataDir))) throw thrown;
     return request.kind === 'undo'
@@ -68,14 +68,14 @@ export const resumeRecoveryAtBoot = async (
  * consistent data.
  */
 const isPartlyMoved = async (dataDir: string): Promise<boolean> => {
-  const phase = (await readRecoveryState(dataDir))?.phase ?? 'begun';
+  const phase = (await readRecoveryState(dataDir))?.phase ?? 'started';
   return phase === 'clearing' || phase === 'cleared' || phase === 'undoing' || phase === 'returning';
 };
 
 /** Aborts a recovery that has not moved any data, and deletes the rebuilt member. */
 const abortRecovery = async ({ journal, recoverDeps }: RunRecoveryDeps, thrown: unknown): Promise<void> => {
   const state = await readRecoveryState(recoverDeps.paths.dataDir);
-  if (state?.phase === 'begun' || state?.phase === 'proven') await undoRecovery(recoverDeps);
+  if (state?.phase === 'started' || state?.phase === 'verified') await undoRecovery(recoverDeps);
   await journal.end(
     'failed',
     thrown instanceof AppError ? `${thrown.message}. ${thrown.hint}` : errorChain(thrown).join(': '),

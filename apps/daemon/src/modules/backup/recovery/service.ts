@@ -148,15 +148,15 @@ const surveyCluster = async (
       probeMember(member, { client, clusterId: context.ca().clusterId, signal }),
       url === null ? null : client.call({ url, ...request }).catch(() => null),
     ]);
-    const { answersAt, generation } = probe;
+    const { reachableAddresses, generation } = probe;
     return {
       id,
       name,
       role,
       replicaUrl: url,
       report: response?.report ?? null,
-      refusal: response?.refusal ?? null,
-      answersAt: [...answersAt],
+      rejection: response?.rejection ?? null,
+      reachableAddresses: [...reachableAddresses],
       generation,
     };
   };
@@ -204,8 +204,8 @@ export const findRecoveryOfGeneration = (
     latest === null ||
     latest.kind !== 'recover' ||
     latest.outcome !== 'done' ||
-    latest.wish.toGeneration !== generation
+    latest.parameters.toGeneration !== generation
   )
     return null;
-  return { atMs: latest.askedAtMs, fromGeneration: latest.wish.fromGeneration };
+  return { atMs: latest.requestedAtMs, fromGeneration: latest.parameters.fromGeneration };
 };

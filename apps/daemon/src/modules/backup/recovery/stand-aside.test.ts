@@ -38,7 +38,7 @@ const createSurvivor = (overrides: Partial<StandAsideDeps> = {}) => {
 describe('a replica that is ordered to stand aside', () => {
   it('stops its etcd once and reports its last log index', async () => {
     const { standAside, orderStop, calls } = createSurvivor();
-    expect(await standAside.view()).toMatchObject({ refusal: null, report: { memberName: 'n2' } });
+    expect(await standAside.view()).toMatchObject({ rejection: null, report: { memberName: 'n2' } });
     expect(await orderStop()).toMatchObject({ report: { lastIndex: '100' } });
     await orderStop();
     expect(calls).toEqual(['stopped']);
@@ -52,7 +52,7 @@ describe('a replica that is ordered to stand aside', () => {
       message: expect.stringContaining('the cluster has quorum'),
     });
     expect(await withQuorum.standAside.view()).toMatchObject({
-      refusal: expect.stringContaining('the cluster has quorum'),
+      rejection: expect.stringContaining('the cluster has quorum'),
     });
     const withConfirmedRead = createSurvivor({ canReadWithQuorum: async () => true });
     await expect(withConfirmedRead.orderStop()).rejects.toMatchObject({

@@ -77,12 +77,12 @@ export const createStandAside = (deps: StandAsideDeps): StandAside => {
     recoveringReplica: () => recoveringReplica,
     view: async () => ({
       report: await deps.getLocalReport(),
-      refusal: recoveringReplica === null ? deps.findStopBlocker() : null,
+      rejection: recoveringReplica === null ? deps.findStopBlocker() : null,
     }),
     handleOrder: async (order, { memberName }, signal) => {
       if (order.order === 'stand-aside') await stopForRecovery(order, memberName, signal);
       else if (recoveringReplica === memberName) deps.restartSoon();
-      return { report: await deps.getLocalReport(), refusal: null };
+      return { report: await deps.getLocalReport(), rejection: null };
     },
   };
 };

@@ -8,17 +8,17 @@ import { readRecoveryState } from './recovery-state';
 export const describeRecovery = async (dataDir: string, request: RecoveryRequest): Promise<Recovery> => {
   const state = await readRecoveryState(dataDir);
   // The state file may still describe an earlier recovery if this one has only just been requested.
-  const matchingState = state?.toGeneration === request.wish.toGeneration ? state : null;
+  const matchingState = state?.toGeneration === request.parameters.toGeneration ? state : null;
   return {
     kind: request.kind,
     by: request.by.name,
-    askedAt: new Date(request.askedAtMs).toISOString(),
+    requestedAt: new Date(request.requestedAtMs).toISOString(),
     outcome: request.outcome,
     phase: matchingState?.phase ?? null,
-    fromGeneration: request.wish.fromGeneration,
-    toGeneration: request.wish.toGeneration,
-    losses: [...request.wish.losses],
-    verification: matchingState?.proof ?? null,
+    fromGeneration: request.parameters.fromGeneration,
+    toGeneration: request.parameters.toGeneration,
+    losses: [...request.parameters.losses],
+    verification: matchingState?.summary ?? null,
     folder: matchingState?.folder ?? null,
     problem: request.problem,
     isPast: request.isPast,
@@ -42,7 +42,7 @@ export const findUndoBlocker = async ({ dataDir, journal, voters, generation }: 
   if (request === null || request.kind === 'undo' || request.outcome === 'failed')
     return 'there is no recovery to undo';
   if (request.outcome === 'open') return 'the recovery is still in progress';
-  if (request.wish.toGeneration !== generation)
+  if (request.parameters.toGeneration !== generation)
     return 'the cluster has been restored or recovered again since this recovery';
   const state = await readRecoveryState(dataDir);
   if (state?.phase !== 'done' || state.folder === null || !(await hasSetAsideData(dataDir, state.folder)))

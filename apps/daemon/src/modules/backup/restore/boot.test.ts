@@ -32,8 +32,8 @@ const operation = (overrides: Partial<RestoreOperation> = {}): RestoreOperation 
   undoes: null,
   coordinator: 'n0',
   by: 'ada',
-  asker: null,
-  beganAtMs: 1,
+  requester: null,
+  startedAtMs: 1,
   source: { name: 's', sha256: 'ab'.repeat(32), sizeBytes: 1, revision: null, keys: null },
   voters: ['n0', 'n1', 'n2'].map((name) => ({
     name,

@@ -50,7 +50,7 @@ export const resumeRestoreAtBoot = async (deps: BootDeps): Promise<void> => {
 
 const switchToRestoredData = async (deps: BootDeps, { operation }: RestoreRecord): Promise<void> => {
   await swapForward(deps.etcdDir, operation, deps.failpoint);
-  await deps.setGeneration(operation.toGeneration, operation.beganAtMs);
+  await deps.setGeneration(operation.toGeneration, operation.startedAtMs);
   deps.failpoint('restore:identity');
   await deps.journal.advance(operation.id, 'switched', {
     text: `switched to the restored data (generation ${operation.toGeneration})`,

@@ -14,7 +14,7 @@ const record = (
   operationOverrides: Parameters<typeof restoreRecord>[0] = {},
   recordOverrides: Partial<RestoreRecord> = {},
 ): RestoreRecord => ({
-  ...restoreRecord({ asker: requester, by: 'ada', ...operationOverrides }),
+  ...restoreRecord({ requester, by: 'ada', ...operationOverrides }),
   ...recordOverrides,
 });
 
@@ -88,7 +88,7 @@ describe('buildRestoreCompletion', () => {
 
   it('builds a valid audit entry even if the requester is unknown', () => {
     for (const outcome of ['restored', 'undone', 'aborted'] as const) {
-      const { audit } = buildRestoreCompletion(record({ asker: null, by: 'bob' }), { ...details, outcome });
+      const { audit } = buildRestoreCompletion(record({ requester: null, by: 'bob' }), { ...details, outcome });
       expect(AuditEntrySchema.parse({ v: 1, seq: 1, prevHash: '', hash: '', ...audit }).actor).toMatchObject({
         kind: 'anonymous',
         name: 'bob',

@@ -25,10 +25,10 @@ export type RestoreCompletion = {
 /** Builds the outcome record, the audit entry and the event for a finished or aborted operation. */
 export const buildRestoreCompletion = (record: RestoreRecord, details: CompletionDetails): RestoreCompletion => {
   const { operation, reason } = record;
-  const { id, by, beganAtMs, source, undoes, toGeneration, coordinator } = operation;
+  const { id, by, startedAtMs, source, undoes, toGeneration, coordinator } = operation;
   const { outcome, atMs, replica, counts } = details;
   const isAborted = outcome === 'aborted' || outcome === 'returned';
-  const requester = (isAborted ? record.endedBy : null) ?? operation.asker ?? anonymousRequester(by);
+  const requester = (isAborted ? record.endedBy : null) ?? operation.requester ?? anonymousRequester(by);
   const after = isAborted
     ? { id, outcome, reason }
     : { id, outcome, generation: toGeneration, ...(counts === null ? {} : { counts }) };
@@ -40,9 +40,9 @@ export const buildRestoreCompletion = (record: RestoreRecord, details: Completio
       snapshot: source?.name ?? '',
       coordinator,
       by,
-      asker: operation.asker,
+      requester: operation.requester,
       reason: isAborted ? reason : null,
-      beganAtMs,
+      startedAtMs,
       atMs,
       counts,
     },
@@ -109,8 +109,8 @@ export const toJournalRecord = (
     undoes: null,
     coordinator: outcomeRecord.coordinator,
     by: outcomeRecord.by,
-    asker: outcomeRecord.asker,
-    beganAtMs: outcomeRecord.beganAtMs,
+    requester: outcomeRecord.requester,
+    startedAtMs: outcomeRecord.startedAtMs,
     source:
       outcomeRecord.snapshot === ''
         ? null
@@ -119,10 +119,10 @@ export const toJournalRecord = (
     toGeneration: cluster.fromGeneration + 1,
     ...cluster,
   },
-  phase: outcomeRecord.outcome === 'asked' ? 'preparing' : 'aborted',
+  phase: outcomeRecord.outcome === 'requested' ? 'preparing' : 'aborted',
   reason: outcomeRecord.reason,
-  steps: [{ atMs: outcomeRecord.beganAtMs, text: `restore requested on ${outcomeRecord.coordinator}` }],
-  isTold: true,
+  steps: [{ atMs: outcomeRecord.startedAtMs, text: `restore requested on ${outcomeRecord.coordinator}` }],
+  isReported: true,
   endedBy: null,
   counts: null,
   failures: 0,

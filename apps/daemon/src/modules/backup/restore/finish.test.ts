@@ -71,7 +71,7 @@ describe('the first startup with restored data', () => {
     expect(completions.map(({ outcomeRecord }) => [outcomeRecord.outcome, outcomeRecord.counts])).toEqual([
       ['restored', counts],
     ]);
-    expect(journal.current()).toMatchObject({ isTold: true, counts, phase: 'switched' });
+    expect(journal.current()).toMatchObject({ isReported: true, counts, phase: 'switched' });
     expect(journal.current()?.steps.at(-1)?.text).toBe('5 records of 2 kinds; all counts match the backup');
   });
 
@@ -105,9 +105,9 @@ describe('the first startup with restored data', () => {
       snapshot: 's.db',
       coordinator: 'n0',
       by: 'ada',
-      asker: null,
+      requester: null,
       reason: null,
-      beganAtMs: 1,
+      startedAtMs: 1,
       atMs: 2,
       counts,
     };
@@ -122,7 +122,7 @@ describe('the first startup with restored data', () => {
       { count: () => Promise.reject(new AppError('TIMEOUT', { message: 'slow' })) },
     );
     await finalizeRestoredData(failing.deps, SIGNAL);
-    expect(failing.journal.current()).toMatchObject({ isTold: true, counts: null });
+    expect(failing.journal.current()).toMatchObject({ isReported: true, counts: null });
   });
 
   it('does not count records for an undo', async () => {
@@ -135,7 +135,7 @@ describe('the first startup with restored data', () => {
     expect(completions.map(({ outcomeRecord }) => [outcomeRecord.outcome, outcomeRecord.counts])).toEqual([
       ['undone', null],
     ]);
-    expect(journal.current()?.isTold).toBe(true);
+    expect(journal.current()?.isReported).toBe(true);
   });
 
   it('preserves events and audit entries from the set-aside data', async () => {

@@ -34,12 +34,12 @@ describe('describeRunningRestore', () => {
   });
 
   it('includes the backup name, the coordinator and the start time', () => {
-    expect(describeRunningRestore(restoreRecord({ beganAtMs: 5 }))).toEqual({
+    expect(describeRunningRestore(restoreRecord({ startedAtMs: 5 }))).toEqual({
       id: RESTORE_ID,
       name: 'quorate-20260606T031500Z.db',
       phase: 'prepared',
       coordinator: 'n0',
-      beganAtMs: 5,
+      startedAtMs: 5,
     });
   });
 

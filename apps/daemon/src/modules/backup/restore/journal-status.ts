@@ -3,7 +3,7 @@
 import type { HealthCheckFacts } from '@quorate/core/health/facts';
 import { isRestoreInProgress, type RestoreRecord } from '@quorate/core/restore/operation';
 
-type RunningRestore = Omit<HealthCheckFacts['RESTORE_RUNNING'], 'agoMs'> & { readonly beganAtMs: number };
+type RunningRestore = Omit<HealthCheckFacts['RESTORE_RUNNING'], 'agoMs'> & { readonly startedAtMs: number };
 
 /**
  * Returns when a restore or an undo switched this replica to its current data, in Unix milliseconds by the local clock.
@@ -23,6 +23,6 @@ export const isSwitchingData = (record: RestoreRecord | null): boolean =>
 /** Returns the facts for the `RESTORE_RUNNING` health check, or null if no restore is in progress on this replica. */
 export const describeRunningRestore = (record: RestoreRecord | null): RunningRestore | null => {
   if (record === null || !isRestoreInProgress(record)) return null;
-  const { id, source, coordinator, beganAtMs } = record.operation;
-  return { id, name: source?.name ?? null, phase: record.phase, coordinator, beganAtMs };
+  const { id, source, coordinator, startedAtMs } = record.operation;
+  return { id, name: source?.name ?? null, phase: record.phase, coordinator, startedAtMs };
 };

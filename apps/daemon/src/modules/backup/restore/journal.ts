@@ -32,7 +32,8 @@ export type Journal = {
   /** Appends a progress message without changing the phase. */
   readonly note: (id: string, text: string) => Promise<void>;
   /**
-   * Sets the `isTold` field, which means that the outcome has been recorded in the etcd data that is now being served.
+   * Sets the `isReported` field, which means that the outcome has been recorded in the etcd data that is now being
+   * served.
    */
   readonly markRecorded: (id: string, fields: Partial<Pick<RestoreRecord, 'counts'>>) => Promise<void>;
 };
@@ -85,7 +86,7 @@ export const openJournal = async ({ dataDir, clock, failpoint }: JournalDeps): P
         phase: 'preparing',
         reason: null,
         steps: [createStep('preparing')],
-        isTold: false,
+        isReported: false,
         endedBy: null,
         counts: null,
         failures: 0,
@@ -119,7 +120,7 @@ export const openJournal = async ({ dataDir, clock, failpoint }: JournalDeps): P
         const before = requireCurrent(id);
         return { ...before, steps: [...before.steps, createStep(text)].slice(-MAX_STEPS) };
       }),
-    markRecorded: (id, fields) => write(() => ({ ...requireCurrent(id), ...fields, isTold: true })),
+    markRecorded: (id, fields) => write(() => ({ ...requireCurrent(id), ...fields, isReported: true })),
   };
 };
 

@@ -1,6 +1,6 @@
 /**
  * The outcome of a restore is a single record in the etcd data that the restore would replace. The record starts as
- * `asked` (requested) and becomes `decided` (committed) or `aborted`, whichever is written first. A majority therefore
+ * `requested` and becomes `decided` (committed) or `aborted`, whichever is written first. A majority therefore
  * knows the outcome before any replica acts on it, and the cluster never has to wait for a particular replica, not even
  * the coordinator.
  */
@@ -30,7 +30,7 @@ export type OutcomeRegister = {
     options: { readonly supersedes: string | null; readonly signal: AbortSignal },
   ) => Promise<OutcomeRecord | null>;
   /** Returns the outcome of the operation, or null if it has not been decided. */
-  readonly getOutcome: (id: string, signal: AbortSignal) => Promise<Exclude<RestoreOutcome, 'asked'> | null>;
+  readonly getOutcome: (id: string, signal: AbortSignal) => Promise<Exclude<RestoreOutcome, 'requested'> | null>;
   /**
    * Tries to commit the operation. Returns false if it was aborted first. If the call throws, the commit may still have
    * been written.
@@ -49,7 +49,7 @@ export const createOutcomeRegister = ({ store, clock, compose }: OutcomeRegister
   request: (outcomeRecord, options) => store.request(outcomeRecord, options),
   getOutcome: async (id, signal) => {
     const outcomeRecord = await store.getLatest({ signal });
-    return outcomeRecord?.id !== id || outcomeRecord.outcome === 'asked' ? null : outcomeRecord.outcome;
+    return outcomeRecord?.id !== id || outcomeRecord.outcome === 'requested' ? null : outcomeRecord.outcome;
   },
   decide: async ({ id }, signal) => {
     const outcome = await store.decide(id, clock.now(), { signal });

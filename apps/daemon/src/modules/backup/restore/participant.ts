@@ -166,7 +166,7 @@ const assertCanParticipate = (
     new AppError('RESTORE_REFUSED', { message: `${selfName}: ${message}`, data });
   if (current !== null && isRestoreInProgress(current))
     throw rejection(`restore ${current.operation.id} has not finished on this replica`, {
-      underWay: current.operation.id,
+      inProgress: current.operation.id,
     });
   if (operation.fromGeneration !== generation)
     throw rejection(

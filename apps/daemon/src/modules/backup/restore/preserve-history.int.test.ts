@@ -69,9 +69,9 @@ const outcomeRecord: OutcomeRecord = {
   snapshot: 's.db',
   coordinator: 'n1',
   by: 'ada',
-  asker: null,
+  requester: null,
   reason: null,
-  beganAtMs: 1,
+  startedAtMs: 1,
   atMs: 2,
   counts: null,
 };

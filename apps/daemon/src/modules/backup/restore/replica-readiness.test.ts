@@ -13,7 +13,7 @@ const coordinator: RestoreReadiness = {
   freeBytes: 10 ** 12,
   versions: { quorate: '0.1.0', etcd: '3.5.16' },
   problem: null,
-  underWay: null,
+  inProgress: null,
   undoable: null,
 };
 const check = (overrides: Partial<RestoreReadiness>) =>
@@ -34,7 +34,7 @@ describe('checkReplicaReadiness', () => {
       [{ freeBytes: 1024 }, /MiB free/],
       [{ versions: { quorate: '0.1.0', etcd: '3.6.0' } }, /etcd 3\.6\.0/],
       [{ problem: 'has no etcdutl' }, /etcdutl/],
-      [{ underWay: '00112233445566aa' }, /not finished/],
+      [{ inProgress: '00112233445566aa' }, /not finished/],
     ];
     for (const [overrides, expectedDetail] of cases) {
       const checks = check(overrides);

@@ -70,10 +70,10 @@ export const checkReplicaReadiness = (
     replica.problem === null
       ? null
       : [replica.problem, `Install etcdutl ${coordinator.versions.etcd} in the same directory as etcd on ${name}.`],
-    replica.underWay === null
+    replica.inProgress === null
       ? null
       : [
-          `the replica has not finished restore ${replica.underWay}`,
+          `the replica has not finished restore ${replica.inProgress}`,
           'Wait for that restore to finish (see "quorate restore status"), or abort it with "quorate restore abort".',
         ],
   ];

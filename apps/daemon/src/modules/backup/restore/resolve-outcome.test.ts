@@ -89,7 +89,7 @@ const createReplica = async (
     register: {
       getLatest: () => respond(null),
       request: () => respond(null),
-      getOutcome: () => respond(etcd.outcome === 'asked' ? null : etcd.outcome),
+      getOutcome: () => respond(etcd.outcome === 'requested' ? null : etcd.outcome),
       decide: () => respond(true),
       close: async ({ outcomeRecord, audit }) => {
         await respond(null);
@@ -132,7 +132,7 @@ describe('a prepared replica whose coordinator is unreachable', () => {
     expect([replica.phase(), replica.etcd.outcome]).toEqual(['aborted', 'aborted']);
     expect(replica.etcd.audited).toEqual([expect.stringMatching(/^restore\.start failed: .*n0 is unreachable/)]);
     await replica.poll();
-    expect(replica.record()?.isTold).toBe(true);
+    expect(replica.record()?.isReported).toBe(true);
     expect(replica.etcd.audited).toHaveLength(1);
   });
 
@@ -250,6 +250,6 @@ describe('restored data that etcd cannot start with', () => {
   it('is recorded as `returned` in the previous data after the rollback', async () => {
     const replica = await createReplica('aborted', { peerPhases: {}, etcd: { outcome: 'decided' } });
     await replica.poll();
-    expect([replica.etcd.outcome, replica.record()?.isTold]).toEqual(['returned', true]);
+    expect([replica.etcd.outcome, replica.record()?.isReported]).toEqual(['returned', true]);
   });
 });

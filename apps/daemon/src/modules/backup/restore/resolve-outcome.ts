@@ -133,7 +133,7 @@ export const createFollower = (deps: FollowerDeps) => {
     const record = deps.journal.current();
     if (record === null) return;
     const { operation, phase } = record;
-    if (phase === 'aborted' && !record.isTold && deps.hasQuorum()) return recordLocalAbort(deps, record, signal);
+    if (phase === 'aborted' && !record.isReported && deps.hasQuorum()) return recordLocalAbort(deps, record, signal);
     const hasSwitched = phase === 'switched' || phase === 'failed';
     if (!hasSwitched && (phase !== 'prepared' || deps.isCoordinating(operation.id))) return;
     const peerStates = await fetchPeerStates(deps, operation, signal);

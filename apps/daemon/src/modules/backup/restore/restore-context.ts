@@ -17,7 +17,7 @@ export type RestoreServiceDeps = ParticipantDeps &
     /** The etcd cluster token of the current data. The token of the restored cluster is derived from it. */
     readonly clusterToken: string;
     /** Returns this replica's readiness report, without the fields that come from the journal. */
-    readonly host: () => Promise<Omit<RestoreReadiness, 'underWay' | 'undoable'>>;
+    readonly host: () => Promise<Omit<RestoreReadiness, 'inProgress' | 'undoable'>>;
     /**
      * Returns the replica listener URL of another replica that has the backup. Returns null if this replica has the
      * backup, or no known replica does.
@@ -52,8 +52,8 @@ export type RestoreContext = RestoreServiceDeps & {
 export const getLocalReadiness = async (deps: RestoreServiceDeps): Promise<RestoreReadiness> => {
   const record = deps.journal.current();
   const canUndo = record !== null && (await canUndoRestore(deps, record));
-  const underWay = record !== null && isRestoreInProgress(record) ? record.operation.id : null;
-  return { ...(await deps.host()), underWay, undoable: canUndo ? record.operation.id : null };
+  const inProgress = record !== null && isRestoreInProgress(record) ? record.operation.id : null;
+  return { ...(await deps.host()), inProgress, undoable: canUndo ? record.operation.id : null };
 };
 
 /** Plans a restore from this replica's copy of the backup. */

@@ -119,16 +119,16 @@ const createService = async (
         if (
           latest !== null &&
           (latest.id === outcomeRecord.id ||
-            (latest.id !== supersedes && ['asked', 'decided'].includes(latest.outcome)))
+            (latest.id !== supersedes && ['requested', 'decided'].includes(latest.outcome)))
         )
           return latest;
         latest = outcomeRecord;
         return null;
       },
-      getOutcome: async (id) => (latest?.id !== id || latest.outcome === 'asked' ? null : latest.outcome),
+      getOutcome: async (id) => (latest?.id !== id || latest.outcome === 'requested' ? null : latest.outcome),
       decide: never,
       close: async ({ outcomeRecord }) => {
-        if (latest?.id === outcomeRecord.id && latest.outcome !== 'asked') return latest;
+        if (latest?.id === outcomeRecord.id && latest.outcome !== 'requested') return latest;
         latest = outcomeRecord;
         return outcomeRecord;
       },
@@ -148,7 +148,7 @@ describe('a restore request', () => {
     const second = await createService('n1');
     const responses = await Promise.all([apply(first), apply(first), apply(second)]);
     expect(new Set(responses.map(({ id }) => id))).toEqual(new Set([makeRequest().id]));
-    expect(latest).toMatchObject({ outcome: 'asked', coordinator: 'n0' });
+    expect(latest).toMatchObject({ outcome: 'requested', coordinator: 'n0' });
     await vi.waitFor(async () =>
       expect((await second.status(signal)).restore).toMatchObject({
         id: makeRequest().id,
@@ -171,13 +171,13 @@ describe('a restore request', () => {
   it('is visible on other replicas while the coordinator hangs, and is aborted after the timeout', async () => {
     const other = await createService('n1');
     void apply(await createService('n0', { inspect: () => new Promise<never>(() => undefined) }));
-    await vi.waitFor(() => expect(latest?.outcome).toBe('asked'));
+    await vi.waitFor(() => expect(latest?.outcome).toBe('requested'));
     services.delete('n0');
     expect(await apply(other)).toEqual({ id: makeRequest().id });
     expect((await other.status(signal)).restore).toMatchObject({ id: makeRequest().id, phase: 'preparing' });
     await expect(apply(other, makeRequest('b'))).rejects.toMatchObject({
       code: 'RESTORE_REFUSED',
-      data: { underWay: makeRequest().id },
+      data: { inProgress: makeRequest().id },
     });
     latest = latest && { ...latest, atMs: latest.atMs - 20_000 };
     expect(await other.status(signal)).toMatchObject({
@@ -203,7 +203,7 @@ describe('a restore request', () => {
 
   it('is aborted if the coordinator restarted before changing anything', async () => {
     void apply(await createService('n0', { inspect: () => new Promise<never>(() => undefined) }));
-    await vi.waitFor(() => expect(latest?.outcome).toBe('asked'));
+    await vi.waitFor(() => expect(latest?.outcome).toBe('requested'));
     const restarted = await createService('n0');
     await createService('n1');
     expect((await restarted.status(signal)).refused?.reason).toBe(
@@ -217,7 +217,7 @@ describe('a restore request', () => {
     const service = await createService('n0', { findReplicaWithBackup: async () => 'n1' });
     expect((await service.plan(NAME, signal)).name).toBe(NAME);
     await apply(service);
-    expect(latest).toMatchObject({ coordinator: 'n1', asker: requester });
+    expect(latest).toMatchObject({ coordinator: 'n1', requester });
   });
 });
 

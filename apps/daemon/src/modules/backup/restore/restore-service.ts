@@ -91,7 +91,7 @@ export const createRestoreService = (deps: RestoreServiceDeps) => {
     status: async (signal: AbortSignal): Promise<RestoreStatusOutput> => {
       const pending = await findUnjournaledRequest(context, signal);
       const isRejected = pending?.phase === 'aborted';
-      const isRecentRejection = isRejected && deps.clock.now() - pending.operation.beganAtMs < REJECTION_VISIBLE_MS;
+      const isRecentRejection = isRejected && deps.clock.now() - pending.operation.startedAtMs < REJECTION_VISIBLE_MS;
       const record = isRejected ? journal.current() : (pending ?? journal.current());
       return {
         restore: record === null ? null : await buildStatus(context, record, signal),
@@ -113,7 +113,7 @@ export const createRestoreService = (deps: RestoreServiceDeps) => {
      * Returns whether the restored data has yet to be finalized. Writes must wait until then, because the data still
      * lacks the recent events and audit entries.
      */
-    isFinalizing: (): boolean => journal.current()?.phase === 'switched' && journal.current()?.isTold === false,
+    isFinalizing: (): boolean => journal.current()?.phase === 'switched' && journal.current()?.isReported === false,
     /**
      * Handles an error that kept the replica from starting, and returns the error to exit with. If the replica has just
      * switched to restored data, the other replicas must learn of the failure and decide what happens. The call
@@ -181,7 +181,7 @@ const toRejectedStatus = ({ operation, reason }: RestoreRecord): RestoreStatusOu
   id: operation.id,
   name: operation.source?.name ?? null,
   by: operation.by,
-  at: new Date(operation.beganAtMs).toISOString(),
+  at: new Date(operation.startedAtMs).toISOString(),
   reason: reason ?? 'the restore was aborted',
 });
 
@@ -237,7 +237,7 @@ const buildStatus = async (
     name: operation.source?.name ?? null,
     coordinator: operation.coordinator,
     by: operation.by,
-    startedAt: new Date(operation.beganAtMs).toISOString(),
+    startedAt: new Date(operation.startedAtMs).toISOString(),
     fromGeneration: operation.fromGeneration,
     toGeneration: operation.toGeneration,
     phase,

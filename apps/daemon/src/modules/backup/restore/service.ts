@@ -214,7 +214,7 @@ const createPeerCalls = (client: ServiceContext['client']): PeerCalls => ({
     client().call({
       url,
       method: 'POST',
-      path: '/v1/replica/restore/asked',
+      path: '/v1/replica/restore/requested',
       body,
       schema: RestoreStartedOutputSchema,
       signal,

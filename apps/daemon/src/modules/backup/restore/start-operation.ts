@@ -28,7 +28,7 @@ const RETRY_WINDOW_MS = 24 * 3_600_000;
 type StartOptions = { readonly snapshot: string; readonly plan: () => Promise<OperationPlan> };
 type OperationPlan = Omit<
   RestoreOperation,
-  'id' | 'coordinator' | 'by' | 'asker' | 'beganAtMs' | 'fromGeneration' | 'toGeneration'
+  'id' | 'coordinator' | 'by' | 'requester' | 'startedAtMs' | 'fromGeneration' | 'toGeneration'
 >;
 
 /**
@@ -109,23 +109,23 @@ const startOperation = async (
   const { journal, clock, generation, selfName, signal } = context;
   if (isRepeatedRequest(context, id)) return { id };
   const name = by.actor.name;
-  const beganAtMs = clock.now();
+  const startedAtMs = clock.now();
   const outcomeRecord: OutcomeRecord = {
     v: 1,
     id,
-    outcome: 'asked',
+    outcome: 'requested',
     snapshot,
     coordinator: selfName,
     by: name,
-    asker: by,
+    requester: by,
     reason: null,
-    beganAtMs,
-    atMs: beganAtMs,
+    startedAtMs,
+    atMs: startedAtMs,
     counts: null,
   };
   if (!(await registerRequest(context, outcomeRecord))) return { id };
   context.coordinating.add(id);
-  context.failpoint('restore:asked');
+  context.failpoint('restore:requested');
   try {
     const planned = await plan().catch((error: unknown) => rejectRequest(context, outcomeRecord, error));
     const toGeneration = await nextGeneration(context, planned.voters, signal);
@@ -136,8 +136,8 @@ const startOperation = async (
       id,
       coordinator: selfName,
       by: name,
-      asker: by,
-      beganAtMs,
+      requester: by,
+      startedAtMs,
       fromGeneration: generation,
       toGeneration,
     };
@@ -161,8 +161,8 @@ const startOperation = async (
   }
 };
 
-const isKeyExpired = ({ clock }: RestoreContext, { beganAtMs }: { readonly beganAtMs: number }): boolean =>
-  clock.now() - beganAtMs > RETRY_WINDOW_MS;
+const isKeyExpired = ({ clock }: RestoreContext, { startedAtMs }: { readonly startedAtMs: number }): boolean =>
+  clock.now() - startedAtMs > RETRY_WINDOW_MS;
 
 const reusedKeyError = (id: string): AppError =>
   new AppError('IDEMPOTENCY_MISMATCH', {
@@ -214,7 +214,7 @@ const registerRequest = async (context: RestoreContext, outcomeRecord: OutcomeRe
       throw new AppError('RESTORE_REFUSED', {
         message: `another restore is in progress: ${current.snapshot || 'undo of a previous restore'}, requested by ${current.by} on ${current.coordinator}`,
         hint: 'Check its progress with "quorate restore status" or on the Cluster backups page.',
-        data: { underWay: current.id },
+        data: { inProgress: current.id },
       });
     supersedes = current.id;
   }
@@ -264,8 +264,8 @@ const rethrowWithUndoHint = ({ snapshot }: OutcomeRecord, error: unknown): never
 };
 
 /**
- * Aborts a request that is still in the state `asked` if its coordinator has restarted or is unreachable. Returns the
- * resulting record.
+ * Aborts a request that is still in the state `requested` if its coordinator has restarted or is unreachable. Returns
+ * the resulting record.
  */
 const abortIfAbandoned = async (
   context: RestoreContext,
@@ -273,7 +273,7 @@ const abortIfAbandoned = async (
   isLocalWork = isHandling(context, outcomeRecord.id),
 ): Promise<OutcomeRecord> => {
   const { coordinator, id } = outcomeRecord;
-  if (outcomeRecord.outcome !== 'asked' || (coordinator === context.selfName && isLocalWork)) return outcomeRecord;
+  if (outcomeRecord.outcome !== 'requested' || (coordinator === context.selfName && isLocalWork)) return outcomeRecord;
   const phase =
     coordinator === context.selfName
       ? context.participant.progress(id).phase
@@ -331,7 +331,7 @@ export const findUnjournaledRequest = async (
     .catch(() => null);
   if (found === null || isInJournal(context.journal.current(), found.id)) return null;
   const outcomeRecord = await abortIfAbandoned(context, found).catch(() => found);
-  return outcomeRecord.outcome === 'asked' || outcomeRecord.outcome === 'aborted'
+  return outcomeRecord.outcome === 'requested' || outcomeRecord.outcome === 'aborted'
     ? toJournalRecord(outcomeRecord, { voters: listVoters(context.members()), fromGeneration: context.generation })
     : null;
 };

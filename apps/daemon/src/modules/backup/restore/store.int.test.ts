@@ -27,9 +27,9 @@ const makeRecord = (overrides: Partial<OutcomeRecord> = {}): OutcomeRecord => ({
   snapshot: 's.db',
   coordinator: 'n1',
   by: 'ada',
-  asker: null,
+  requester: null,
   reason: null,
-  beganAtMs: 1_000,
+  startedAtMs: 1_000,
   atMs: 2_000,
   counts: null,
   ...overrides,
@@ -70,7 +70,7 @@ const entries = async () => (await createAuditStore(server.client).range(1, 10))
 const events = async () => (await createEventsStore(server.client).page({ limit: 10 })).events;
 
 const makeRequest = (overrides: Partial<OutcomeRecord> = {}): OutcomeRecord =>
-  makeRecord({ outcome: 'asked', ...overrides });
+  makeRecord({ outcome: 'requested', ...overrides });
 const OTHER = 'ffeeddccbbaa9988';
 
 describe('deciding the outcome of a restore', () => {
@@ -85,7 +85,7 @@ describe('deciding the outcome of a restore', () => {
   it('rejects another request while one is pending, unless the new request supersedes it', async () => {
     const store = createStore();
     await store.request(makeRequest());
-    expect(await store.request(makeRequest({ id: OTHER }))).toMatchObject({ id: ID, outcome: 'asked' });
+    expect(await store.request(makeRequest({ id: OTHER }))).toMatchObject({ id: ID, outcome: 'requested' });
     await store.decide(ID, 5);
     expect(await store.request(makeRequest({ id: OTHER }))).toMatchObject({ id: ID, outcome: 'decided' });
     expect(await store.request(makeRequest({ id: OTHER }), { supersedes: ID })).toBeNull();
@@ -181,7 +181,7 @@ describe('recording the end of a restore', () => {
 
   it('does not record an abort after a later restore has been recorded', async () => {
     const store = createStore();
-    await store.close(makeRecord({ id: 'ffeeddccbbaa9988', beganAtMs: 5_000 }), makeHistory());
+    await store.close(makeRecord({ id: 'ffeeddccbbaa9988', startedAtMs: 5_000 }), makeHistory());
     expect(await store.close(makeRecord({ outcome: 'aborted' }), makeHistory('n2'))).toBeNull();
     expect(await entries()).toHaveLength(1);
   });

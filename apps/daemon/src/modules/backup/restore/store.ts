@@ -18,8 +18,8 @@ import { buildDeleteOps } from '../../cluster/supervisor/after-restore';
 import { type HistorySource, type PreservedCounts, preserveHistory } from './preserve-history';
 
 /**
- * The record in etcd that holds the state of the latest restore or undo. `asker` identifies the requester for the audit
- * log.
+ * The record in etcd that holds the state of the latest restore or undo. `requester` identifies the requester for the
+ * audit log.
  */
 export const OutcomeRecordSchema = z.object({
   v: z.literal(1),
@@ -28,23 +28,23 @@ export const OutcomeRecordSchema = z.object({
   /**
    * The state of the operation. These values are stored in the data that the operation would replace:
    *
-   * - `asked`: the operation was requested.
+   * - `requested`: the operation was requested.
    * - `decided` (committed) or `aborted`: whichever is written first is binding.
    * - `returned`: the operation was committed, but rolled back because no majority could serve the new data.
    *
    * `restored` and `undone` are stored in the new data and mean that the operation completed.
    */
-  outcome: z.enum(['asked', 'decided', 'aborted', 'returned', 'restored', 'undone']).default('restored'),
+  outcome: z.enum(['requested', 'decided', 'aborted', 'returned', 'restored', 'undone']).default('restored'),
   /** The backup's name, or an empty string for an undo. */
   snapshot: z.string(),
   /** The coordinating replica, or an empty string if it is unknown. */
   coordinator: z.string().default(''),
   by: z.string(),
-  asker: RestoreRequesterSchema.nullable().default(null),
+  requester: RestoreRequesterSchema.nullable().default(null),
   /** The reason for an abort or a rollback. */
   reason: z.string().nullable().default(null),
   /** The time at which the operation started, in Unix milliseconds. */
-  beganAtMs: z.number().default(0),
+  startedAtMs: z.number().default(0),
   atMs: z.number(),
   counts: RestoreCountsSchema.nullable().default(null),
 });
@@ -65,13 +65,13 @@ const codec = createCodec(OutcomeRecordSchema);
  * data belongs to the current replicas.
  */
 const CLEANUP_OPS: Readonly<Partial<Record<RestoreOutcome, readonly Op[]>>> = {
-  restored: buildDeleteOps('goes', 'ends'),
-  undone: buildDeleteOps('ends'),
+  restored: buildDeleteOps('deleted', 'always-deleted'),
+  undone: buildDeleteOps('always-deleted'),
 };
 
 /** The allowed state transitions. */
 const TRANSITIONS: Readonly<Record<RestoreOutcome, readonly RestoreOutcome[]>> = {
-  asked: ['decided', 'aborted', 'restored', 'undone'],
+  requested: ['decided', 'aborted', 'restored', 'undone'],
   decided: ['returned', 'restored', 'undone'],
   aborted: [],
   returned: [],
@@ -119,14 +119,14 @@ export const createRestoreStore = (etcd: Etcd) => {
       }
     },
     /**
-     * Commits the operation if it is still in the state `asked`, and returns the resulting outcome. If the call throws,
-     * the commit may still have been written.
+     * Commits the operation if it is still in the state `requested`, and returns the resulting outcome. If the call
+     * throws, the commit may still have been written.
      */
     decide: async (id: string, atMs: number, options: CommitOptions = {}): Promise<RestoreOutcome> => {
       for (;;) {
         const found = await find(options);
         if (found.outcomeRecord?.id !== id) return 'aborted';
-        if (found.outcomeRecord.outcome !== 'asked') return found.outcomeRecord.outcome;
+        if (found.outcomeRecord.outcome !== 'requested') return found.outcomeRecord.outcome;
         const put: Op = {
           kind: 'put',
           key: keys.restored,
@@ -156,7 +156,7 @@ export const createRestoreStore = (etcd: Etcd) => {
         if (
           current !== null &&
           current.id !== outcomeRecord.id &&
-          current.beganAtMs > outcomeRecord.beganAtMs &&
+          current.startedAtMs > outcomeRecord.startedAtMs &&
           isAborted
         )
           return null;

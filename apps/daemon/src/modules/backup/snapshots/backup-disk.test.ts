@@ -56,7 +56,7 @@ describe.runIf(existsSync(OTHER_DISK) && isOnRoot(ON_ROOT) && !isOnRoot(OTHER_DI
     const retention = { newest: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
     const policy = createEffectivePolicy({
       file: BackupConfigSchema.parse({}),
-      said: {},
+      explicitKeys: {},
       cluster: () => ({ clusterId: 'c1', generation: 1 }),
       memory: {
         v: 1,

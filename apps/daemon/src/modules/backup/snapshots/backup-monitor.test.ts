@@ -51,7 +51,7 @@ describe('createBackupMonitor', () => {
       ...nothingVerified,
       states: [
         makeState('n1', { offSite: { place: 's3:b', ...failing } }),
-        makeState('n2', { ping: { toldAtMs: null, ...failing } }),
+        makeState('n2', { ping: { notifiedAtMs: null, ...failing } }),
         makeState('n3'),
       ],
     });
@@ -61,7 +61,7 @@ describe('createBackupMonitor', () => {
     ]);
     monitor.updateClusterStatus({
       ...nothingVerified,
-      states: [makeState('n1', { offSite: { place: 's3:b', ...healthy }, ping: { toldAtMs: 5, ...healthy } })],
+      states: [makeState('n1', { offSite: { place: 's3:b', ...healthy }, ping: { notifiedAtMs: 5, ...healthy } })],
     });
     expect(monitor.health().following).toEqual([]);
   });
@@ -69,14 +69,14 @@ describe('createBackupMonitor', () => {
   it('reports a deferred retention and the state of the recovery kit', () => {
     const monitor = createBackupMonitor({ now: () => 1_000 });
     expect(monitor.getMetrics().isKitCurrent).toBeNull();
-    const wantedRetention = { ...retention, newest: 3 };
+    const desiredRetention = { ...retention, newest: 3 };
     monitor.updateClusterStatus({
       ...nothingVerified,
-      states: [makeState('n1', { wantedRetention: null }), makeState('n2', { wantedRetention })],
+      states: [makeState('n1', { desiredRetention: null }), makeState('n2', { desiredRetention })],
       kit: 'older-key',
     });
     expect(monitor.health()).toMatchObject({
-      heldRetention: { kept: retention, wanted: wantedRetention },
+      heldRetention: { kept: retention, desired: desiredRetention },
       kit: 'older-key',
     });
     expect(monitor.getMetrics().isKitCurrent).toBe(false);

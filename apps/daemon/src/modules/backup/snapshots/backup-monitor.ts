@@ -84,8 +84,8 @@ export type BackupMonitor = ReturnType<typeof createBackupMonitor>;
 
 /** Returns the deferred retention of the first replica that has one. All replicas follow the same policy. */
 const findDeferredRetention = (states: readonly BackupState[]): BackupHealth['heldRetention'] =>
-  states.flatMap(({ policy, wantedRetention }) =>
-    wantedRetention == null ? [] : [{ kept: policy.retention, wanted: wantedRetention }],
+  states.flatMap(({ policy, desiredRetention }) =>
+    desiredRetention == null ? [] : [{ kept: policy.retention, desired: desiredRetention }],
   )[0] ?? null;
 
 const listFollowUpFailures = ({ replica, offSite, ping }: BackupState): BackupHealth['following'] =>

@@ -68,7 +68,7 @@ export const scanForChanges = async (
 export const createBookkeepingPredicate = (queue: string, replicas: readonly string[]): ((key: string) => boolean) => {
   const queueIds = new Set([null, ...replicas].map((replica) => queueIdOfClass({ queue, kind: null, replica })));
   return (key) => {
-    if (getKindTraits(getRecordKind(keyToPath(key))).is !== undefined) return true;
+    if (getKindTraits(getRecordKind(keyToPath(key))).category !== undefined) return true;
     if (!key.startsWith(keys.jobs.root)) return false;
     // Job and queue keys contain the queue ID in one path segment, either alone or as part of a job ID.
     return key

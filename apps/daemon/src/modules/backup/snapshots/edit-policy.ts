@@ -34,11 +34,11 @@ type PolicyDeps = {
   readonly clock: Pick<Clock, 'now'>;
   readonly getLineage: () => Omit<CatalogView, 'isReachable'>;
   readonly replicas: () => readonly BackupReplica[];
-  /** The replica that handles the request: its configuration, its explicitly set keys (`said`) and its directory. */
+  /** The replica that handles the request: its configuration, its explicitly set keys and its directory. */
   readonly self: {
     readonly replica: string;
     readonly file: BackupConfig;
-    readonly said: ExplicitKeys;
+    readonly explicitKeys: ExplicitKeys;
     readonly dir: () => string;
   };
   /**
@@ -225,7 +225,7 @@ const describePolicy = async (
   found: FoundBackupPolicy | null,
   signal: AbortSignal,
 ): Promise<BackupPolicy> => {
-  const { replica: self, file, said: explicitKeys } = deps.self;
+  const { replica: self, file, explicitKeys } = deps.self;
   const states = await readBackupStates(deps, signal);
   const record = found?.record ?? null;
   const localRules = toRulesText(file);
@@ -249,7 +249,7 @@ const describePolicy = async (
     replicas: deps.replicas().map(({ name, isReachable }) => {
       const dir = getDir(name);
       const followed = findState(name)?.followedEdit ?? null;
-      const overrides = Object.entries((name === self ? explicitKeys : findState(name)?.said) ?? {}).map(
+      const overrides = Object.entries((name === self ? explicitKeys : findState(name)?.explicitKeys) ?? {}).map(
         ([key, source]) => ({
           key,
           source,
@@ -262,7 +262,7 @@ const describePolicy = async (
         isFollowing: dir === '' || (isReachable && followed === edit),
       };
     }),
-    isUnconfirmed: states.some(({ wantedRetention }) => wantedRetention != null),
+    isUnconfirmed: states.some(({ desiredRetention }) => desiredRetention != null),
     etag: edit ?? NO_POLICY_ETAG,
   };
 };

@@ -66,7 +66,7 @@ type PolicyDeps = {
   /** The replica's configuration, with defaults applied. Its `dir` is never empty. */
   readonly file: BackupConfig;
   /** The keys that the configuration sets explicitly. They override the cluster policy. */
-  readonly said: ExplicitKeys;
+  readonly explicitKeys: ExplicitKeys;
   readonly cluster: () => { readonly clusterId: string; readonly generation: number };
   /** The state that the previous process saved on the local disk, or null. */
   readonly memory: BackupMemory | null;
@@ -79,12 +79,12 @@ type ResolvedPolicy = {
   readonly config: BackupConfig;
   readonly edit: string | null;
   /** The lower retention that awaits confirmation after a restore, or null. */
-  readonly wanted: BackupState['policy']['retention'] | null;
+  readonly desired: BackupState['policy']['retention'] | null;
 };
 
 /** Creates the holder of the effective policy. Pass each version of the cluster policy to `applyClusterPolicy`. */
 export const createEffectivePolicy = (deps: PolicyDeps) => {
-  const { file, said: explicitKeys, logger } = deps;
+  const { file, explicitKeys, logger } = deps;
   const resolved = createFeed<ResolvedPolicy | null>(null);
   let memory = deps.memory?.clusterId === deps.cluster().clusterId ? deps.memory : null;
   for (const { dir } of [file, memory ?? file]) isolateBackupDir(dir, deps.dataDir);
@@ -99,20 +99,20 @@ export const createEffectivePolicy = (deps: PolicyDeps) => {
     if (found !== null && found.record === null) {
       logger.error({}, "this version of Quorate cannot read the cluster's backup policy");
       return (
-        resolved.get() ?? { config: { ...file, retention: Number.MAX_SAFE_INTEGER }, edit: UNREADABLE, wanted: null }
+        resolved.get() ?? { config: { ...file, retention: Number.MAX_SAFE_INTEGER }, edit: UNREADABLE, desired: null }
       );
     }
     return applyRetentionGuard(found === null ? file : mergeWithConfig(deps, found), found?.record?.edit ?? null);
   };
   const applyRetentionGuard = (config: BackupConfig, edit: string | null): ResolvedPolicy => {
-    const { retention: wanted } = toPlanningPolicy(config, config.dir);
+    const { retention: desired } = toPlanningPolicy(config, config.dir);
     const { clusterId, generation } = deps.cluster();
-    const effective = guardRetention(memory, { generation, edit, retention: wanted });
+    const effective = guardRetention(memory, { generation, edit, retention: desired });
     memory = { v: 1, clusterId, dir: config.dir, ...memory, ...effective };
     return {
       config: { ...config, ...toRetentionKeys(effective.retention) },
       edit,
-      wanted: effective.isHeld ? wanted : null,
+      desired: effective.isHeld ? desired : null,
     };
   };
   /** Returns the effective configuration. Until the policy is loaded, that is the file with the last used directory. */
@@ -131,7 +131,7 @@ export const createEffectivePolicy = (deps: PolicyDeps) => {
 
   return {
     file,
-    said: explicitKeys,
+    explicitKeys,
     now,
     /** Returns the encoding and the rate limit for new snapshots. */
     getWriteOptions: () => {
@@ -142,9 +142,9 @@ export const createEffectivePolicy = (deps: PolicyDeps) => {
     usesDefaultRetention: (): boolean => resolved.get()?.edit === null && !isExplicit('retention'),
     checkIntervalMs: (): number =>
       Math.min(Math.max(now().interval * CHECK_INTERVAL_MS.part, CHECK_INTERVAL_MS.min), CHECK_INTERVAL_MS.max),
-    planning: (): Pick<BackupState, 'policy' | 'wantedRetention'> & { readonly followedEdit: string | null } => ({
+    planning: (): Pick<BackupState, 'policy' | 'desiredRetention'> & { readonly followedEdit: string | null } => ({
       policy: toPlanningPolicy(now(), now().dir),
-      wantedRetention: resolved.get()?.wanted ?? null,
+      desiredRetention: resolved.get()?.desired ?? null,
       followedEdit: resolved.get()?.edit ?? null,
     }),
     /** Applies the cluster policy (null if there is none) immediately. Call `remember` afterward to save the result. */
@@ -203,7 +203,7 @@ const isExplicitKey = (explicitKeys: ExplicitKeys, key: string): boolean =>
   Object.keys(explicitKeys).some((entry) => entry === key || entry.startsWith(`${key}.`));
 
 /** Applies the cluster policy to the configuration, except for the keys that the configuration overrides. */
-const mergeWithConfig = ({ file, said: explicitKeys }: PolicyDeps, { record }: FoundBackupPolicy): BackupConfig => {
+const mergeWithConfig = ({ file, explicitKeys }: PolicyDeps, { record }: FoundBackupPolicy): BackupConfig => {
   if (record === null) return file;
   const rules = Object.entries(parsePolicyRules(record)).filter(([key]) => !isExplicitKey(explicitKeys, key));
   const destinationEntries = Object.entries(record.place ?? {}).filter(([key]) => !isExplicitKey(explicitKeys, key));
@@ -237,7 +237,7 @@ export const createReplicaBackupPolicy = ({
     ...rest,
     dataDir: paths.dataDir,
     file: { ...backup, dir: backup.dir === '' ? paths.backups : backup.dir },
-    said: findExplicitKeys(sources, backup),
+    explicitKeys: findExplicitKeys(sources, backup),
     remember: (memory) => writeBackupMemory(paths.dataDir, memory),
     logger: logger.child({ component: 'backup' }),
   });

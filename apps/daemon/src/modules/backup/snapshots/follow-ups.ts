@@ -42,7 +42,7 @@ type FollowUpOptions = Pick<ContinuousDeps, 'takeSnapshot' | 'onStatusChange'> &
 /** Returns the initial follow-up states for the steps that are configured. */
 export const initialFollowUpStates = ({ s3, ping_url: pingUrl }: Pick<BackupConfig, 's3' | 'ping_url'>) => ({
   ...(s3 === undefined ? {} : { offSite: { ...INITIAL_FOLLOW_UP_STATE, place: formatBucketLocation(s3) } }),
-  ...(pingUrl === undefined ? {} : { ping: { ...INITIAL_FOLLOW_UP_STATE, toldAtMs: null } }),
+  ...(pingUrl === undefined ? {} : { ping: { ...INITIAL_FOLLOW_UP_STATE, notifiedAtMs: null } }),
 });
 
 /** Starts the loops for the configured follow-up steps. The loops stop when the destination's signal aborts. */
@@ -230,7 +230,7 @@ export const createVmBackupSettings = (context: SnapshotContext) => {
       const root = getLineageFolder(s3, { clusterId: context.ca().clusterId, lineage: '' });
       const toVmLocation = ({ place, folder }: typeof current) => ({
         place,
-        folder: `${root.slice(0, -1)}.machines/${folder.slice(root.length)}`,
+        folder: `${root.slice(0, -1)}.vms/${folder.slice(root.length)}`,
       });
       const owner = {
         marks: context.stores.suspension,

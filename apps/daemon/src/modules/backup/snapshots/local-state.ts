@@ -30,7 +30,7 @@ const FREE_SPACE_TOLERANCE = 0.1;
 /** Creates the backup state of this replica. `initial` includes `offSite` and `ping` only if they are configured. */
 export const createLocalBackupState = (
   { store, clock, logger, onPublished, isOnDataDisk }: StateDeps,
-  initial: Pick<BackupState, 'replica' | 'policy' | 'fileRules' | 'said' | 'offSite' | 'ping'>,
+  initial: Pick<BackupState, 'replica' | 'policy' | 'fileRules' | 'explicitKeys' | 'offSite' | 'ping'>,
 ) => {
   let state: BackupState = {
     v: 1,
@@ -90,7 +90,7 @@ export const createLocalBackupState = (
       );
     },
     /** Records a new effective policy. */
-    setPolicy: (update: Pick<BackupState, 'policy' | 'followedEdit' | 'wantedRetention'>): void => {
+    setPolicy: (update: Pick<BackupState, 'policy' | 'followedEdit' | 'desiredRetention'>): void => {
       state = { ...state, ...update };
     },
     setNextBackupTime: (nextAtMs: number | null): void => {

@@ -34,7 +34,7 @@ const clusterKey = () => TEST_KEY;
 const makeEffectivePolicy = (
   file: BackupConfig,
   options: {
-    said?: object;
+    explicitKeys?: object;
     memory?: BackupMemory | null;
     generation?: number;
     remember?: (memory: BackupMemory) => void;
@@ -42,21 +42,21 @@ const makeEffectivePolicy = (
 ) =>
   createEffectivePolicy({
     file,
-    said: { ...options.said },
+    explicitKeys: { ...options.explicitKeys },
     cluster: () => ({ clusterId: 'c1', generation: options.generation ?? 2 }),
     memory: options.memory ?? null,
     dataDir: '/nowhere',
     remember: async (memory) => options.remember?.(memory),
     logger: silentLogger,
   });
-const makeEditor = (file: BackupConfig, said = {}) =>
+const makeEditor = (file: BackupConfig, explicitKeys = {}) =>
   createPolicyEditor({
     policies: createBackupPolicyStore(etcd.client),
     store: createBackupsStore(etcd.client),
     clock: { now: () => Date.UTC(2026, 5, 7) },
     getLineage: () => ({ clusterId: 'c1', generation: 2 }),
     replicas: () => ['n1', 'n2'].map((name) => ({ name, isReachable: true, isLeader: false })),
-    self: { replica: 'n1', file, said, dir: () => file.dir },
+    self: { replica: 'n1', file, explicitKeys, dir: () => file.dir },
     validateDir: (requestedDir) => (requestedDir === '/etcd' ? 'must lie outside the data of etcd' : null),
     clusterKey,
   });
@@ -195,7 +195,7 @@ describe('the destination settings of a policy', () => {
     withoutOverrides.applyClusterPolicy(found);
     expect(withoutOverrides.now()).toMatchObject({ retention: 3, interval: HOUR_MS, dir: '/mnt/backups' });
     const withOverrides = makeEffectivePolicy(config(), {
-      said: { retention: 'quorate.yaml:3', dir: 'quorate.yaml:4' },
+      explicitKeys: { retention: 'quorate.yaml:3', dir: 'quorate.yaml:4' },
     });
     withOverrides.applyClusterPolicy(found);
     expect(withOverrides.now()).toMatchObject({ retention: 5, interval: HOUR_MS, dir });
@@ -220,14 +220,14 @@ describe('the retention from before a restore', () => {
     await restored.remember();
     expect(restored.planning()).toMatchObject({
       policy: { retention: { newest: 60 } },
-      wantedRetention: { newest: 5 },
+      desiredRetention: { newest: 5 },
     });
     const again = makeEffectivePolicy(config(), { memory, generation: 2, remember });
     again.applyClusterPolicy(null);
     expect(again.now().retention).toBe(60);
     await makeEditor(config()).set(makeInput({ retention: 5 }), makeChange());
     again.applyClusterPolicy(await store.find(signal));
-    expect(again.planning()).toMatchObject({ policy: { retention: { newest: 5 } }, wantedRetention: null });
+    expect(again.planning()).toMatchObject({ policy: { retention: { newest: 5 } }, desiredRetention: null });
   });
 });
 

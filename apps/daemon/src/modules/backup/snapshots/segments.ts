@@ -208,7 +208,7 @@ const readSegment = async (
   } catch (error) {
     if (isAppError(error, 'NOT_FOUND')) return `segment ${name} is missing`;
     if (!isAppError(error, 'DECRYPTION_FAILED')) throw error;
-    return error.data.sealedWith === undefined
+    return error.data.encryptedWith === undefined
       ? `segment ${name} is corrupt`
       : `segment ${name} is corrupt or requires a newer recovery kit`;
   }

@@ -68,7 +68,7 @@ export const startSnapshotService = (
       replica,
       ...policy.planning(),
       fileRules: toRulesText(policy.file),
-      said: policy.said,
+      explicitKeys: policy.explicitKeys,
       ...initialFollowUpStates(policy.now()),
     },
   );
@@ -183,14 +183,14 @@ const createBackupsApi = (context: SnapshotContext, enqueue: EnqueueOne) => {
 };
 
 const createPolicyApi = (context: SnapshotContext, policies: BackupPolicyStore) => {
-  const { file, said: explicitKeys, now } = context.backupPolicy;
+  const { file, explicitKeys, now } = context.backupPolicy;
   return createPolicyEditor({
     policies,
     store: context.stores.backups,
     clock: context.clock,
     getLineage: () => getLineage(context),
     replicas: () => getBackupReplicas(context),
-    self: { replica: context.self().name, file, said: explicitKeys, dir: () => now().dir },
+    self: { replica: context.self().name, file, explicitKeys, dir: () => now().dir },
     validateDir: (dir) => checkSnapshotDir(dir, context.config)[0]?.rule ?? null,
     clusterKey: context.clusterKey,
   });

@@ -57,7 +57,7 @@ const createReplica = (url: string, stored: BackupState | null = null) => {
   };
   const retention = { newest: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
   const policy = { enabled: true, intervalMs: 1, dir: '', retention, each: false, copies: true, targetAgeMs: 1 };
-  const ping = { lastSuccessAtMs: null, lastFailure: null, failuresInRow: 0, toldAtMs: null };
+  const ping = { lastSuccessAtMs: null, lastFailure: null, failuresInRow: 0, notifiedAtMs: null };
   const state = createLocalBackupState(
     { store, clock, logger: silentLogger, onPublished: () => undefined },
     { replica: 'n1', policy, ping },
@@ -96,7 +96,7 @@ describe('the success ping', () => {
       lastSuccessAtMs: 2_000,
       lastFailure: null,
       failuresInRow: 0,
-      toldAtMs: 2_000,
+      notifiedAtMs: 2_000,
     });
     replica.verifyBackupAt(3_000);
     await replica.runPass();
@@ -128,11 +128,11 @@ describe('the success ping', () => {
     expect(replica.failures()).toBe(1);
     expect(replica.storedState()?.ping).toMatchObject({
       failuresInRow: 1,
-      toldAtMs: 2_000,
+      notifiedAtMs: 2_000,
       lastFailure: { atMs: 3_000, code: 'HOST_REFUSED' },
     });
     await replica.runPass();
-    expect(replica.storedState()?.ping).toMatchObject({ failuresInRow: 0, toldAtMs: 3_000, lastFailure: null });
+    expect(replica.storedState()?.ping).toMatchObject({ failuresInRow: 0, notifiedAtMs: 3_000, lastFailure: null });
     expect(requests).toHaveLength(7);
   });
 

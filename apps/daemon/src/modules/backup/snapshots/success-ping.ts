@@ -54,7 +54,7 @@ export const createSuccessPinger = (deps: PingDeps) => {
     );
     // If no ping was sent yet, report only successes from after this pinger was created.
     const reportedUntilMs =
-      ping.toldAtMs === null || isFromFuture(ping.toldAtMs, clock.now()) ? sinceMs : ping.toldAtMs;
+      ping.notifiedAtMs === null || isFromFuture(ping.notifiedAtMs, clock.now()) ? sinceMs : ping.notifiedAtMs;
     if (newestMs === null || newestMs <= reportedUntilMs) return;
     try {
       await pingWithRetries(deps, signal);
@@ -62,12 +62,14 @@ export const createSuccessPinger = (deps: PingDeps) => {
       signal.throwIfAborted();
       deps.onFailed();
       state.updateFollowUp({
-        ping: { ...recordFollowUpFailure(ping, toAppError(error), clock.now()), toldAtMs: ping.toldAtMs },
+        ping: { ...recordFollowUpFailure(ping, toAppError(error), clock.now()), notifiedAtMs: ping.notifiedAtMs },
       });
       await state.publish(signal);
       throw error;
     }
-    state.updateFollowUp({ ping: { ...recordFollowUpSuccess(clock.now()), toldAtMs: newestMs } satisfies PingState });
+    state.updateFollowUp({
+      ping: { ...recordFollowUpSuccess(clock.now()), notifiedAtMs: newestMs } satisfies PingState,
+    });
     await state.publish(signal);
   };
 };

@@ -2,12 +2,12 @@
 import { basename } from 'node:path';
 import { manifestFileName } from '@quorate/core/backup/snapshot-name';
 import { isAppError } from '@quorate/core/errors/app-error';
+import { tryParseJson } from '@quorate/core/text/json';
 import { requireSupportedVersion } from '@quorate/core/versions/oldest-supported';
 import type { OpenSnapshot } from '@quorate/etcd/snapshot-api';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
-import { tryParseJson } from '@quorate/core/text/json';
 
 // These schemas have only the field that manifests and replica records have in every version.
 const AnyManifestSchema = z.object({ versions: z.object({ quorate: z.string() }) });

@@ -90,9 +90,13 @@ describe('syncCatalog', () => {
     await put(formatSnapshotName(0), 'foreign');
     await sync2();
     // Fields that other tasks have written must be preserved.
-    await store.change({ replica, name: NAME }, (record) => record && { ...record, keptUntilMs: 7, isOfCopy: true }, {
-      signal,
-    });
+    await store.change(
+      { replica, name: NAME },
+      (record) => record && { ...record, keptUntilMs: 7, isFromClone: true },
+      {
+        signal,
+      },
+    );
     const before = await store.listByReplica(replica, signal);
     await sync2();
     expect(await store.listByReplica(replica, signal)).toEqual(before);

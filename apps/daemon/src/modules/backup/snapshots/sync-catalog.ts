@@ -156,7 +156,7 @@ export const reconcileRecord = (
           : creator,
     currentAtMs: Math.max(manifest.takenAtMs, isSameFile && previous !== null ? previous.currentAtMs : 0),
     ...(isSameFile && previous?.keptUntilMs !== undefined ? { keptUntilMs: previous.keptUntilMs } : {}),
-    ...(isSameFile && previous?.isOfCopy === true ? { isOfCopy: true } : {}),
+    ...(isSameFile && previous?.isFromClone === true ? { isFromClone: true } : {}),
   };
   return isDeepStrictEqual(previous, next) ? undefined : next;
 };

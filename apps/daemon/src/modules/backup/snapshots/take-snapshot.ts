@@ -91,8 +91,11 @@ export const createSnapshotCreator = (deps: SnapshotCreatorDeps) => {
       subject: name,
       detail: `Created on ${replica} in ${formatElapsed(ms)} (${formatBytes(bytes)})`,
     });
-    const isOfCopy = deps.isSuspendedClone() ? { isOfCopy: true } : {};
-    const upsertRecord = (before: CatalogRecord | null) => ({ ...(before ?? toCatalogRecord(manifest)), ...isOfCopy });
+    const isFromClone = deps.isSuspendedClone() ? { isFromClone: true } : {};
+    const upsertRecord = (before: CatalogRecord | null) => ({
+      ...(before ?? toCatalogRecord(manifest)),
+      ...isFromClone,
+    });
     await runFollowUpStep('add the backup to the catalog', () =>
       deps.store.change({ replica, name }, upsertRecord, { signal }),
     );
@@ -188,7 +191,7 @@ const listOwnSnapshots = async (
   // Also compare the generation, because the data may come from a cluster that was itself a clone.
   const isOwn = (record: CatalogRecord | null): boolean =>
     deps.isSuspendedClone()
-      ? record?.isOfCopy === true && record.manifest.cluster?.generation === cluster.generation
+      ? record?.isFromClone === true && record.manifest.cluster?.generation === cluster.generation
       : isCreatedByCluster(record?.manifest, cluster);
   const entries = await deps.store.listByReplica(deps.state.now().replica, signal);
   const ownNames = new Set(entries.filter(({ record }) => isOwn(record)).map(({ name }) => name));
@@ -196,10 +199,7 @@ const listOwnSnapshots = async (
 };
 
 /** Replaces the general hint of a DISK_FULL error with the setting and the value that would make backups fit. */
-const withRetentionAdvice = async (
-  error: AppError,
-  { policy, said: explicitKeys = {} }: BackupState,
-): Promise<AppError> => {
+const withRetentionAdvice = async (error: AppError, { policy, explicitKeys = {} }: BackupState): Promise<AppError> => {
   const stored = await readSnapshots(policy.dir, Number.MAX_SAFE_INTEGER).catch(() => []);
   const { neededBytes, freeBytes } = error.data;
   const missingBytes = typeof neededBytes === 'number' && typeof freeBytes === 'number' ? neededBytes - freeBytes : 1;

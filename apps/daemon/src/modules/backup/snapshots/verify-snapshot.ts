@@ -56,7 +56,7 @@ export type VerifyDeps = {
 };
 type VerifyHooks = {
   readonly onCheck?: (result: CheckResult) => void;
-  readonly onProgress?: (progress: { readonly percent: number; readonly words: string }) => void;
+  readonly onProgress?: (progress: { readonly percent: number; readonly message: string }) => void;
 };
 
 /**
@@ -71,7 +71,7 @@ export const verifySnapshot = async (
 ): Promise<Verification> => {
   await requireSupportedManifest(file);
   const run = startRun(deps, options);
-  options.onProgress?.({ percent: 0, words: 'reading and test-restoring the backup' });
+  options.onProgress?.({ percent: 0, message: 'reading and test-restoring the backup' });
   // Start the restore while the file is checked. Each task uses one CPU core, and almost all files are intact.
   const restore = startRestore(deps, file, options.signal);
   const finish = (found: Verification['found'], restoreMs: number | null): Verification => {
@@ -84,7 +84,7 @@ export const verifySnapshot = async (
     if (isSigned) run.add('signature', signature);
     // There is no need to finish restoring a file that is corrupt or does not match its manifest.
     if (run.hasFailed()) return finish(null, null);
-    options.onProgress?.({ percent: 40, words: 'test-restoring the backup' });
+    options.onProgress?.({ percent: 40, message: 'test-restoring the backup' });
     const opened = await run.measure('restore', () => checkRestore(restore.opened));
     // The restored data names its cluster key. If this host lacks that key, a signature mismatch is not a failure.
     if (!isSigned)
@@ -274,7 +274,10 @@ const checkData = async (
       revision,
       signal,
       onRead: (read) =>
-        onProgress?.({ percent: 60 + (40 * read) / Math.max(total, 1), words: `reading records: ${read} of ${total}` }),
+        onProgress?.({
+          percent: 60 + (40 * read) / Math.max(total, 1),
+          message: `reading records: ${read} of ${total}`,
+        }),
     });
     return { verdict, value: null };
   });

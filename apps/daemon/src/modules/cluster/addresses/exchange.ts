@@ -49,7 +49,7 @@ export const exchangeAddresses = async (
   const request = {
     url,
     method: 'POST',
-    path: '/v1/replica/whereabouts',
+    path: '/v1/replica/addresses',
     body: deps.self(),
     schema: AddressExchangeResponseSchema,
     signal,

@@ -158,7 +158,7 @@ const createDispatcher = (
     busy.add(channel.name);
     try {
       await notify(channel, notification, signal);
-      retries.delete(channel.sealed);
+      retries.delete(channel.ciphertext);
       journal.enqueue(
         [{ kind: 'tell', key: toAlertKey(incident), episode: incident.episode, channel: channel.name, state }],
         true,
@@ -166,13 +166,13 @@ const createDispatcher = (
       logger.info({ channel: channel.name, check: incident.code, subject: incident.subject, state }, 'alert sent');
     } catch (error) {
       if (signal.aborted) return;
-      const previousRetry = retries.get(channel.sealed);
+      const previousRetry = retries.get(channel.ciphertext);
       const backoffMs = Math.min(
         RETRY_MS.longest,
         previousRetry === undefined ? RETRY_MS.first : 2 * previousRetry.backoffMs,
       );
       const requestedMs = Math.min(getRetryAfterMs(error), MAX_RETRY_AFTER_MS);
-      retries.set(channel.sealed, { atMs: clock.monotonic() + Math.max(backoffMs, requestedMs), backoffMs });
+      retries.set(channel.ciphertext, { atMs: clock.monotonic() + Math.max(backoffMs, requestedMs), backoffMs });
       if (previousRetry === undefined)
         logger.warn(
           { channel: channel.name, reason: toAppError(error).message, hint: toAppError(error).hint },
@@ -203,7 +203,7 @@ const createDispatcher = (
         .map(([, incident]) => incident)
         .sort((a, b) => Number(b.severity === 'critical') - Number(a.severity === 'critical') || a.sinceMs - b.sinceMs);
       for (const channel of channels) {
-        if (busy.has(channel.name) || (retries.get(channel.sealed)?.atMs ?? 0) > clock.monotonic()) continue;
+        if (busy.has(channel.name) || (retries.get(channel.ciphertext)?.atMs ?? 0) > clock.monotonic()) continue;
         const [due] = worstFirst.flatMap((incident) => {
           const state = getPendingNotification(channel, incident, { mutes, nowMs: clock.now() });
           return state === null ? [] : [{ incident, state }];

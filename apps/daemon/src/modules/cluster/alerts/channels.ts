@@ -15,8 +15,8 @@ export const channelContext = (name: string): string => `alert channel/${name}`;
  *
  * @throws AppError `DECRYPTION_FAILED` if the cipher does not have the right key.
  */
-export const decryptTarget = ({ name, sealed }: ChannelRecord, cipher: SecretCipher): ChannelTarget =>
-  ChannelTargetSchema.parse(JSON.parse(cipher.decrypt(sealed, channelContext(name)).toString('utf8')));
+export const decryptTarget = ({ name, ciphertext }: ChannelRecord, cipher: SecretCipher): ChannelTarget =>
+  ChannelTargetSchema.parse(JSON.parse(cipher.decrypt(ciphertext, channelContext(name)).toString('utf8')));
 
 type BuildChannelOptions = {
   readonly before: ChannelRecord | undefined;
@@ -51,8 +51,8 @@ export const buildChannelRecord = (
   const isTargetUnchanged =
     before !== undefined && previousTarget?.url === target.url && previousTarget.secret === target.secret;
   const encryptedFields = isTargetUnchanged
-    ? { sealed: before.sealed, failure: before.failure }
-    : { sealed: cipher.encrypt(JSON.stringify(target), channelContext(name)), failure: null };
+    ? { ciphertext: before.ciphertext, failure: before.failure }
+    : { ciphertext: cipher.encrypt(JSON.stringify(target), channelContext(name)), failure: null };
   return {
     ...before,
     v: 1,

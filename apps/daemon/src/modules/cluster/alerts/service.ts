@@ -65,7 +65,7 @@ export const createAlertsService = (context: AlertsContext) => {
         alerts: listed.map((entry) => ({
           ...toAlert(context, entry),
           isMuted: isMuted(entry, mutes, clock.now()),
-          notifiedChannels: Object.keys(entry.told),
+          notifiedChannels: Object.keys(entry.notified),
         })),
         channels: channels.map(toApiChannel),
         mutes: toActiveMutes(mutes, clock.now()),
@@ -222,7 +222,7 @@ const createNotifier =
       await store
         .changeChannel(
           channel.name,
-          (current) => (current?.sealed === channel.sealed ? { value: { ...current, failure } } : null),
+          (current) => (current?.ciphertext === channel.ciphertext ? { value: { ...current, failure } } : null),
           { signal },
         )
         .catch(() => undefined);

@@ -60,11 +60,15 @@ export const reconcileCaRotation = async (
     trusts: [...deps.trusted],
     willTrust: [...willTrust],
     issuer: deps.ca().fingerprint,
-    holdsNewKey: (await readNewCa(deps, rotation)) !== null,
+    hasNewKey: (await readNewCa(deps, rotation)) !== null,
   };
   await deps.store.report(report, { signal });
   deps.failpoint(`ca-rotation:${rotation.phase}`);
-  if (rotation.turn !== memberId || isSameTrust(report.trusts, target.trusts) || !isSameTrust(willTrust, target.trusts))
+  if (
+    rotation.restartingId !== memberId ||
+    isSameTrust(report.trusts, target.trusts) ||
+    !isSameTrust(willTrust, target.trusts)
+  )
     return rotation;
   deps.logger.info(
     { phase: rotation.phase, trusts: target.trusts },

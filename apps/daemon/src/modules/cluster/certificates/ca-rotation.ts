@@ -106,7 +106,7 @@ export const createCaRotation = (deps: CaRotationDeps) => {
           phase: 'trust-both',
           from: { certPem: ca().certPem, fingerprint: ca().fingerprint },
           to: { certPem: next.certPem, fingerprint: next.fingerprint },
-          turn: null,
+          restartingId: null,
           startedAtMs: nowMs,
           startedBy: actorName,
           phaseAtMs: nowMs,
@@ -164,12 +164,12 @@ export const createCaRotation = (deps: CaRotationDeps) => {
       const step = planCaRotation({ rotation, reports, members: deps.members() });
       if (step.kind === 'wait' || step.kind === 'held' || step.kind === 'over') return;
       const next: CaRotation =
-        step.kind === 'turn'
-          ? { ...rotation, turn: step.to }
-          : { ...rotation, phase: step.phase, turn: null, phaseAtMs: deps.clock.now() };
+        step.kind === 'restart'
+          ? { ...rotation, restartingId: step.to }
+          : { ...rotation, phase: step.phase, restartingId: null, phaseAtMs: deps.clock.now() };
       if (!(await deps.store.change(next, stored, { signal }))) return;
       deps.logger.info(
-        { id: rotation.id, phase: next.phase, restarting: next.turn },
+        { id: rotation.id, phase: next.phase, restarting: next.restartingId },
         'CA rotation advanced to the next step',
       );
       if (next.phase === 'done')
@@ -198,13 +198,13 @@ const abort = async (deps: CaRotationDeps, actorName: string, signal: AbortSigna
   if (stored === null || !isRotating(stored.value))
     throw new AppError('NOT_FOUND', { message: 'no CA rotation is in progress' });
   const rotation = stored.value;
-  if (rotation.phase === 'take-back') return rotation;
+  if (rotation.phase === 'roll-back') return rotation;
   if (rotation.phase !== 'trust-both')
     throw new AppError('CONFLICT', {
       message: 'the CA rotation cannot be aborted, because certificates from the new CA are already in use',
       hint: 'The rotation continues automatically when all replicas are up. If a replica is permanently gone, remove it with "quorate cluster member remove".',
     });
-  const next: CaRotation = { ...rotation, phase: 'take-back', turn: null, phaseAtMs: deps.clock.now() };
+  const next: CaRotation = { ...rotation, phase: 'roll-back', restartingId: null, phaseAtMs: deps.clock.now() };
   if (!(await deps.store.change(next, stored, { signal })))
     throw new AppError('CONFLICT', {
       message: 'the CA rotation advanced while the request was being processed; check its status and retry',
@@ -286,7 +286,7 @@ const toCaRotationStatus = ({ rotation, reports, members }: CaRotationView): CaR
         isReachable: isReady,
         trusts: only === undefined ? null : more.length > 0 ? ('both' as const) : only,
         issuer: report === null ? null : classifyCa(report.issuer),
-        isStepComplete: caProgress(report, rotation) === 'there',
+        isStepComplete: caProgress(report, rotation) === 'complete',
       };
     }),
   };

@@ -44,7 +44,7 @@ export const watchKeyRotation = (etcd: Pick<EtcdClient, 'watch'>, signal: AbortS
  * the ciphertext unchanged if it already uses the new key.
  */
 export type Reencryptors = {
-  readonly secondFactor: (ciphertext: string, userId: string) => string;
+  readonly twoFactor: (ciphertext: string, userId: string) => string;
   readonly payload: (ciphertext: string, kind: string) => string;
   readonly channel: (ciphertext: string, name: string) => string;
   readonly cephSecret: (ciphertext: string, pool: string) => string;
@@ -122,25 +122,26 @@ export const createKeyRotationStore = (etcd: RecordsEtcd) => {
     reencryptAll: async (reencryptors: Reencryptors, signal: AbortSignal): Promise<number> => {
       const credentials = await reencryptPrefix(keys.credentials(''), (kv) => {
         const { value } = credentialsCodec.decode(kv);
-        const { secondFactor, pending, id } = value;
+        const { twoFactor, pending, id } = value;
         const next = {
           ...value,
-          secondFactor: secondFactor && { ...secondFactor, sealed: reencryptors.secondFactor(secondFactor.sealed, id) },
-          pending: pending && { ...pending, sealed: reencryptors.secondFactor(pending.sealed, id) },
+          twoFactor: twoFactor && { ...twoFactor, ciphertext: reencryptors.twoFactor(twoFactor.ciphertext, id) },
+          pending: pending && { ...pending, ciphertext: reencryptors.twoFactor(pending.ciphertext, id) },
         };
-        const isSame = next.secondFactor?.sealed === secondFactor?.sealed && next.pending?.sealed === pending?.sealed;
+        const isSame =
+          next.twoFactor?.ciphertext === twoFactor?.ciphertext && next.pending?.ciphertext === pending?.ciphertext;
         return isSame ? null : credentialsCodec.encode(next);
       });
       const schedules = await reencryptPrefix(keys.schedules, (kv) => {
         const { value } = scheduleCodec.decode(kv);
-        const { kind, sealed: ciphertext } = value.job;
+        const { kind, ciphertext } = value.job;
         const next = ciphertext === undefined ? ciphertext : reencryptors.payload(ciphertext, kind);
-        return next === ciphertext ? null : scheduleCodec.encode({ ...value, job: { ...value.job, sealed: next } });
+        return next === ciphertext ? null : scheduleCodec.encode({ ...value, job: { ...value.job, ciphertext: next } });
       });
       const channels = await reencryptPrefix(CHANNELS.prefix, (kv) => {
         const { value } = channelCodec.decode(kv);
-        const ciphertext = reencryptors.channel(value.sealed, value.name);
-        return ciphertext === value.sealed ? null : channelCodec.encode({ ...value, sealed: ciphertext });
+        const ciphertext = reencryptors.channel(value.ciphertext, value.name);
+        return ciphertext === value.ciphertext ? null : channelCodec.encode({ ...value, ciphertext });
       });
       const pools = await reencryptPrefix(keysForKind('compute/pools').prefix, (kv) => {
         const { value } = poolSecretCodec.decode(kv);

@@ -67,7 +67,7 @@ const createVoter = (name: string, index: number): Voter => {
       return null;
     },
     contexts: {
-      secondFactor: (userId) => `totp/${userId}`,
+      twoFactor: (userId) => `totp/${userId}`,
       payload: (kind) => `payload/${kind}`,
       channel: (name) => `channel/${name}`,
     },
@@ -90,15 +90,15 @@ const credentials = (id: string, ciphertext: string | null): CredentialsRecord =
   mustChangePassword: false,
   epoch: 1,
   lastSignInAtMs: null,
-  secondFactor: ciphertext === null ? null : { sealed: ciphertext, confirmedAtMs: 1, lastStep: 0, recovery: [] },
-  pending: ciphertext === null ? null : { sealed: ciphertext, atMs: 1 },
+  twoFactor: ciphertext === null ? null : { ciphertext, confirmedAtMs: 1, lastStep: 0, recovery: [] },
+  pending: ciphertext === null ? null : { ciphertext, atMs: 1 },
   resetTag: null,
 });
 const scheduleWith = (ciphertext: string): ScheduleRecord => ({
   v: 1,
   name: 'nightly',
   timing: { everyMs: 3_600_000 },
-  job: { kind: 'report.make', payload: { token: '…' }, sealed: ciphertext, queue: 'default', priority: 5 },
+  job: { kind: 'report.make', payload: { token: '…' }, ciphertext, queue: 'default', priority: 5 },
   missed: 'once',
   overlap: 'allow',
   isPaused: false,
@@ -221,13 +221,14 @@ describe('rotating the cluster key', () => {
     const { to } = await start();
     await runUntilDone();
     const storedSchedule = await server.client.get(keys.schedule('nightly'));
-    const reencrypted = storedSchedule === null ? '' : (scheduleCodec.decode(storedSchedule).value.job.sealed ?? '');
+    const reencrypted =
+      storedSchedule === null ? '' : (scheduleCodec.decode(storedSchedule).value.job.ciphertext ?? '');
     expect([
       reencrypted.split('.')[1],
       voters[1]?.activeKeys.key.cipher.decrypt(reencrypted, 'payload/report.make').toString(),
     ]).toEqual([to, '{"token":"t"}']);
-    const { secondFactor, pending } = await readCredentials('u1');
-    for (const ciphertext of [secondFactor?.sealed ?? '', pending?.sealed ?? '']) {
+    const { twoFactor, pending } = await readCredentials('u1');
+    for (const ciphertext of [twoFactor?.ciphertext ?? '', pending?.ciphertext ?? '']) {
       expect(ciphertext.split('.')[1]).toBe(to);
       expect(voters[1]?.activeKeys.key.cipher.decrypt(ciphertext, 'totp/u1').toString()).toBe('JBSWY3DPEHPK3PXP');
     }
@@ -241,7 +242,7 @@ describe('rotating the cluster key', () => {
     for (const { value } of kvs) expect(new TextDecoder().decode(value)).not.toContain('quorate-cluster-key-v1');
   });
 
-  it.each(['key-rotation:hand-out', 'key-rotation:use'])('completes after a voter is killed at %s', async (point) => {
+  it.each(['key-rotation:distribute', 'key-rotation:use'])('completes after a voter is killed at %s', async (point) => {
     const { to } = await start();
     killAt = { name: 'b', point };
     let waited = 0;
@@ -266,7 +267,7 @@ describe('rotating the cluster key', () => {
       for (const voter of voters.filter(({ isUp }) => isUp)) await voter.rotator.follow(NEVER);
       await voters[0]?.rotator.lead(NEVER);
     }
-    expect(await getStatus()).toMatchObject({ phase: 'hand-out', now: 'waiting for b' });
+    expect(await getStatus()).toMatchObject({ phase: 'distribute', now: 'waiting for b' });
     expect(voters.map(({ activeKeys }) => activeKeys.key.keyId)).toEqual([
       initialKey.key.keyId,
       initialKey.key.keyId,

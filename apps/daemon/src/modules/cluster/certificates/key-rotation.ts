@@ -99,7 +99,7 @@ export const createKeyRotation = (deps: KeyRotationDeps) => {
       const rotation: KeyRotation = {
         v: 1,
         id,
-        phase: 'hand-out',
+        phase: 'distribute',
         from: currentKeys.key.keyId,
         to: next.key.keyId,
         startedAtMs: deps.clock.now(),
@@ -123,7 +123,7 @@ export const createKeyRotation = (deps: KeyRotationDeps) => {
         if (line !== null)
           keys = await save(withAddedKey(keys, parseClusterKey(line, 'the response from another voter')));
       }
-      if (rotation.phase !== 'hand-out' && keys.key.keyId !== rotation.to) {
+      if (rotation.phase !== 'distribute' && keys.key.keyId !== rotation.to) {
         const next = withCurrentKey(keys, rotation.to);
         if (next !== null) keys = await save(next);
         deps.logger.info({ keyId: keys.key.keyId }, 'activated the cluster key');
@@ -132,7 +132,7 @@ export const createKeyRotation = (deps: KeyRotationDeps) => {
         v: 1 as const,
         rotationId: rotation.id,
         ...deps.self(),
-        holdsNew: listKeyIds(keys).includes(rotation.to),
+        hasNewKey: listKeyIds(keys).includes(rotation.to),
         uses: keys.key.keyId,
       };
       await store.report(report, { signal });
@@ -182,7 +182,7 @@ const reencryptAndFinish = async (
       ? ciphertext
       : key.cipher.encrypt(key.cipher.decrypt(ciphertext, context), context);
   const reencryptors = {
-    secondFactor: (ciphertext: string, userId: string) => reencrypt(ciphertext, contexts.secondFactor(userId)),
+    twoFactor: (ciphertext: string, userId: string) => reencrypt(ciphertext, contexts.twoFactor(userId)),
     payload: (ciphertext: string, kind: string) => reencrypt(ciphertext, contexts.payload(kind)),
     channel: (ciphertext: string, name: string) => reencrypt(ciphertext, contexts.channel(name)),
     cephSecret: (ciphertext: string, pool: string) => reencrypt(ciphertext, cephSecretContext(pool)),
@@ -217,8 +217,8 @@ const toKeyRotationStatus = (
       return {
         memberId: member.id,
         name: member.name,
-        holdsNew: report?.holdsNew ?? false,
-        usesNew: report?.uses === rotation.to,
+        hasNewKey: report?.hasNewKey ?? false,
+        usesNewKey: report?.uses === rotation.to,
         isStepComplete: hasCompletedKeyPhase(report, rotation),
       };
     }),

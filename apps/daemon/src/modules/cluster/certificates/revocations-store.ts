@@ -17,7 +17,7 @@ export const REVOCATION_TTL_MS = 400 * 86_400_000;
 /** The record of one revoked certificate. `atMs` is the revocation time in Unix milliseconds. */
 export const RevocationSchema = z.object({ v: z.literal(1), serial: z.string(), atMs: z.number().int() });
 const codec = createCodec(RevocationSchema);
-const REVOCATION_KEYS = keysForKind('ended-certificates');
+const REVOCATION_KEYS = keysForKind('revoked-certificates');
 
 type RevocationEtcd = RecordsEtcd & Pick<EtcdClient, 'leaseGrant'>;
 

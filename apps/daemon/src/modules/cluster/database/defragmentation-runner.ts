@@ -105,7 +105,7 @@ const defragmentCluster = async (deps: DefragmentationDeps, tracker: StepTracker
     step: tracker.add({ what: 'defragment', member: formatMemberLabel(member) }),
   }));
   for (const { member, reason } of plan.skipped)
-    tracker.add({ what: 'defragment', member: formatMemberLabel(member) }).set({ phase: 'skipped', words: reason });
+    tracker.add({ what: 'defragment', member: formatMemberLabel(member) }).set({ phase: 'skipped', message: reason });
   const disarmStep = isFull ? tracker.add({ what: 'disarm', member: null }) : null;
   const lock = isFull ? null : await deps.acquireLock(signal);
   if (!isFull && lock === null)
@@ -119,7 +119,7 @@ const defragmentCluster = async (deps: DefragmentationDeps, tracker: StepTracker
       requireSpareVoter(deps.members(), isFull);
       await step.run(async () => {
         const { bytesBefore, bytesAfter, tookMs } = await deps.defragment(member, signal);
-        return { words: `took ${formatElapsed(tookMs)}`, bytesBefore, bytesAfter };
+        return { message: `took ${formatElapsed(tookMs)}`, bytesBefore, bytesAfter };
       });
     }
   } finally {
@@ -137,7 +137,7 @@ const compact = async ({ etcd, signal }: DefragmentationDeps, isFull: boolean): 
     upTo > 0n
       ? `compacted the history before revision ${upTo} (sizes refer to the space in use, not the file size)`
       : 'there is not enough history to compact';
-  return { words: message, bytesBefore: Number(before.dbInUseBytes), bytesAfter: Number(after.dbInUseBytes) };
+  return { message, bytesBefore: Number(before.dbInUseBytes), bytesAfter: Number(after.dbInUseBytes) };
 };
 
 /**
@@ -167,12 +167,12 @@ const disarm = async (
     largest < DATABASE_WARN_RATIO * quotaBytes
       ? 'the cluster is accepting writes again'
       : `the cluster is accepting writes again, but ${usedPercent}% of the quota is in use; delete unneeded data or increase the quota`;
-  return { words: message, bytesBefore: null, bytesAfter: null };
+  return { message, bytesBefore: null, bytesAfter: null };
 };
 
 type StepResult = {
   /** The message that is shown for the step. */
-  readonly words: string;
+  readonly message: string;
   readonly bytesBefore: number | null;
   readonly bytesAfter: number | null;
 };
@@ -192,7 +192,7 @@ const MESSAGE_MAX_LENGTH = 500;
 const createStepTracker = (onChange: (steps: PeerDefragmentStep[]) => void): StepTracker => {
   const steps: PeerDefragmentStep[] = [];
   const add: StepTracker['add'] = (step) => {
-    const index = steps.push({ ...step, phase: 'waiting', words: '', bytesBefore: null, bytesAfter: null }) - 1;
+    const index = steps.push({ ...step, phase: 'waiting', message: '', bytesBefore: null, bytesAfter: null }) - 1;
     const set: TrackedStep['set'] = (changes) => {
       const before = steps[index];
       if (before !== undefined) steps[index] = { ...before, ...changes };
@@ -206,7 +206,7 @@ const createStepTracker = (onChange: (steps: PeerDefragmentStep[]) => void): Ste
         try {
           set({ phase: 'done', ...(await action()) });
         } catch (error) {
-          set({ phase: 'failed', words: toAppError(error).message.slice(0, MESSAGE_MAX_LENGTH) });
+          set({ phase: 'failed', message: toAppError(error).message.slice(0, MESSAGE_MAX_LENGTH) });
           throw error;
         }
       },

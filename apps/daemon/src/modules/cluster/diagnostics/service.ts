@@ -135,7 +135,10 @@ export const createDiagnosticsService = (context: DiagnosticsContext, { logTail,
     ): Promise<ReadLogOutput> => {
       const member = members().find(({ name }) => name === replica);
       if (member === undefined)
-        throw new AppError('MEMBER_NOT_FOUND', { message: `no member is named ${replica}`, data: { wanted: replica } });
+        throw new AppError('MEMBER_NOT_FOUND', {
+          message: `no member is named ${replica}`,
+          data: { desired: replica },
+        });
       return member.isSelf
         ? localLog(query)
         : callReplica(member, { path: '/v1/replica/log', body: query, schema: ReadLogOutputSchema, signal });

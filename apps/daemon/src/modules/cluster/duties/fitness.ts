@@ -51,7 +51,7 @@ export const createFitnessMeter = (
       isServing: isServing() && !isStopping() && leavingCount === 0,
       raftAppliedIndex: status.raftAppliedIndex.toString(),
       fsyncMs,
-      answerMs: clock.monotonic() - startedAt,
+      responseMs: clock.monotonic() - startedAt,
     };
   };
 

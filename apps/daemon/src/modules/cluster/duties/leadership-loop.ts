@@ -121,7 +121,7 @@ const createLatencySampler = ({ clock, config }: LeadershipLoopContext, fitness:
     const requestedAt = clock.monotonic();
     const latency = await fitness.measureLocal(signal).catch((error: unknown): Latency => {
       if (!isAppError(error, 'TIMEOUT')) throw error;
-      return { fsyncMs: localSamples.at(-1)?.fsyncMs ?? 0, answerMs: clock.monotonic() - requestedAt };
+      return { fsyncMs: localSamples.at(-1)?.fsyncMs ?? 0, responseMs: clock.monotonic() - requestedAt };
     });
     return isSlow(latency, config.membership.slow_leader) ? latency : null;
   };

@@ -32,7 +32,7 @@ export type PendingWorkMonitor = {
   /** Returns the total number of active schedules and waiting jobs. */
   readonly all: () => { readonly schedules: number; readonly jobs: number };
   /** Returns the rejoin requests that have been neither approved nor rejected. */
-  readonly rejoins: () => readonly Pick<RejoinRecord, 'name' | 'reason' | 'askedAtMs'>[];
+  readonly rejoins: () => readonly Pick<RejoinRecord, 'name' | 'reason' | 'requestedAtMs'>[];
   /**
    * Watches the schedules until the signal is aborted. Rejects if the watch fails, and the caller must then call it
    * again.

@@ -448,8 +448,8 @@ describe('rolling back a join', () => {
   it('requires the certificate of the joining host or the token that the host used', async () => {
     const { plaintext } = await admitFirstJoiner();
     const other = await replica.createToken();
-    const undo = (proof: { peer: PeerIdentity } | { token: string }) =>
-      outcomeOf(replica.side.undo({ joinId: first.joinId, reason: 'gave up', proof }, NEVER_ABORTED));
+    const undo = (credential: { peer: PeerIdentity } | { token: string }) =>
+      outcomeOf(replica.side.undo({ joinId: first.joinId, reason: 'gave up', credential }, NEVER_ABORTED));
     expect(await undo({ peer: peerIdentityOf(second) })).toBe('FORBIDDEN');
     expect(await undo({ token: other.plaintext })).toBe('FORBIDDEN');
     expect(await undo({ token: 'qrt_join_nonsense' })).toBe('JOIN_TOKEN_INVALID');

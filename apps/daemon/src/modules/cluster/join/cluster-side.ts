@@ -51,11 +51,11 @@ export type JoinReport = {
   readonly peer: PeerIdentity;
   readonly leaderIndex: bigint | null;
 };
-/** A request to roll back a join. `proof` is the joining host's certificate identity or its join token. */
+/** A request to roll back a join. `credential` is the joining host's certificate identity or its join token. */
 export type UndoJoinRequest = {
   readonly joinId: string;
   readonly reason: string;
-  readonly proof: { readonly peer: PeerIdentity } | { readonly token: string };
+  readonly credential: { readonly peer: PeerIdentity } | { readonly token: string };
 };
 
 /** Runs the cluster's preflight checks (see `cluster-checks.ts`). The checks change nothing. */
@@ -175,18 +175,18 @@ export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: 
   /**
    * Rolls back a join at the request of the joining host. The call is idempotent and does not affect a promoted join.
    */
-  undo: async ({ joinId, reason, proof }: UndoJoinRequest, signal: AbortSignal): Promise<JoinPhase> => {
+  undo: async ({ joinId, reason, credential }: UndoJoinRequest, signal: AbortSignal): Promise<JoinPhase> => {
     const stored = await deps.joins.get(joinId, { signal });
     if (!stored) return 'undone';
-    if ('token' in proof) {
+    if ('token' in credential) {
       const token = await verifyJoinToken(
         { store: deps.tokens, clock: deps.clock },
-        { plaintext: proof.token, joinId },
+        { plaintext: credential.token, joinId },
         signal,
       );
       if (token.value.id !== stored.value.tokenId)
         throw new AppError('FORBIDDEN', { message: 'this join was started with a different join token' });
-    } else if (proof.peer.publicKeySha256 !== stored.value.joiner.publicKeySha256) {
+    } else if (credential.peer.publicKeySha256 !== stored.value.joiner.publicKeySha256) {
       throw new AppError('FORBIDDEN', { message: 'this join was started with a different host key' });
     }
     return undoJoin(deps, { joinId, reason }, signal);

@@ -55,7 +55,7 @@ const makeState = (overrides: Partial<JoinerState> = {}): JoinerState => ({
   name: 'n1',
   replaceLocalData: true,
   setAside: null,
-  answer: commitResponse,
+  response: commitResponse,
   ...overrides,
 });
 const writeAdmittedState = (overrides: Partial<JoinerState> = {}): Promise<JoinerState> =>
@@ -198,11 +198,11 @@ describe('installJoinResponse', () => {
   it('does nothing if the join is already installed, and fails without a response from the cluster', async () => {
     const installed = await writeAdmittedState({ phase: 'installed' });
     expect(await installJoinResponse(deps(), installed)).toBe(installed);
-    await expect(installJoinResponse(deps(), { ...installed, phase: 'requested', answer: null })).rejects.toMatchObject(
-      {
-        code: 'INTERNAL',
-      },
-    );
+    await expect(
+      installJoinResponse(deps(), { ...installed, phase: 'requested', response: null }),
+    ).rejects.toMatchObject({
+      code: 'INTERNAL',
+    });
   });
 });
 

@@ -60,7 +60,7 @@ const listMemberFiles = (paths: InstallPaths): { dataDir: string; items: string[
 
 /** Installs an admitted join, or resumes an interrupted installation. Returns the updated join state. */
 export const installJoinResponse = async (deps: InstallDeps, state: JoinerState): Promise<JoinerState> => {
-  const { answer: response } = state;
+  const { response } = state;
   if (response === null)
     throw new AppError('INTERNAL', {
       message: 'cannot install the cluster certificates, because the cluster has not responded to the join request yet',

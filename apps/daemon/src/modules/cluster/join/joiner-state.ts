@@ -35,7 +35,7 @@ const JoinerStateSchema = z.object({
   /** The folder in `set-aside/` that receives the old data. The name is saved before the first file is moved. */
   setAside: z.string().nullable(),
   /** The cluster's response to the commit request, or null before the admission. */
-  answer: CommitResponseSchema.nullable(),
+  response: CommitResponseSchema.nullable(),
 });
 export type JoinerState = z.infer<typeof JoinerStateSchema>;
 
@@ -78,7 +78,7 @@ export const newJoinerState = (name: string, replaceLocalData: boolean): JoinerS
   name,
   replaceLocalData,
   setAside: null,
-  answer: null,
+  response: null,
 });
 
 /** Removes the join state and the copy of the key. After a successful join, the key remains in the PKI directory. */

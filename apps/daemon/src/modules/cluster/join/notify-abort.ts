@@ -62,7 +62,7 @@ const connect = async (
   { notice, state }: { readonly notice: AbortNotice; readonly state: JoinerState },
   signal: AbortSignal,
 ): Promise<Connection> => {
-  const { answer: response } = state;
+  const { response } = state;
   const { urls } = notice.ticket;
   if (response === null) {
     const session = await openSession(deps, { ...notice.ticket, timeoutMs: 0 }, signal);

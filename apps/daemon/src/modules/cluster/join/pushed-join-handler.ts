@@ -185,7 +185,7 @@ const accept = async (
     formerName: before?.name === deps.localName ? before.formerName : deps.localName,
     clusterToken,
     before,
-    askedAtMs: deps.clock.now(),
+    requestedAtMs: deps.clock.now(),
     endedAtMs: null,
     error: null,
     lines: [],

@@ -35,7 +35,7 @@ const makePushedJoin = (overrides: Partial<PushedJoin> = {}): PushedJoin => ({
   formerName: 'fresh',
   clusterToken: 'blue',
   before: null,
-  askedAtMs: NOON_MS,
+  requestedAtMs: NOON_MS,
   endedAtMs: null,
   error: null,
   lines: [],
@@ -145,7 +145,7 @@ describe('finishPushedJoin', () => {
       name: 'rack-4',
       lines: ['fail name (cluster)'],
       error: ERROR,
-      askedAt: '2026-01-15T12:00:00.000Z',
+      requestedAt: '2026-01-15T12:00:00.000Z',
       endedAt: '2026-01-15T12:00:00.000Z',
     });
   });

@@ -36,13 +36,13 @@ const PushedJoinSchema = ConfigOverridesSchema.extend({
   cpUrls: z.array(z.string()).min(1),
   /** The overrides from an earlier pushed join, or null if there were none. */
   before: ConfigOverridesSchema.nullable(),
-  askedAtMs: z.number().int(),
+  requestedAtMs: z.number().int(),
   endedAtMs: z.number().int().nullable(),
   error: FailureSchema.nullable(),
   /** The progress lines of the run that failed. */
   lines: z.array(z.string()),
 });
-/** The content of `pushed-join.json`. `cpUrls` are the cluster's replica URLs, and `askedAtMs` is the request time. */
+/** The content of `pushed-join.json`. `cpUrls` are the cluster's replica URLs. */
 export type PushedJoin = z.infer<typeof PushedJoinSchema>;
 
 const pushedJoinFile = (dataDir: string): string => join(dataDir, 'pushed-join.json');
@@ -155,14 +155,14 @@ const DEFAULT_JOIN_TIMEOUT_MS = 30_000;
 /** Converts a pushed join to its API form. `currentLines` are the progress lines of the current run. */
 export const describePushedJoin = (pushed: PushedJoin | null, currentLines: readonly string[]): HostJoinState => {
   if (pushed === null)
-    return { phase: 'none', tokenId: null, name: null, lines: [], error: null, askedAt: null, endedAt: null };
+    return { phase: 'none', tokenId: null, name: null, lines: [], error: null, requestedAt: null, endedAt: null };
   return {
     phase: pushed.phase,
     tokenId: pushed.tokenId,
     name: pushed.name,
     lines: [...(pushed.phase === 'failed' ? pushed.lines : currentLines)].slice(-200),
     error: pushed.error,
-    askedAt: new Date(pushed.askedAtMs).toISOString(),
+    requestedAt: new Date(pushed.requestedAtMs).toISOString(),
     endedAt: pushed.endedAtMs === null ? null : new Date(pushed.endedAtMs).toISOString(),
   };
 };

@@ -38,7 +38,7 @@ export const saveRejoinTicket = async (
     formerName,
     clusterToken: null,
     before,
-    askedAtMs: nowMs,
+    requestedAtMs: nowMs,
     endedAtMs: null,
     error: null,
     lines: [],

@@ -27,7 +27,7 @@ const NO_JOIN: HostJoinState = {
   name: null,
   lines: [],
   error: null,
-  askedAt: null,
+  requestedAt: null,
   endedAt: null,
 };
 const ERROR = { code: 'JOIN_CHECK_FAILED', message: 'port 2380 is not reachable', hint: 'Open the port.' };

@@ -240,7 +240,7 @@ describe('progress and undo', () => {
   });
 
   it('rolls the join back when the joining host aborts', async () => {
-    const undoRequest = { joinId: joiner.joinId, reason: 'the disk is full', proof: { peer: peer() } };
+    const undoRequest = { joinId: joiner.joinId, reason: 'the disk is full', credential: { peer: peer() } };
     expect(await handlers().undo(undoRequest, NEVER_ABORTED)).toEqual({ phase: 'undone' });
     expect(await replica.learners()).toEqual([]);
   });

@@ -78,7 +78,7 @@ export const runJoin = async (
       nowMs: deps.clock.now(),
       failpoint: deps.failpoint,
       report: deps.report,
-      writeIdentity: async ({ answer: response, joinId, name }) => {
+      writeIdentity: async ({ response, joinId, name }) => {
         if (response === null) return;
         await deps.rememberMembers(response.members);
         const { clusterId, generation, generationSinceMs } = response;
@@ -87,7 +87,7 @@ export const runJoin = async (
     },
     state,
   );
-  return { state: installed, initialCluster: installed.answer?.initialCluster ?? '' };
+  return { state: installed, initialCluster: installed.response?.initialCluster ?? '' };
 };
 
 /**
@@ -143,7 +143,7 @@ const admitOnce = async (
     signal,
   );
   deps.report(`admitted as learner ${response.memberId}`);
-  const admitted = await writeJoinerState(host.paths.dataDir, { ...state, phase: 'admitted', answer: response });
+  const admitted = await writeJoinerState(host.paths.dataDir, { ...state, phase: 'admitted', response });
   deps.failpoint('joiner:learner-added');
   return admitted;
 };

@@ -30,9 +30,9 @@ export const finalizeRemovals = async (deps: FinalizeDeps, signal: AbortSignal):
   // This read is linearizable and follows the records, so a missing member is really gone. etcd never reuses an ID.
   const members = await deps.etcd.memberList({ signal });
   for (const stored of records) {
-    const { memberId, begunAtMs } = stored.value;
+    const { memberId, startedAtMs } = stored.value;
     if (!members.some((member) => member.id.toString(16) === memberId)) await finalizeRemoval(deps, stored, signal);
-    else if (deps.clock.now() - begunAtMs > ABANDONED_AFTER_MS) await deps.removals.drop(stored, { signal });
+    else if (deps.clock.now() - startedAtMs > ABANDONED_AFTER_MS) await deps.removals.drop(stored, { signal });
   }
 };
 

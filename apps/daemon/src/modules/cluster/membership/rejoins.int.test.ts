@@ -78,7 +78,7 @@ describe('a rejoin request', () => {
       reason: 'removed',
       generation: 1,
       state: 'waiting',
-      askedAt: new Date(NOW).toISOString(),
+      requestedAt: new Date(NOW).toISOString(),
       by: null,
     });
     expect(await decide('approved')).toMatchObject({ name, state: 'approved', by: 'ada' });

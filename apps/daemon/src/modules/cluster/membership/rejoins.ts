@@ -57,7 +57,7 @@ export const createRejoins = (deps: RejoinsDeps) => {
       const existing = (await deps.etcd.memberList({ signal })).find((member) => member.name === name);
       const memberId = existing?.id.toString(16) ?? null;
       const leftAtMs =
-        reason === 'damaged' && memberId !== null
+        reason === 'corrupt' && memberId !== null
           ? clock.now()
           : await findDepartureTime(deps, { name, reason }, signal);
       const member = classifyMember(deps, existing);
@@ -85,7 +85,7 @@ export const createRejoins = (deps: RejoinsDeps) => {
           generation,
           publicKeySha256,
           state: 'waiting',
-          askedAtMs: clock.now(),
+          requestedAtMs: clock.now(),
           by: null,
         };
         // The member responded recently. Store no request for users to review, and decide at the next poll.
@@ -93,7 +93,7 @@ export const createRejoins = (deps: RejoinsDeps) => {
           await store.change(
             name,
             (existing) =>
-              existing?.publicKeySha256 === publicKeySha256 && clock.now() - existing.askedAtMs < RENEW_INTERVAL_MS
+              existing?.publicKeySha256 === publicKeySha256 && clock.now() - existing.requestedAtMs < RENEW_INTERVAL_MS
                 ? null
                 : waitingRecord,
             {
@@ -159,12 +159,12 @@ const readStandbyStatus = async (
   };
 };
 
-const toRejoin = ({ name, reason, generation, state, askedAtMs: requestedAtMs, by }: RejoinRecord): Rejoin => ({
+const toRejoin = ({ name, reason, generation, state, requestedAtMs, by }: RejoinRecord): Rejoin => ({
   name,
   reason,
   generation,
   state,
-  askedAt: new Date(requestedAtMs).toISOString(),
+  requestedAt: new Date(requestedAtMs).toISOString(),
   by,
 });
 

@@ -254,11 +254,11 @@ describe('removing a voter', () => {
     const removals = makeRemovalsStore(cluster.etcd);
     const [member] = await observe(cluster.etcd);
     const event = { type: 'member.removed' as const, subject: 'm0', detail: 'by nobody' };
-    const begunAtMs = systemClock.now();
-    await removals.begin({ v: 1, memberId: member?.id ?? '', event, begunAtMs });
-    await finalize(cluster.etcd, 'm0', { ...systemClock, now: () => begunAtMs + 60_000 });
+    const startedAtMs = systemClock.now();
+    await removals.begin({ v: 1, memberId: member?.id ?? '', event, startedAtMs });
+    await finalize(cluster.etcd, 'm0', { ...systemClock, now: () => startedAtMs + 60_000 });
     expect(await removals.list()).toHaveLength(1);
-    await finalize(cluster.etcd, 'm0', { ...systemClock, now: () => begunAtMs + 60_001 });
+    await finalize(cluster.etcd, 'm0', { ...systemClock, now: () => startedAtMs + 60_001 });
     expect(await removals.list()).toEqual([]);
     expect(await listEvents(cluster.etcd)).toEqual([]);
   });

@@ -92,7 +92,7 @@ export const removeMember = async (
       data,
     });
   const stored = await deps.removals.begin(
-    { v: 1, memberId: input.id, event: toRemovalEvent(preview, input.by), begunAtMs: deps.clock.now() },
+    { v: 1, memberId: input.id, event: toRemovalEvent(preview, input.by), startedAtMs: deps.clock.now() },
     { signal },
   );
   // Do this for every voter, because the observed leader may be out of date.

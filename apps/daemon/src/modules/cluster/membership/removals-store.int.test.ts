@@ -16,7 +16,7 @@ const makeRemoval = (memberId: string): RemovalRecord => ({
   v: 1,
   memberId,
   event: { type: 'member.removed', subject: 'n1', detail: 'by alice' },
-  begunAtMs: 1,
+  startedAtMs: 1,
 });
 const makeEvent = (id: string): QuorateEvent => ({
   v: 1,
@@ -51,9 +51,9 @@ describe('removals store', () => {
   it('replaces the record of an earlier attempt, which can then no longer be finished', async () => {
     const { removals } = stores();
     const earlier = await removals.begin(makeRemoval('a2'));
-    const later = await removals.begin({ ...makeRemoval('a2'), begunAtMs: 2 });
+    const later = await removals.begin({ ...makeRemoval('a2'), startedAtMs: 2 });
     expect(await removals.finish(earlier, makeEvent('000000000010'))).toBeNull();
-    expect((await removals.list()).map(({ value }) => value.begunAtMs)).toEqual([2]);
+    expect((await removals.list()).map(({ value }) => value.startedAtMs)).toEqual([2]);
     await removals.drop(later);
     expect(await removals.list()).toEqual([]);
   });

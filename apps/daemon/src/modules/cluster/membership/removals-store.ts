@@ -14,7 +14,7 @@ const RemovalRecordSchema = z.object({
   v: z.literal(1),
   memberId: MemberIdSchema,
   event: EventSchema.pick({ type: true, subject: true, detail: true }),
-  begunAtMs: z.number().int(),
+  startedAtMs: z.number().int(),
 });
 export type RemovalRecord = z.infer<typeof RemovalRecordSchema>;
 

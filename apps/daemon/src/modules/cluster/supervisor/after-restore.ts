@@ -37,7 +37,7 @@ export const buildDeleteOps = (...behaviors: readonly RestoreTreatment[]): reado
  * has no other clients.
  */
 export const cleanUpRestoredData = async (etcd: Pick<EtcdClient, 'txn'>, signal: AbortSignal): Promise<void> => {
-  await etcd.txn({ compares: [], then: buildDeleteOps('goes', 'ends', 'expires') }, { signal });
+  await etcd.txn({ compares: [], then: buildDeleteOps('deleted', 'always-deleted', 'expires') }, { signal });
 };
 
 /**
@@ -61,16 +61,16 @@ export const dropEncryptedData = async (
   );
   for (const kv of (await etcd.range({ prefix: keys.credentials('') }, { signal })).kvs) {
     const { value: credentials } = credentialsCodec.decode(kv);
-    if (credentials.secondFactor === null && credentials.pending === null) continue;
+    if (credentials.twoFactor === null && credentials.pending === null) continue;
     await etcd.txn(
       {
         compares: [],
-        then: [put(kv.key, credentialsCodec.encode({ ...credentials, secondFactor: null, pending: null }))],
+        then: [put(kv.key, credentialsCodec.encode({ ...credentials, twoFactor: null, pending: null }))],
       },
       { signal },
     );
     const user = await etcd.get(keys.user(credentials.id), { signal });
-    if (user !== null && credentials.secondFactor !== null) names.push(userCodec.decode(user).value.userName);
+    if (user !== null && credentials.twoFactor !== null) names.push(userCodec.decode(user).value.userName);
   }
   return names;
 };
@@ -146,7 +146,7 @@ export const startLineage = async (
       withNewLineage(record, {
         lineage: formatLineage(generation, randomHex(3)),
         hold: suspension,
-        said: confirmation,
+        confirmation,
       }),
     { signal },
   );

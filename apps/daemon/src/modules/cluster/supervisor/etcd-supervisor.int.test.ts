@@ -185,7 +185,7 @@ describe('when etcd cannot start', () => {
 
   it('fails permanently if the data is corrupt, even though etcd has served before', async () => {
     const member = await createMember();
-    const { clock } = createClock(() => writeFile(join(member.flags.dataDir, 'member', 'snap', 'db'), 'damaged'));
+    const { clock } = createClock(() => writeFile(join(member.flags.dataDir, 'member', 'snap', 'db'), 'corrupt'));
     const supervisor = supervise(member, { clock });
     await supervisor.ready(NEVER);
     process.kill(member.process().pid, 'SIGKILL');

@@ -121,7 +121,7 @@ beforeAll(async () => {
   ];
   const keptKeys = [
     'access/users/u',
-    'access/spent/x',
+    'access/used-nonces/x',
     'join-tokens/t',
     'jobs/claimed/w/1',
     'jobs/queues/q',
@@ -165,7 +165,7 @@ describe('restoring onto a host without data', () => {
     expect((await readdir(paths.dataDir)).sort()).toEqual(['ca', 'etcd', 'identity.json']);
     const { keys, revision: restoredRevision } = await readRestoredKeys();
     expect(keys.map((key) => key.slice('/quorate/v1/'.length))).toEqual([
-      'access/spent/x',
+      'access/used-nonces/x',
       'access/users/u',
       'audit/1',
       'ca',
@@ -173,9 +173,9 @@ describe('restoring onto a host without data', () => {
       'jobs/claimed/w/1',
       'jobs/queues/q',
       'join-tokens/t',
-      'outward/state',
       'replicasx',
       'schedules/s',
+      'suspension/state',
     ]);
     expect(restoredRevision).toBeGreaterThan(revision + 900_000_000n);
   });

@@ -139,7 +139,7 @@ export const restoreFresh = async (
     const folder = setAsideFolderName(deps.clock.now());
     await writeFileAtomic(
       stateFile(paths.dataDir),
-      `${JSON.stringify({ v: 1, identity, folder, bringsKeys: options.keys !== null } satisfies RestoreState)}\n`,
+      `${JSON.stringify({ v: 1, identity, folder, includesKeys: options.keys !== null } satisfies RestoreState)}\n`,
     );
     failpoint('restore:decided');
     const moved = await finishRestore(deps);
@@ -187,7 +187,7 @@ export const finishRestore = async ({
   const member = join(paths.etcdDir, 'member');
   // If the staged member directory is gone, the new data is already in place and must not be set aside.
   if (await exists(join(stagedEtcdDir(paths), 'member'))) {
-    const items = [...listOldReplicaFiles(paths), ...(state.bringsKeys ? listKeyFiles(paths) : [])];
+    const items = [...listOldReplicaFiles(paths), ...(state.includesKeys ? listKeyFiles(paths) : [])];
     const moved = await setAside({ dataDir: paths.dataDir, items }, state.folder);
     failpoint('restore:set-aside');
     await rename(join(stagedEtcdDir(paths), 'member'), member);
@@ -195,7 +195,7 @@ export const finishRestore = async ({
     if (moved.length > 0) report(`moved the previous data to ${join(paths.dataDir, 'set-aside', state.folder)}`);
     failpoint('restore:placed');
   }
-  if (state.bringsKeys) await installStagedKeys(stagedKeysDir(paths), paths);
+  if (state.includesKeys) await installStagedKeys(stagedKeysDir(paths), paths);
   await writeIdentity(paths.dataDir, state.identity);
   await rm(stagingDir(paths), { recursive: true, force: true });
   await removeFile(stateFile(paths.dataDir));
@@ -204,14 +204,14 @@ export const finishRestore = async ({
 };
 
 /**
- * The contents of `restoring.json`. `folder` is the name of the set-aside directory, and `bringsKeys` is true if keys
+ * The contents of `restoring.json`. `folder` is the name of the set-aside directory, and `includesKeys` is true if keys
  * from a recovery kit are staged.
  */
 const StateSchema = z.object({
   v: z.literal(1),
   identity: IdentitySchema,
   folder: z.string(),
-  bringsKeys: z.boolean().default(false),
+  includesKeys: z.boolean().default(false),
 });
 type RestoreState = z.infer<typeof StateSchema>;
 

@@ -87,7 +87,7 @@ export const startStaleDataCheck = async (context: StaleDataContext): Promise<St
       return {
         index: positions.get(memberId)?.toString() ?? null,
         hasQuorum: quorum.hasQuorum && leaderId !== null,
-        wentBack: wasReverted,
+        hasStaleData: wasReverted,
       };
     },
   };
@@ -143,7 +143,7 @@ const staleDataError = (comparison: IndexComparison): AppError =>
     hint: 'Join this host again. Its data is moved to the set-aside directory and replaced with the complete data from the other replicas.',
     data: {
       reason: DATA_CORRUPT_REASON,
-      wentBack: true,
+      hasStaleData: true,
       lastEntry: String(comparison.ownIndex),
       hadOnce: String(comparison.newest),
       permanent: true,

@@ -11,16 +11,16 @@ const LocalStateSchema = z.object({
   /** The last known suspension record. */
   row: SuspensionRecordSchema.nullable(),
   /** The fingerprint of the host on which this replica last ran. */
-  machine: HostFingerprintSchema.nullable(),
+  fingerprint: HostFingerprintSchema.nullable(),
 });
 type LocalState = z.output<typeof LocalStateSchema>;
 
 /**
- * Creates the accessors of `outward.json` in the data directory, where the suspension service keeps its local state.
+ * Creates the accessors of `suspension.json` in the data directory, where the suspension service keeps its local state.
  * The file is outside of etcd, so it survives an in-place restore, which brings back an outdated suspension record.
  */
 export const createLocalStateFile = (dataDir: string, clusterId: string) => {
-  const file = join(dataDir, 'outward.json');
+  const file = join(dataDir, 'suspension.json');
   const readText = () => readFileIfExists(file).catch(() => null);
 
   /** Returns null if the file is missing, is invalid or belongs to another cluster. */
@@ -30,9 +30,9 @@ export const createLocalStateFile = (dataDir: string, clusterId: string) => {
   };
 
   /** Updates the specified fields. A failed write is ignored, because the next update tries again. */
-  const update = async (changes: Partial<Pick<LocalState, 'row' | 'machine'>>): Promise<void> => {
-    const { row = null, machine = null } = { ...(await read()), ...changes };
-    const text = `${JSON.stringify({ v: 1, clusterId, row, machine } satisfies LocalState)}\n`;
+  const update = async (changes: Partial<Pick<LocalState, 'row' | 'fingerprint'>>): Promise<void> => {
+    const { row = null, fingerprint = null } = { ...(await read()), ...changes };
+    const text = `${JSON.stringify({ v: 1, clusterId, row, fingerprint } satisfies LocalState)}\n`;
     if (text !== (await readText())) await writeFileAtomic(file, text).catch(() => undefined);
   };
 

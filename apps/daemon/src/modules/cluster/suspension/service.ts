@@ -109,5 +109,5 @@ export const startSuspensionService = async (
   signal: AbortSignal,
 ): Promise<void> => {
   await suspension.initialize(origin, signal);
-  runLoop({ name: 'outward', everyMs: WATCH_RETRY_MS, signal: lifetime, logger, run: suspension.follow });
+  runLoop({ name: 'suspension', everyMs: WATCH_RETRY_MS, signal: lifetime, logger, run: suspension.follow });
 };

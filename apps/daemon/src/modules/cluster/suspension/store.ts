@@ -1,6 +1,6 @@
 /**
  * Stores the suspension record, the replicas that have moved to another host, and the owner marks that this cluster has
- * written to its backup location. The etcd keys use the word `outward` for this feature.
+ * written to its backup location.
  */
 import { ORIGINAL_CLUSTER, type SuspensionRecord, SuspensionRecordSchema } from '@quorate/core/suspension/lineage';
 import type { EtcdClient, KeyValue, Op } from '@quorate/etcd/api';

@@ -16,8 +16,8 @@ import { createSuspensionStore } from './store';
 import { createSuspensionService } from './suspension';
 
 const POLL_OPTIONS = { timeout: 10_000, interval: 20 };
-const ORIGINAL_HOST: HostFingerprint = { id: 'here', cards: ['1'] };
-const OTHER_HOST: HostFingerprint = { id: 'there', cards: ['2'] };
+const ORIGINAL_HOST: HostFingerprint = { id: 'here', macs: ['1'] };
+const OTHER_HOST: HostFingerprint = { id: 'there', macs: ['2'] };
 const NORMAL_START = { isRestoredInPlace: false, isRecovered: false };
 
 let etcd: TestEtcd;
@@ -118,7 +118,7 @@ describe('a restored copy of a cluster', () => {
     expect(other.events).toEqual(['cluster.taken-over']);
     expect(await replica.service.lineage(testController.signal)).toMatchObject({
       lineage: 'g2-aaaaaa',
-      said: { by: 'ada' },
+      confirmation: { by: 'ada' },
     });
   });
 

@@ -96,7 +96,7 @@ export const createSuspensionService = (deps: SuspensionDeps) => {
           : 'jobs, schedules, alerts and uploads are suspended, because this cluster may be a clone',
       );
     if (!isMoved(moved)) {
-      await localFile.update({ row: record, ...(fingerprint === null ? {} : { machine: fingerprint }) });
+      await localFile.update({ row: record, ...(fingerprint === null ? {} : { fingerprint }) });
       // A replica that has not moved confirms that the moved replicas still belong to the original cluster.
       for (const entry of moved) await store.confirmMoved(entry, self().memberId, { signal });
     } else await localFile.update({ row: record });
@@ -138,7 +138,7 @@ export const createSuspensionService = (deps: SuspensionDeps) => {
           },
         );
       fingerprint = await deps.readFingerprint();
-      const before = localState?.machine ?? null;
+      const before = localState?.fingerprint ?? null;
       if (fingerprint !== null && before !== null && isDifferentHost(before, fingerprint))
         await store.recordMoved({ ...self(), atMs: clock.now() }, { signal });
       if (duplicateUrl !== null)
@@ -165,7 +165,8 @@ export const createSuspensionService = (deps: SuspensionDeps) => {
       const wasSuspended = before.hold !== null || before.contested !== null;
       if (!wasSuspended) return { wasSuspended, before };
       await store.change(
-        (record) => withTakeover(record, { lineage: formatLineage(deps.generation, randomHex(3)), said: takeover }),
+        (record) =>
+          withTakeover(record, { lineage: formatLineage(deps.generation, randomHex(3)), confirmation: takeover }),
         { signal },
         true,
       );

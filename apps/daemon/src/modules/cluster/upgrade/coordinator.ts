@@ -84,7 +84,7 @@ export const createUpgradeCoordinator = (deps: UpgradeDeps) => ({
       round: 0,
       roundAtMs: nowMs,
       etcdFiles: input.etcd,
-      turn: null,
+      restartingId: null,
       snapshot: input.snapshot ? { jobId: null, name: null, isVerified: false } : null,
       held: null,
       attempt: 1,
@@ -121,7 +121,7 @@ export const createUpgradeCoordinator = (deps: UpgradeDeps) => ({
    */
   resume: (signal: AbortSignal): Promise<Upgrade> =>
     updateUpgrade(deps, signal, (upgrade) =>
-      upgrade.held === null ? upgrade : { ...upgrade, held: null, turn: null, attempt: upgrade.attempt + 1 },
+      upgrade.held === null ? upgrade : { ...upgrade, held: null, restartingId: null, attempt: upgrade.attempt + 1 },
     ),
 
   /** Advances the upgrade by at most one step. The leader calls this periodically. */
@@ -183,12 +183,12 @@ const applyStep = async (
     case 'wait':
       return upgrade;
     case 'hold':
-      return { ...upgrade, turn: null, held: { by: null, why: step.why, atMs } };
+      return { ...upgrade, restartingId: null, held: { by: null, why: step.why, atMs } };
     case 'lead-back':
       await deps.enableEtcdDowngrade(step.to, signal);
       return upgrade;
-    case 'turn':
-      return { ...upgrade, turn: step.to };
+    case 'restart':
+      return { ...upgrade, restartingId: step.to };
     case 'next-round': {
       const done = upgrade.rounds[upgrade.round];
       if (done?.program === 'quorate') await deps.removeUploadedPackage(done.version, signal);
@@ -197,7 +197,7 @@ const applyStep = async (
         ...upgrade,
         round,
         roundAtMs: atMs,
-        turn: null,
+        restartingId: null,
         endedAtMs: round >= upgrade.rounds.length ? atMs : null,
       };
     }
@@ -230,7 +230,7 @@ const advanceSnapshot = async (deps: UpgradeDeps, upgrade: Upgrade, signal: Abor
 
 const reportProgress = ({ logger, recordEvent }: UpgradeDeps, upgrade: Upgrade): void => {
   logger.info(
-    { id: upgrade.id, round: upgrade.round, upgrading: upgrade.turn, pauseReason: upgrade.held?.why },
+    { id: upgrade.id, round: upgrade.round, upgrading: upgrade.restartingId, pauseReason: upgrade.held?.why },
     'the upgrade advanced to the next step',
   );
   if (upgrade.held !== null)
@@ -267,7 +267,7 @@ const describeUpgrade = (view: UpgradeView): UpgradeStatus => {
       isLeader: member.isLeader,
       quorate: member.programs?.quorate ?? null,
       etcd: member.programs?.etcd ?? null,
-      isThere: last !== undefined && hasCompletedRound(member, last),
+      isStepComplete: last !== undefined && hasCompletedRound(member, last),
     })),
   };
 };

@@ -1,5 +1,5 @@
 /**
- * A replica's own part in a rolling upgrade. When the upgrade record selects this replica (`turn`), the replica
+ * A replica's own part in a rolling upgrade. When the upgrade record selects this replica (`restartingId`), the replica
  * switches to the etcd or Quorate version of the current round and restarts. Each call reads the state again, so it is
  * safe to repeat.
  */
@@ -50,7 +50,7 @@ export const upgradeIfSelected = async (deps: LocalUpgradeDeps, signal: AbortSig
     round === undefined ||
     !isUpgrading(upgrade) ||
     upgrade.held !== null ||
-    upgrade.turn !== deps.memberId()
+    upgrade.restartingId !== deps.memberId()
   )
     return upgrade;
   const running = deps.etcd();

@@ -7,10 +7,10 @@ import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-e
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
 import { commit } from '../../../platform/store/txn';
-import { createVmsStore } from '../definitions/vm';
-import { fakeNode, startReplica } from '../vms/testing/fake-nodes';
-import { requireEmpty } from '../projects/contents';
 import { createProjectsStore } from '../definitions/project';
+import { createVmsStore } from '../definitions/vm';
+import { requireEmpty } from '../projects/contents';
+import { fakeNode, startReplica } from '../vms/testing/fake-nodes';
 
 const MIB = 2 ** 20;
 const POLL = { timeout: 30_000 };

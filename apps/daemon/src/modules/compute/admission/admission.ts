@@ -14,8 +14,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT, type Metadata } from '@quorate/core/resources/metadata';
 import type { Resources } from '../../../platform/resources/resource-store';
 import type { Txn } from '../../../platform/store/txn';
-import { createVmsStore } from '../definitions/vm';
 import { requireProject } from '../definitions/project';
+import { createVmsStore } from '../definitions/vm';
 import { readUsage } from './usage';
 
 type AdmissionRequest = DemandChange & {

@@ -12,15 +12,15 @@ import { hasProcess } from '@quorate/core/compute/vm';
 import { isPublicImage } from '@quorate/core/resources/references';
 import type { Resources } from '../../../platform/resources/resource-store';
 import { createPoolsStore, type ImageRecord } from '../definitions/pool';
-import { getRecordedUsage } from './vm-quota';
-import { createVmsStore, type VmRecord, type VmsStore } from '../definitions/vm';
 import { createProjectsStore } from '../definitions/project';
+import { createVmsStore, type VmRecord, type VmsStore } from '../definitions/vm';
+import { getRecordedUsage } from './vm-quota';
 
 type Statuses = Pick<VmsStore['cache'], 'status'>;
 
 /** Returns true if a VM has a process or is about to get one. */
-export const mayBeRunning = ({ spec, wanted }: VmRecord, statuses: Statuses): boolean =>
-  wanted === 'running' || hasProcess(statuses.status(spec.name).report?.state ?? 'stopped');
+export const mayBeRunning = ({ spec, desired }: VmRecord, statuses: Statuses): boolean =>
+  desired === 'running' || hasProcess(statuses.status(spec.name).report?.state ?? 'stopped');
 
 /** Returns what a VM counts toward its project's quota. A running VM that was downsized counts with its former size. */
 export const getCountedUsage = (record: VmRecord, statuses: Statuses): ProjectUsage => {

@@ -5,8 +5,8 @@ import { compileSelector } from '@quorate/core/resources/label-selector';
 import type { Labels } from '@quorate/core/resources/metadata';
 import { isSameProject } from '@quorate/core/resources/names';
 import { createTicks } from '@quorate/core/schedules/ticks';
-import type { LatestBackups } from './coverage';
 import type { PolicyRecord, RunReport } from '../definitions/vm-backup-policy';
+import type { LatestBackups } from './coverage';
 
 type Policy = Pick<PolicyRecord, 'name' | 'activeSinceMs'> & {
   readonly spec: Pick<PolicyRecord['spec'], 'selector' | 'schedule' | 'isPaused'>;

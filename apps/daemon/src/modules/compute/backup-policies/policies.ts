@@ -14,10 +14,10 @@ import { withTimeout } from '@quorate/kit/abort';
 import { keys } from '../../../platform/store/keys';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
 import { admitToProject, requireFreeShare } from '../admission/admission';
+import { getScheduleName, type PolicyRecord, type PolicyResource, toPolicyRun } from '../definitions/vm-backup-policy';
 import { buildVmJob, isRetryableVmJobError } from '../vm-job';
 import type { PoliciesDeps } from './deps';
 import { POLICY_RUN_KIND, selectPolicyVms } from './runs';
-import { getScheduleName, type PolicyRecord, type PolicyResource, toPolicyRun } from '../definitions/vm-backup-policy';
 
 /** The health checks evaluate every policy against every VM. */
 const MAX_POLICIES = 100;

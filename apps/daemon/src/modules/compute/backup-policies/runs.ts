@@ -11,10 +11,10 @@ import { z } from 'zod';
 import { startReconciler } from '../../../platform/resources/reconciler';
 import type { StatusUpdate } from '../../../platform/resources/resource-status';
 import type { JobRun } from '../../jobs/job-kind';
-import { buildVmJob } from '../vm-job';
 import type { VmResource } from '../definitions/vm';
-import type { PoliciesDeps } from './deps';
 import type { PolicyRecord, PolicyResource, RunReport } from '../definitions/vm-backup-policy';
+import { buildVmJob } from '../vm-job';
+import type { PoliciesDeps } from './deps';
 
 export const POLICY_RUN_KIND = 'vm.backup-policy';
 export const PolicyRunPayloadSchema = z.object({ policy: FullNameSchema, isManual: z.boolean().default(false) });

@@ -1,10 +1,10 @@
-import { defineVmJobKind } from '../vm-job';
 import { createVmsStore } from '../definitions/vm';
+import { createPoliciesStore } from '../definitions/vm-backup-policy';
+import { defineVmJobKind } from '../vm-job';
 import { type CoverageRequest, getCoverage } from './coverage';
 import type { PoliciesContext, PoliciesDeps, PoliciesServiceDeps } from './deps';
 import { createPolicies } from './policies';
 import { POLICY_RUN_KIND, PolicyRunPayloadSchema, runPolicy, startRunTracker } from './runs';
-import { createPoliciesStore } from '../definitions/vm-backup-policy';
 
 /** Starts the service for VM backup policies, and returns its API and its job kind. See DESIGN.md. */
 export const startVmBackupPoliciesService = (context: PoliciesContext, services: PoliciesServiceDeps) => {

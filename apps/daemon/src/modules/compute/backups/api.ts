@@ -15,6 +15,7 @@ import {
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Actor } from '../../../platform/rpc/actor';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
+import { type BackupLocation, hasSnapshot, type StoredVmBackup } from '../definitions/vm-backup';
 import { buildVmJob } from '../vm-job';
 import { planBackup, planCopy } from './backup-jobs';
 import type { BackupsDeps } from './deps';
@@ -22,7 +23,6 @@ import { backupNotFoundError, findCompleteBackup } from './maintenance';
 import { getPassword, getRepository, isWritable } from './repositories';
 import { listDisks } from './restore';
 import { getRetainedUntil } from './retention';
-import { type BackupLocation, hasSnapshot, type StoredVmBackup } from '../definitions/vm-backup';
 
 const enqueueJob = async (
   { queue }: BackupsDeps,
@@ -77,7 +77,11 @@ export const createVmBackups = (deps: BackupsDeps) => ({
     mutation.audit.change({ target: id });
     return {
       id,
-      jobId: await enqueueJob(deps, { ...buildVmJob('vm.backup-prove', { id, vm: vm.name }), uniqueKey: id }, mutation),
+      jobId: await enqueueJob(
+        deps,
+        { ...buildVmJob('vm.backup-verify', { id, vm: vm.name }), uniqueKey: id },
+        mutation,
+      ),
     };
   },
   scan: async (mutation: AuditedMutationContext) => ({
@@ -175,7 +179,7 @@ const remove = async (
   const { jobFactory } = queue;
   for (;;) {
     const found = await store.get(id, signal);
-    if (found === null || found.value.phase === 'taking') throw backupNotFoundError(id);
+    if (found === null || found.value.phase === 'creating') throw backupNotFoundError(id);
     const { value: record, modRevision } = found;
     const retainedUntil = getRetainedUntil(record, clock.now());
     if (retainedUntil !== null && actor.role !== 'admin')
@@ -189,7 +193,7 @@ const remove = async (
       });
     const before = hasSnapshot(record) ? { ...toApiBackup(record, clock.now()), verification: null } : undefined;
     audit.change({ target: id, before });
-    if (record.work !== null && !(await jobFactory.isOver(record.work.jobId, signal))) {
+    if (record.work !== null && !(await jobFactory.isFinished(record.work.jobId, signal))) {
       if (record.phase === 'deleting') return { id, jobId: record.work.jobId };
       throw new AppError('IN_USE', {
         message: `this VM backup is in use by job ${record.work.jobId}`,

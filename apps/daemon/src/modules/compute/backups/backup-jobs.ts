@@ -1,4 +1,4 @@
-/** The jobs that create (`vm.backup`), copy (`vm.backup-copy`) and verify (`vm.backup-prove`) a VM backup. */
+/** The jobs that create (`vm.backup`), copy (`vm.backup-copy`) and verify (`vm.backup-verify`) a VM backup. */
 
 import type { CopyVmBackupInput, VmBackupDestination, VmBackupPayload } from '@quorate/core/api/vm-backups';
 import type { Retention } from '@quorate/core/backup/retention';
@@ -13,12 +13,13 @@ import { getProjectOf } from '@quorate/core/resources/names';
 import { createTicks, type Ticks } from '@quorate/core/schedules/ticks';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
-import { getScheduleName } from '../definitions/vm-backup-policy';
 import { requireProject } from '../definitions/project';
 import type { VmRecord } from '../definitions/vm';
+import { BACKUP_FORMAT_VERSION, type Manifest, type VmBackupRecord } from '../definitions/vm-backup';
+import { toBackupDevices } from '../definitions/vm-backup-devices';
+import { getScheduleName } from '../definitions/vm-backup-policy';
 import { writeWithoutCorruptPacks } from './corruption';
 import type { BackupsDeps } from './deps';
-import { toBackupDevices } from '../definitions/vm-backup-devices';
 import { chooseLocation, describeLocation, locationExists, noAccessError } from './locations';
 import {
   applyRetention,
@@ -45,7 +46,6 @@ import {
 import { getOwnerTag } from './repository-jobs';
 import { sortBackupFiles } from './restore';
 import { planRetentionLock, willExpireAnother } from './retention';
-import { BACKUP_FORMAT_VERSION, type Manifest, type VmBackupRecord } from '../definitions/vm-backup';
 import { verifyBackup } from './verification';
 
 /**
@@ -150,7 +150,7 @@ const storeBackup = async (
     v: BACKUP_FORMAT_VERSION,
     id,
     fence,
-    phase: 'taking',
+    phase: 'creating',
     place: repository.place,
     repository: repository.id,
     wasRunning: false,
@@ -164,7 +164,7 @@ const storeBackup = async (
   try {
     const stored = { ...record, ...(await writeWithoutCorruptPacks(deps, { repository, run }, writeSnapshot)) };
     deps.failpoint('vm-backup.snapshot-stored');
-    const change = (current: VmBackupRecord) => (current.phase === 'taking' ? stored : undefined);
+    const change = (current: VmBackupRecord) => (current.phase === 'creating' ? stored : undefined);
     if ((await updateBackupRecord(deps, { record, change }, signal)) === undefined) throw supersededError();
     deps.failpoint('vm-backup.snapshot-recorded');
     return await completeBackup(deps, { record: stored, repository }, signal);
@@ -290,7 +290,7 @@ export const runBackupJob = async (deps: BackupsDeps, request: VmBackupPayload, 
   });
 };
 
-/** Runs the job `vm.backup-prove`. Throws the errors of `verifyBackup`. */
+/** Runs the job `vm.backup-verify`. Throws the errors of `verifyBackup`. */
 export const runVerifyJob = async (deps: BackupsDeps, id: string, run: JobRun) => {
   const { vm, takenAtMs } = await findCompleteBackup(deps, id, run.signal);
   const backups = await deps.index.readByVmId(vm.id, run.signal);
@@ -333,7 +333,7 @@ export const runCopyJob = async (deps: BackupsDeps, request: CopyVmBackupInput, 
   const repository = await prepareRepository(deps, { ...target, preferredNode: source.node }, signal);
   const { node, access: to } = repository;
   const writeSnapshot: NewBackup['writeSnapshot'] = async ({ readData }) => {
-    onProgress({ percent: null, words: `copying the backup to ${describeLocation(target.place)}` });
+    onProgress({ percent: null, message: `copying the backup to ${describeLocation(target.place)}` });
     const copy = await withNodeAccess(deps, { repository: source, node, permission: 'read', run }, (from) =>
       deps.links.call(
         { node, call: repositoryCalls.copy },

@@ -2,10 +2,10 @@
 import { PackIdsSchema, repositoryCalls } from '@quorate/core/compute/repository-calls';
 import { toAppError } from '@quorate/core/errors/app-error';
 import type { JobRun } from '../../jobs/job-kind';
+import type { VmBackupRecord } from '../definitions/vm-backup';
 import type { BackupsDeps } from './deps';
 import { updateBackupRecord } from './maintenance';
 import { getRepository, type OpenRepository, updateRepository } from './repositories';
-import type { VmBackupRecord } from '../definitions/vm-backup';
 
 /** The first write can find missing packs, and the second write, which reads the data, can find corrupt packs. */
 const MAX_WRITES = 3;

@@ -6,12 +6,12 @@ import type { SnapshotContext } from '../../backup/snapshots/context';
 import type { SnapshotService } from '../../backup/snapshots/service';
 import type { JobQueue } from '../../jobs/queue/service';
 import type { WithJobsStores } from '../../jobs/stores';
+import type { VmsStore } from '../definitions/vm';
+import type { RepositoriesStore, VmBackupsStore } from '../definitions/vm-backup';
+import type { VmBackupIndex } from '../definitions/vm-backup-index';
 import type { NodesService } from '../nodes/service';
 import type { PoolsService } from '../pools/service';
-import type { VmsStore } from '../definitions/vm';
-import type { VmBackupIndex } from '../definitions/vm-backup-index';
 import type { NodeQueue } from './node-queue';
-import type { RepositoriesStore, VmBackupsStore } from '../definitions/vm-backup';
 
 /** The part of the service context that the VM backup service uses. */
 export type VmBackupsContext = Pick<

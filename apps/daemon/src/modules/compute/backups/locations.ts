@@ -4,10 +4,10 @@ import { findMissingCapabilities } from '@quorate/core/compute/capabilities';
 import { isInService } from '@quorate/core/compute/node';
 import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { AppError } from '@quorate/core/errors/app-error';
-import { type KnownPool, poolNotFoundError } from '../pools/deps';
 import { requireAllowedPool } from '../admission/admission';
-import type { BackupsDeps } from './deps';
 import type { BackupLocation, PoolBackupLocation } from '../definitions/vm-backup';
+import { type KnownPool, poolNotFoundError } from '../pools/deps';
+import type { BackupsDeps } from './deps';
 
 /** Describes a backup location for messages. */
 export const describeLocation = (location: BackupLocation): string =>

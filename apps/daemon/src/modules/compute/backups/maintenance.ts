@@ -5,6 +5,7 @@ import { repositoryCalls } from '@quorate/core/compute/repository-calls';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
+import { hasSnapshot, type StoredVmBackup, type VmBackupRecord } from '../definitions/vm-backup';
 import { buildVmJob } from '../vm-job';
 import type { BackupsDeps } from './deps';
 import { claimLocation, describeLocation } from './locations';
@@ -18,7 +19,6 @@ import {
   updateRepository,
 } from './repositories';
 import { findExpiredBackups } from './retention';
-import { hasSnapshot, type StoredVmBackup, type VmBackupRecord } from '../definitions/vm-backup';
 
 /** The time for cleaning up after a job has failed or was canceled. */
 export const CLEANUP_TIMEOUT_MS = 4_000;
@@ -92,7 +92,7 @@ export const withBackupInUse = async <T>(
   use: () => Promise<T>,
 ): Promise<T> => {
   const { id: jobId, signal } = run;
-  if (record.work !== null && (await deps.queue.jobFactory.isOver(record.work.jobId, signal)))
+  if (record.work !== null && (await deps.queue.jobFactory.isFinished(record.work.jobId, signal)))
     await releaseBackup(deps, record, signal);
   const work = { jobId };
   const change = (current: VmBackupRecord) => (current.work === null ? { ...current, work } : undefined);
@@ -114,7 +114,7 @@ export const completeBackup = async (
   await deps.links.call({ node, call: repositoryCalls.writeSideFile }, { destination, name, text }, { signal });
   deps.failpoint('vm-backup.manifest-stored');
   const change = (current: VmBackupRecord) =>
-    current.phase === 'taking' ? ({ ...current, phase: 'kept', work: null } as const) : undefined;
+    current.phase === 'creating' ? ({ ...current, phase: 'kept', work: null } as const) : undefined;
   const completed = await updateBackupRecord(deps, { record, change }, signal);
   if (completed === undefined) throw supersededError();
   deps.failpoint('vm-backup.completed');
@@ -191,7 +191,7 @@ export const rollBackBackup = async (deps: BackupsDeps, record: VmBackupRecord, 
  */
 export const recoverBackup = async (deps: BackupsDeps, record: VmBackupRecord, signal: AbortSignal) => {
   if (record.phase === 'kept') return record;
-  if (record.phase === 'taking' && hasSnapshot(record) && (await ownsData(deps, record, signal))) {
+  if (record.phase === 'creating' && hasSnapshot(record) && (await ownsData(deps, record, signal))) {
     const repository = await openRepository(deps, { id: record.repository }, signal);
     return completeBackup(deps, { record, repository }, signal);
   }
@@ -224,7 +224,7 @@ const logFailure =
 export const cleanUpBackups = async (deps: BackupsDeps, run: JobRun): Promise<void> => {
   const { signal } = run;
   for (const { id, work } of await deps.index.readInUse(signal)) {
-    if (work === null || !(await deps.queue.jobFactory.isOver(work.jobId, signal))) continue;
+    if (work === null || !(await deps.queue.jobFactory.isFinished(work.jobId, signal))) continue;
     // The job may have changed the record before it ended.
     const record = (await deps.store.get(id, signal))?.value;
     if (record?.work?.jobId !== work.jobId) continue;

@@ -1,7 +1,7 @@
 import { createClusterKey, parseClusterKey } from '@quorate/pki/cluster-key';
 import { describe, expect, it } from 'vitest';
-import { decryptManifest, decryptPassword, encryptManifest, encryptPassword } from './manifest';
 import { ManifestSchema } from '../definitions/vm-backup';
+import { decryptManifest, decryptPassword, encryptManifest, encryptPassword } from './manifest';
 import { createBackupRecord } from './testing/backup-record';
 
 const stored = createClusterKey();

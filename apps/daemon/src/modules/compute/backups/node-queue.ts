@@ -13,7 +13,7 @@ export const createNodeQueue = (activity: string) => {
   ): Promise<T> => {
     const mutex = mutexes.get(node) ?? createMutex();
     mutexes.set(node, mutex);
-    progress({ percent: null, words: `waiting to start the ${activity} on node ${node}` });
+    progress({ percent: null, message: `waiting to start the ${activity} on node ${node}` });
     let running: Promise<T> | undefined;
     const start = (): Promise<T> => {
       running = task();

@@ -3,10 +3,10 @@ import { type AppError, toAppError } from '@quorate/core/errors/app-error';
 import { type Condition, withCondition } from '@quorate/core/resources/metadata';
 import type { StatusUpdate } from '../../../platform/resources/resource-status';
 import type { JobRun } from '../../jobs/job-kind';
-import { isRetryableVmJobError, VM_JOB_RETRY } from '../vm-job';
 import type { VmReport, VmResource } from '../definitions/vm';
-import type { BackupsDeps } from './deps';
 import { BACKED_UP_CONDITION } from '../definitions/vm-backup';
+import { isRetryableVmJobError, VM_JOB_RETRY } from '../vm-job';
+import type { BackupsDeps } from './deps';
 
 const isFinalFailure = (error: AppError, run: JobRun): boolean =>
   !run.signal.aborted && (!isRetryableVmJobError(error) || run.attempt >= VM_JOB_RETRY.attempts);

@@ -12,10 +12,10 @@ import {
 import { AppError } from '@quorate/core/errors/app-error';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
+import type { RepositoryRecord } from '../definitions/vm-backup';
 import type { BackupsDeps } from './deps';
 import { claimLocation, getBucket, getPool, listNodesOfPool, locationExists, noAccessError } from './locations';
 import { decryptPassword, encryptPassword, PASSWORD_PREFIX } from './manifest';
-import type { RepositoryRecord } from '../definitions/vm-backup';
 
 export type RepositoryAddress = Pick<RepositoryRecord, 'lineage' | 'place' | 'project'>;
 

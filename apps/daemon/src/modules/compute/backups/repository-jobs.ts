@@ -26,7 +26,7 @@ const forgetAbandonedSnapshots = async (deps: BackupsDeps, repository: OpenRepos
   // The order of the reads matters, because a backup has a record before it has a snapshot.
   const snapshots = await listSnapshots(deps, repository, signal);
   const backups = await deps.index.listInRepository(id, signal);
-  if (backups.some(({ phase }) => phase === 'taking')) return;
+  if (backups.some(({ phase }) => phase === 'creating')) return;
   const recorded = new Set(backups.map(({ snapshotId }) => snapshotId));
   const unknown = snapshots.filter((snapshot) => snapshot.tags.includes(getOwnerTag(id)) && !recorded.has(snapshot.id));
   if (unknown.length === 0) return;
@@ -57,7 +57,7 @@ export const runPruneJob = async (deps: BackupsDeps, id: string, run: JobRun) =>
   const repository = await openRepository(deps, { id }, signal);
   await forgetAbandonedSnapshots(deps, repository, run);
   deps.failpoint('vm-backup.pruning');
-  onProgress({ percent: null, words: `pruning the repository on node ${repository.node}` });
+  onProgress({ percent: null, message: `pruning the repository on node ${repository.node}` });
   const { freedBytes, sizeBytes } = await deps.links.call(
     { node: repository.node, call: repositoryCalls.prune },
     { repository: repository.access },
@@ -79,7 +79,7 @@ export const runCheckJob = async (deps: BackupsDeps, input: CheckBackupRepositor
   // A check of the structure alone must not clear a failure that only reading the data reveals.
   const readData = input.readData || (previous?.isIntact === false && previous.readData);
   const { node, access, place } = await openRepository(deps, { id }, signal);
-  onProgress({ percent: null, words: `checking the repository on node ${node}` });
+  onProgress({ percent: null, message: `checking the repository on node ${node}` });
   const result = await deps.links
     .call({ node, call: repositoryCalls.check }, { repository: access, readData }, { signal, onProgress })
     .catch((error: unknown) => {

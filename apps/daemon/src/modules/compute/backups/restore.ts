@@ -3,11 +3,11 @@ import { BACKUP_FILES, type BackupFile, backupCalls, backupDiskFile } from '@quo
 import { getSlot, type Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { JobRun } from '../../jobs/job-kind';
+import type { StoredVmBackup, VmBackupRecord } from '../definitions/vm-backup';
 import { recordFailedRestore } from './corruption';
 import type { BackupsDeps } from './deps';
 import { findCompleteBackup, withBackupInUse } from './maintenance';
 import { openRepository, withNodeAccess } from './repositories';
-import type { StoredVmBackup, VmBackupRecord } from '../definitions/vm-backup';
 
 /**
  * Sorts the files that a node has stored into the order of the VM's volumes: disks, firmware state, seed.

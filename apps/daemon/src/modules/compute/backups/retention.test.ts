@@ -2,8 +2,8 @@ import type { Retention } from '@quorate/core/backup/retention';
 import type { VerificationOutcome } from '@quorate/core/compute/backup-calls';
 import { createTicks } from '@quorate/core/schedules/ticks';
 import { describe, expect, it } from 'vitest';
-import { findExpiredBackups, getRetainedUntil, planRetentionLock, willExpireAnother } from './retention';
 import type { VmBackupRecord } from '../definitions/vm-backup';
+import { findExpiredBackups, getRetainedUntil, planRetentionLock, willExpireAnother } from './retention';
 import { createBackupRecord } from './testing/backup-record';
 
 const verified = (outcome: VerificationOutcome) => ({
@@ -30,7 +30,7 @@ it.each<[string, Partial<VmBackupRecord>[], number[]]>([
 });
 
 it('predicts whether a planned backup will replace an older backup', () => {
-  const planned = createBackupRecord(2, { phase: 'taking', content: null });
+  const planned = createBackupRecord(2, { phase: 'creating', content: null });
   const backups = [createBackupRecord(1, { ...unlocked, ...verified('passed') })];
   const retention = { newest: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
   expect(willExpireAnother(planned, { backups, retention })).toBe(true);

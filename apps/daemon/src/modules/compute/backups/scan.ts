@@ -11,6 +11,7 @@ import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { ProjectNameSchema } from '@quorate/core/resources/names';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
+import { type BackupLocation, hasSnapshot, type VmBackupRecord } from '../definitions/vm-backup';
 import type { BackupsDeps } from './deps';
 import { describeLocation, locationExists } from './locations';
 import { cleanUpBackups, updateBackupRecord } from './maintenance';
@@ -25,7 +26,6 @@ import {
   readSideFiles,
   updateRepository,
 } from './repositories';
-import { type BackupLocation, hasSnapshot, type VmBackupRecord } from '../definitions/vm-backup';
 
 type Scan = {
   /** Read before any location is listed, so that a backup that is created or deleted meanwhile is left alone. */
@@ -148,7 +148,7 @@ export const scanBackups = async (deps: BackupsDeps, run: JobRun): Promise<VmBac
   };
   const failures = new Set<string>();
   const attempt = (place: BackupLocation, step: Promise<void>): Promise<unknown> => {
-    run.progress({ percent: null, words: `scanning ${describeLocation(place)}` });
+    run.progress({ percent: null, message: `scanning ${describeLocation(place)}` });
     return step.catch((error: unknown) => {
       signal.throwIfAborted();
       if (place.kind === 'object-store') scan.result.objectStoreError = toAppError(error).message;

@@ -14,10 +14,11 @@ import {
   VmBackupPayloadSchema,
 } from '@quorate/core/api/vm-backups';
 import { z } from 'zod';
-import { defineVmJobKind } from '../vm-job';
 import { createVmsStore } from '../definitions/vm';
-import { createRepositoriesApi, createVmBackups } from './api';
+import { createRepositoriesStore, createVmBackupsStore } from '../definitions/vm-backup';
 import { getVmBackupIndex } from '../definitions/vm-backup-index';
+import { defineVmJobKind } from '../vm-job';
+import { createRepositoriesApi, createVmBackups } from './api';
 import { runBackupJob, runCopyJob, runVerifyJob } from './backup-jobs';
 import type { BackupsDeps, VmBackupsContext, VmBackupsServiceDeps } from './deps';
 import { chooseLocation } from './locations';
@@ -28,7 +29,6 @@ import { prepareRepository } from './repositories';
 import { runCheckJob, runPruneJob } from './repository-jobs';
 import { createRestoreOperations } from './restore';
 import { scanBackups } from './scan';
-import { createRepositoriesStore, createVmBackupsStore } from '../definitions/vm-backup';
 
 const LONG_JOB_OPTIONS = { timeoutMs: 24 * 3_600_000, concurrency: 2 };
 /** The nodes do the work, and the node queues limit their load. This only bounds the worker slots that backups occupy. */
@@ -83,7 +83,7 @@ const createJobKinds = (deps: BackupsDeps) => [
   }),
   defineVmJobKind({
     ...LONG_JOB_OPTIONS,
-    kind: 'vm.backup-prove',
+    kind: 'vm.backup-verify',
     schema: OneVmBackupSchema,
     run: ({ id }, run) => runVerifyJob(deps, id, run),
   }),

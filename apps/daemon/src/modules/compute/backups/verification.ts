@@ -7,12 +7,12 @@ import { isInService } from '@quorate/core/compute/node';
 import { getSlot } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { JobRun } from '../../jobs/job-kind';
+import type { StoredVmBackup, VmBackupRecord } from '../definitions/vm-backup';
 import { recordCorruption } from './corruption';
 import type { BackupsDeps } from './deps';
 import { getPool } from './locations';
 import { findCompleteBackup, updateBackupRecord, withBackupInUse } from './maintenance';
 import { type OpenRepository, openRepository, withNodeAccess } from './repositories';
-import type { StoredVmBackup, VmBackupRecord } from '../definitions/vm-backup';
 
 type Subject = { readonly record: StoredVmBackup; readonly repository: OpenRepository };
 

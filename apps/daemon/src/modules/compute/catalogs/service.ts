@@ -22,12 +22,12 @@ import type { ServiceContext } from '../../../platform/context';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import type { JobQueue } from '../../jobs/queue/service';
+import { createCatalogsStore } from '../definitions/catalog';
+import { createPoolsStore } from '../definitions/pool';
 import type { NodesService } from '../nodes/service';
 import type { PoolsService } from '../pools/service';
-import { createPoolsStore } from '../definitions/pool';
 import { buildVmJob, defineVmJobKind, isRetryableVmJobError } from '../vm-job';
 import { findLatestBuild } from './find-latest-build';
-import { createCatalogsStore } from '../definitions/catalog';
 
 type CatalogsContext = Pick<ServiceContext, 'config' | 'etcd' | 'gate' | 'proxySettings' | 'resources'>;
 type CatalogsServiceDeps = {
@@ -144,7 +144,7 @@ const downloadLatestBuild = async (
 ) => {
   const image = await findImage(deps, name, run.signal);
   const source = requireSource(image, arch);
-  run.progress({ percent: null, words: `looking up the latest build of ${name} on ${new URL(image.url).host}` });
+  run.progress({ percent: null, message: `looking up the latest build of ${name} on ${new URL(image.url).host}` });
   const readText = (url: string) =>
     downloadText({
       url,

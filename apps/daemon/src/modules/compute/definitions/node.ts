@@ -101,7 +101,7 @@ export const createNodesStore = (
       (await etcd.leaseKeepAliveOnce(lease, { signal })).ttlSeconds > 0,
 
     silent: (name: string): Compare => absent(ALIVE.getKey(name)),
-    notRevoked: (serial: string): Compare => absent(keysForKind('ended-certificates').getKey(serial)),
+    notRevoked: (serial: string): Compare => absent(keysForKind('revoked-certificates').getKey(serial)),
     remove: (name: string): readonly Op[] => [...store.remove(name), { kind: 'delete', key: ALIVE.getKey(name) }],
     /** Grants a new lease, and returns the transaction fragment that writes the liveness key with it. */
     alive: async (name: string, ttlSeconds: number, signal: AbortSignal): Promise<Txn> => {

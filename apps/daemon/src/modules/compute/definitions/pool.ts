@@ -17,14 +17,16 @@ import {
 import { keysForKind } from '../../../platform/store/keys';
 import { createCodec, createRecords, type RecordsEtcd } from '../../../platform/store/records';
 
-/** A storage pool. `locksHold` says whether file locks work across its nodes, and is null if that was not tested. */
+/**
+ * A storage pool. `supportsLocks` says whether file locks work across its nodes, and is null if that was not tested.
+ */
 const PoolRecordSchema = z.object({
   v: z.literal(1),
   metadata: StoredMetadataSchema,
   place: PoolLocationSchema,
   nodes: z.array(z.string()),
   isShared: z.boolean(),
-  locksHold: z.boolean().nullable(),
+  supportsLocks: z.boolean().nullable(),
   ceph: PoolSchema.shape.ceph,
   /** Where the daemons of an RBD pool's cluster listen. Guests must not reach these endpoints. */
   cephDaemons: CephDaemonsSchema.optional(),
@@ -57,8 +59,8 @@ export const poolResource = {
 } satisfies ResourceDefinition<PoolRecord, PoolReport, never>;
 
 /**
- * The last scan of one directory. `strangers` lists the volumes without an owner. `jobId` lets a later attempt of the
- * same job reuse the result.
+ * The last scan of one directory. `unknownVolumes` lists the volumes without an owner. `jobId` lets a later attempt of
+ * the same job reuse the result.
  */
 const ScanRecordSchema = z.object({
   v: z.literal(1),
@@ -66,7 +68,7 @@ const ScanRecordSchema = z.object({
   node: z.string().nullable(),
   jobId: z.string(),
   at: z.string(),
-  strangers: z.array(z.string()),
+  unknownVolumes: z.array(z.string()),
   appeared: z.array(z.string()),
   missing: z.array(z.string()),
 });

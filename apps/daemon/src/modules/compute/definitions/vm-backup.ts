@@ -92,8 +92,8 @@ export const ManifestSchema = DescriptionFieldsSchema.extend({
 export type Manifest = z.infer<typeof ManifestSchema>;
 
 const VmBackupRecordSchema = ManifestSchema.extend({
-  /** `taking` means that the backup is being created. Only a backup in the phase `kept` is complete and usable. */
-  phase: z.enum(['taking', 'kept', 'deleting']),
+  /** Only a backup in the phase `kept` is complete and usable. */
+  phase: z.enum(['creating', 'kept', 'deleting']),
   place: LocationSchema,
   /** The job that is using the backup. */
   work: z.object({ jobId: z.string() }).nullable(),

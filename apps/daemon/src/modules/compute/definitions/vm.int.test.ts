@@ -34,7 +34,7 @@ const buildRecord = (name: string): VmRecord => {
     v: 1,
     spec: { id: randomUUID(), name, cpus: 1, memoryBytes: 2 ** 24, disks: [], ...rest },
     node: 'n1',
-    wanted: 'running',
+    desired: 'running',
     task: null,
   };
 };

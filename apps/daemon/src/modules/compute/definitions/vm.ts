@@ -33,8 +33,8 @@ import { SeedDigestsSchema } from '../cloud-init/digests';
 const DELETED = keysForKind('compute/deleted');
 /** `createdAt` is that of the deleted VM. */
 const TombstoneSchema = z.object({ createdAt: z.string() });
-/** The etcd key of the allocation guard, whose stored name is `compute/turn`. */
-const ALLOCATION_GUARD_KEY = keysForKind('compute/turn').getKey('all');
+/** The etcd key of the allocation guard. */
+const ALLOCATION_GUARD_KEY = keysForKind('compute/allocation-guard').getKey('all');
 
 /** A start, a stop or an edit, with its progress. See "Desired state" in DESIGN.md. */
 const SpecChangeSchema = ChangeResultSchema.extend({
@@ -68,7 +68,7 @@ const VmRecordSchema = z.object({
    * The desired state: what a user last requested, or what the guest did. It decides what is restarted after a node is
    * lost, and is not the actual state.
    */
-  wanted: z.enum(['running', 'stopped']),
+  desired: z.enum(['running', 'stopped']),
   /** The latest start, stop or edit that needed no job. Its ID is derived from the request's idempotency key. */
   change: SpecChangeSchema.optional(),
   /**
@@ -85,28 +85,28 @@ const VmRecordSchema = z.object({
    * Set when a recovery is undone. A node that holds a higher fencing token has changed the VM since this record was
    * correct.
    */
-  trueUpToFence: z
+  validUpToFence: z
     .string()
     .regex(/^\d{1,20}$/)
     .optional(),
   /** The `since` time of the last status that the node reported on its own. It prevents duplicate events. */
-  heardSince: z.string().optional(),
+  reportedSince: z.string().optional(),
   /**
    * The migration in progress. The VM's memory is also allocated on node `to`. Only `attempt` may commit the migration.
    */
-  move: z.object({ to: z.string(), attempt: z.string().nullable() }).optional(),
+  migration: z.object({ to: z.string(), attempt: z.string().nullable() }).optional(),
   /** The last reboot job that shut down the guest. Later attempts of that job only start the VM. */
   shutDownByJobId: z.string().optional(),
   /** Absent for a clone and a restored copy, until its cloud-init settings change. */
   seedDigests: SeedDigestsSchema.optional(),
   restoreVolumes: z.array(RestoreVolumesSchema).optional(),
   /** The last migration that was committed. */
-  movedBy: z.object({ jobId: z.string(), attempt: z.string() }).optional(),
+  migratedBy: z.object({ jobId: z.string(), attempt: z.string() }).optional(),
   lastMigration: MigrationReportSchema.optional(),
   /** For an HA VM, the times of recent automatic restarts, in Unix milliseconds, oldest first. */
   restartsMs: z.array(z.number()).optional(),
   /** For an HA VM, true once its disks exist, even if the creating job does not finish. */
-  isMade: z.boolean().optional(),
+  hasDisks: z.boolean().optional(),
   /** True if the VM should be running, no node can take it, and an event has reported this. */
   isStranded: z.boolean().optional(),
   /** The size that the VM's process may still have after the spec was reduced. It counts toward the project's quota. */
@@ -117,7 +117,7 @@ const VmRecordSchema = z.object({
   givenUpReason: z.enum(['RestartLimitReached', 'RevertInterrupted']).optional(),
   /**
    * The VM's latest job, which is the only job that may change the VM. `isDone` means that the job has done its work.
-   * `asked` is derived from the idempotency key and identifies a retry of the same request.
+   * `requestId` is derived from the idempotency key and identifies a retry of the same request.
    */
   // `kind` is not an enum, so that a record with a task kind from a newer version stays readable.
   task: z
@@ -125,7 +125,7 @@ const VmRecordSchema = z.object({
       jobId: z.string(),
       kind: z.string(),
       isDone: z.boolean(),
-      asked: z.string(),
+      requestId: z.string(),
       /** The total size of the VM's disks after the job. It counts toward the quotas until the job is done. */
       reservedDiskBytes: z.number().optional(),
       generation: z.number().int(),
@@ -150,15 +150,15 @@ const vmResource: ResourceDefinition<VmRecord, VmReport, 'id' | 'node' | 'port'>
   reportSchema: VmReportSchema,
   getName: ({ spec }) => spec.name,
   // The ID gives every request a new generation, even a start of a VM that should already be running.
-  getSpec: ({ spec: { snapshots: _, ...spec }, wanted, change }) => ({
+  getSpec: ({ spec: { snapshots: _, ...spec }, desired, change }) => ({
     ...spec,
-    powerState: wanted,
+    powerState: desired,
     changeId: change?.id ?? null,
   }),
   indexes: {
     id: ({ spec }) => [spec.id],
     // A migrating VM is also found under its target.
-    node: ({ node, move }) => (move === undefined || move.to === node ? [node] : [node, move.to]),
+    node: ({ node, migration }) => (migration === undefined || migration.to === node ? [node] : [node, migration.to]),
     port: ({ spec }) => [...new Set(spec.nics.flatMap((nic) => nic.forwards.map(({ hostPort }) => `${hostPort}`)))],
   },
 };

@@ -17,10 +17,10 @@ const node = (name: string, state: NodeState = 'ready') =>
     capabilities: X86_CAPABILITIES,
     labels: {},
   }) as NodeInfo;
-const vm = (name: string, nodeName: string, { ha = false, wanted = 'running' } = {}) => {
+const vm = (name: string, nodeName: string, { ha = false, desired = 'running' } = {}) => {
   const spec = { name, ha, cpus: 1, memoryBytes: 2 * GIB, startOrder: 100, disks: [{ volume: { pool: place } }] };
   return {
-    value: { spec: { ...spec, nics: [] }, node: nodeName, wanted },
+    value: { spec: { ...spec, nics: [] }, node: nodeName, desired },
     metadata: { labels: {} },
   } as unknown as VmResource;
 };
@@ -34,7 +34,7 @@ const cluster = {
 
 it.each([
   ['another node has the memory', {}],
-  ['the other VM is stopped', { vms: [web, vm('db', 'b', { wanted: 'stopped' })] }],
+  ['the other VM is stopped', { vms: [web, vm('db', 'b', { desired: 'stopped' })] }],
   ['memory is overcommitted', { vms: [web, vm('db', 'b')], overcommit: { memory: 2, cpu: 0 } }],
   ['there are no HA VMs', { vms: [vm('db', 'a')], nodes: [node('a')] }],
   ['the node has already failed', { nodes: [node('a', 'not-ready')] }],

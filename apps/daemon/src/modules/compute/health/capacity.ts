@@ -4,8 +4,8 @@ import { createFailoverEstimator } from '@quorate/core/compute/failover-capacity
 import type { NodeInfo } from '@quorate/core/compute/node';
 import type { PlacementCluster } from '@quorate/core/compute/placement';
 import type { ComputeFacts } from '@quorate/core/health/compute-messages';
-import type { KnownPool } from '../pools/deps';
 import type { VmResource } from '../definitions/vm';
+import type { KnownPool } from '../pools/deps';
 
 type Cluster = Pick<PlacementCluster, 'overcommit' | 'securityGroups'> & {
   readonly vms: readonly Pick<VmResource, 'value' | 'metadata'>[];
@@ -23,14 +23,14 @@ export const findCapacityProblems = async ({
   pools,
   ...limits
 }: Cluster): Promise<ComputeFacts['VM_HA_CAPACITY_LOW']> => {
-  if (!vms.some(({ value }) => value.spec.ha && value.wanted === 'running')) return [];
+  if (!vms.some(({ value }) => value.spec.ha && value.desired === 'running')) return [];
   const load = createClusterLoad();
   const haVmsByNode = new Map(nodes.filter(({ isAlive }) => isAlive).map(({ name }) => [name, [] as PlacementVm[]]));
   const inRestartOrder = vms.toSorted(
     ({ value: a }, { value: b }) => a.spec.startOrder - b.spec.startOrder || b.spec.memoryBytes - a.spec.memoryBytes,
   );
   for (const { value, metadata } of inRestartOrder) {
-    const isRunning = value.wanted === 'running';
+    const isRunning = value.desired === 'running';
     const vm = toPlacementVm(value.spec, { labels: metadata.labels, isRunning });
     load.add(value.node, vm);
     if (value.spec.ha && isRunning) haVmsByNode.get(value.node)?.push(vm);

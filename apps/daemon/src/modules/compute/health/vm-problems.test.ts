@@ -5,9 +5,9 @@ import type { VmRecord } from '../definitions/vm';
 import { findOverdueBackups, findVmProblems } from './vm-problems';
 
 describe('findVmProblems', () => {
-  type Case = Partial<Pick<VmRecord, 'wanted' | 'isStranded' | 'node'>> & { ha?: boolean; falseCondition?: string };
+  type Case = Partial<Pick<VmRecord, 'desired' | 'isStranded' | 'node'>> & { ha?: boolean; falseCondition?: string };
   const findCodes = (state: ProcessState, { ha = false, falseCondition: type, ...fields }: Case): string[] => {
-    const record = { spec: { name: 'web', ha }, node: 'n1', wanted: 'running', ...fields } as VmRecord;
+    const record = { spec: { name: 'web', ha }, node: 'n1', desired: 'running', ...fields } as VmRecord;
     const conditions = type ? withCondition([], { type, status: 'false', reason: 'Test', message: 'why' }, 0) : [];
     const problems = findVmProblems([record], () => ({ report: { node: 'n1', state }, conditions }));
     return Object.entries(problems).flatMap(([code, vms]) => (vms.length > 0 ? [code] : []));
@@ -15,7 +15,7 @@ describe('findVmProblems', () => {
 
   it.each<[string, ProcessState, Case, string[]]>([
     ['a running VM', 'running', {}, []],
-    ['a crashed VM', 'crashed', { wanted: 'stopped' }, ['VM_FAILED']],
+    ['a crashed VM', 'crashed', { desired: 'stopped' }, ['VM_FAILED']],
     ['a panicked HA VM', 'panicked', { ha: true }, ['VM_FAILED']],
     ['a VM in a full pool', 'out-of-space', {}, ['VM_FAILED']],
     ['a crash on the previous node', 'crashed', { node: 'n2' }, []],
@@ -25,7 +25,7 @@ describe('findVmProblems', () => {
     [
       'an HA VM after its last restart',
       'crashed',
-      { ha: true, wanted: 'stopped', falseCondition: 'Scheduled' },
+      { ha: true, desired: 'stopped', falseCondition: 'Scheduled' },
       ['VM_HA_RESTART_FAILED'],
     ],
     ['an unscheduled VM without HA', 'stopped', { falseCondition: 'Scheduled' }, []],

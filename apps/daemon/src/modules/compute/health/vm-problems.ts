@@ -7,9 +7,9 @@ import { createTicks } from '@quorate/core/schedules/ticks';
 import type { ResourceStatus } from '../../../platform/resources/resource-status';
 import type { ScheduleRecord } from '../../jobs/schedules/store';
 import { CLOCK_TOLERANCE_MS } from '../backup-policies/overdue';
+import type { VmRecord, VmReport } from '../definitions/vm';
 import { BACKED_UP_CONDITION } from '../definitions/vm-backup';
 import { isMissing } from '../vms/state/status';
-import type { VmRecord, VmReport } from '../definitions/vm';
 
 type VmProblems = Pick<ComputeFacts, 'VM_FAILED' | 'VM_HA_RESTART_FAILED' | 'VM_BACKUP_FAILED'>;
 type VmStatus = Pick<ResourceStatus<Pick<VmReport, 'node' | 'state'>>, 'report' | 'conditions'>;
@@ -23,12 +23,12 @@ export const findVmProblems = (vms: readonly VmRecord[], getStatus: (name: strin
   const failed: VmProblems['VM_FAILED'][number][] = [];
   const notRestarted: VmProblems['VM_HA_RESTART_FAILED'][number][] = [];
   const notBackedUp: VmProblems['VM_BACKUP_FAILED'][number][] = [];
-  for (const { spec, node, wanted } of vms) {
+  for (const { spec, node, desired } of vms) {
     const status = getStatus(spec.name);
     const unreportedState = isMissing(status) ? 'missing' : 'unknown';
     // After a migration or a failover, the last report can still be from the previous node.
     const state = status.report?.node === node ? status.report.state : unreportedState;
-    const isRestarting = spec.ha && wanted === 'running' && state === 'crashed';
+    const isRestarting = spec.ha && desired === 'running' && state === 'crashed';
     // The record's `isStranded` is not used, because it stays set if the VM's node acquires the lease again.
     const unscheduled = spec.ha ? findFalseCondition(status, 'Scheduled') : undefined;
     if (unscheduled !== undefined) notRestarted.push({ vm: spec.name, reason: unscheduled.message });

@@ -5,8 +5,8 @@ import type { NodeInfo } from '@quorate/core/compute/node';
 import { getLabelFields } from '@quorate/core/resources/metadata';
 import { Gauge, Registry } from 'prom-client';
 import type { Resource } from '../../../platform/resources/resource-store';
-import { canServe } from './owner';
 import type { LoadBalancerRecord, LoadBalancerReport } from '../definitions/load-balancer';
+import { canServe } from './owner';
 
 export type ClusterView = {
   readonly vms: readonly BackendVm[];

@@ -11,9 +11,13 @@ import type { ServiceContext } from '../../../platform/context';
 import type { StatusUpdate } from '../../../platform/resources/resource-status';
 import type { Resource } from '../../../platform/resources/resource-store';
 import { commit } from '../../../platform/store/txn';
+import {
+  createLoadBalancersStore,
+  type LoadBalancerRecord,
+  type LoadBalancerReport,
+} from '../definitions/load-balancer';
 import { type ClusterView, describeLoadBalancer } from './describe';
 import { canServe, chooseOwner } from './owner';
-import { createLoadBalancersStore, type LoadBalancerRecord, type LoadBalancerReport } from '../definitions/load-balancer';
 
 export type MonitorContext = Pick<ServiceContext, 'clock' | 'etcd' | 'logger' | 'resources'>;
 type Balancer = Resource<LoadBalancerRecord>;

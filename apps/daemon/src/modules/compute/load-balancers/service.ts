@@ -13,13 +13,17 @@ import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
 import { admitToProject, requireFreeShare } from '../admission/admission';
+import {
+  createLoadBalancersStore,
+  type LoadBalancerRecord,
+  type LoadBalancersStore,
+} from '../definitions/load-balancer';
 import { createVmsStore } from '../definitions/vm';
 import { planAddress, requireFreeNameAndPort } from './conflicts';
 import { type ClusterView, describeLoadBalancer, renderLoadBalancerMetrics } from './describe';
 import { createMonitor, type MonitorContext } from './monitor';
 import { chooseOwner } from './owner';
 import { requirePublishablePort } from './published-port';
-import { createLoadBalancersStore, type LoadBalancerRecord, type LoadBalancersStore } from '../definitions/load-balancer';
 
 type Context = MonitorContext & Pick<ServiceContext, 'config' | 'gate' | 'observer' | 'signal' | 'untilServing'>;
 type Deps = {

@@ -5,8 +5,8 @@ import type { NetworkRules } from '@quorate/core/compute/network-rules';
 import { getIpv6Cidr, getNetworkDomain, getOverlayMtu, getOverlayNames } from '@quorate/core/compute/overlay';
 import { NetworkConfigSchema } from '@quorate/core/compute/vm';
 import { getLabelFields } from '@quorate/core/resources/metadata';
-import type { VmInventory } from '../definitions/vm';
 import type { NetworkRecord } from '../definitions/network';
+import type { VmInventory } from '../definitions/vm';
 
 /** Returns a network's configuration without the other fields of its record. */
 export const toNetworkPlan = (network: NetworkPlan): NetworkPlan => ({

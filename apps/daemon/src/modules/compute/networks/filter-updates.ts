@@ -12,6 +12,7 @@ import { localIpv4Networks } from '@quorate/host/local-addresses';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
+import type { NetworkRulesStore } from '../definitions/network-rules';
 import { poolResource } from '../definitions/pool';
 import {
   type ObjectStoreAddress,
@@ -20,7 +21,6 @@ import {
   planNodeEndpoints,
   planProtection,
 } from './protected-endpoints';
-import type { NetworkRulesStore } from '../definitions/network-rules';
 import type { ReportingNode } from './topology';
 
 /** The part of the service context that the update loop uses. */

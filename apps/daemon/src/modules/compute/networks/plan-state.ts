@@ -17,7 +17,7 @@ import type { Vnis } from './assignments';
 export type NetworkedVm = {
   readonly name: string;
   readonly metadata: Pick<Metadata, 'labels' | 'project'>;
-  readonly value: Pick<VmRecord, 'node' | 'move' | 'lastMigration'> & {
+  readonly value: Pick<VmRecord, 'node' | 'migration' | 'lastMigration'> & {
     readonly spec: { readonly nics: readonly VmNic[] };
   };
 };
@@ -40,7 +40,7 @@ type OverlayNetwork = { readonly config: NetworkConfig & { readonly cidr: string
 export const getNetworkView = memoizeByObject(({ name, metadata: { project, labels }, value }: NetworkedVm) => {
   const { nics } = value.spec;
   const source = value.lastMigration?.from;
-  return { name, project, labels, nics, nodes: [value.node, value.move?.to ?? [], source ?? []].flat() };
+  return { name, project, labels, nics, nodes: [value.node, value.migration?.to ?? [], source ?? []].flat() };
 });
 
 /**

@@ -5,14 +5,14 @@ import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
 import { memoizeByObject } from '@quorate/kit/memoize';
 import type { ServiceContext } from '../../../platform/context';
 import { createLoadBalancersStore } from '../definitions/load-balancer';
-import { serialForKey } from '../nodes/admission';
+import { createNetworksStore } from '../definitions/network';
 import { createNodesStore, type NodeRecord } from '../definitions/node';
 import { createProjectsStore } from '../definitions/project';
 import { createSecurityGroupsStore } from '../definitions/security-group';
 import { createVmsStore } from '../definitions/vm';
+import { serialForKey } from '../nodes/admission';
 import { createVniStore } from './assignments';
 import { getNetworkView, planNetworkState, planPeers } from './plan-state';
-import { createNetworksStore } from '../definitions/network';
 
 export type StateCacheContext = Pick<ServiceContext, 'clusterId' | 'config' | 'etcd' | 'generation' | 'resources'> & {
   readonly revokedCertificates: { readonly serials: () => readonly string[] };

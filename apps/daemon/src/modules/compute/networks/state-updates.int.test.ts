@@ -15,10 +15,10 @@ import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
-import { serialForKey } from '../nodes/admission';
 import { createNodesStore } from '../definitions/node';
 import { createSecurityGroupsStore } from '../definitions/security-group';
 import { createVmsStore, type VmRecord } from '../definitions/vm';
+import { serialForKey } from '../nodes/admission';
 import { startNetworkReports } from './reports';
 import { startStateUpdates } from './state-updates';
 
@@ -98,7 +98,7 @@ const putVm = (number: number, overrides: Partial<VmRecord> = {}, network: Netwo
     createdAt: '',
     createdBy: '',
   };
-  return createVmsStore(getResources()).put({ v: 1, spec, node: 'a', wanted: 'running', task: null, ...overrides });
+  return createVmsStore(getResources()).put({ v: 1, spec, node: 'a', desired: 'running', task: null, ...overrides });
 };
 
 beforeAll(async () => {
@@ -132,7 +132,7 @@ it('sends only the difference, and only to the nodes that have the network', asy
 it("gives a migration's target the VM's network and groups, even if a restore has removed the network's record", async () => {
   const spec = { selector: 'app=db', inbound: [], outbound: null };
   const group = { v: 1, name: 'db', spec, requestId: '', createdAt: '', createdBy: '' } as const;
-  const migrating = { metadata: { labels: { app: 'db' } }, move: { to: 'b', attempt: null } };
+  const migrating = { metadata: { labels: { app: 'db' } }, migration: { to: 'b', attempt: null } };
   await write(
     createSecurityGroupsStore(getResources()).put(group),
     putVm(3, migrating, { ...DEFAULT_NETWORK, name: 'restored' }),

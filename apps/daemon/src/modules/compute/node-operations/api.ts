@@ -19,14 +19,14 @@ import type { ServiceContext } from '../../../platform/context';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
 import { buildRevokeOps } from '../../cluster/certificates/revocations-store';
 import type { VmBackupsService } from '../backups/service';
-import type { NetworksService } from '../networks/service';
-import type { PoolsService } from '../pools/service';
-import type { VmsService } from '../vms/service';
+import type { NodeRecord, NodesStore, StoredNode } from '../definitions/node';
 import { createVmsStore } from '../definitions/vm';
+import type { NetworksService } from '../networks/service';
 import { serialForKey } from '../nodes/admission';
 import { toNodeInfo } from '../nodes/info';
 import { createNodeQueryCache } from '../nodes/query-cache';
-import type { NodeRecord, NodesStore, StoredNode } from '../definitions/node';
+import type { PoolsService } from '../pools/service';
+import type { VmsService } from '../vms/service';
 
 type OtherServices = Pick<VmsService, 'drain'> &
   Pick<PoolsService, 'getPoolsByNode' | 'imagesOnlyOn'> &

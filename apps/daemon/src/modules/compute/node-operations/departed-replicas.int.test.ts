@@ -6,9 +6,9 @@ import type { JoinProgress } from '@quorate/core/join/saga';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
+import { createNodesStore, type NodeRecord } from '../definitions/node';
 import { createVmsStore } from '../definitions/vm';
 import { removeDepartedNode } from './departed-replicas';
-import { createNodesStore, type NodeRecord } from '../definitions/node';
 
 const { signal } = new AbortController();
 const JOIN_STARTED_MS = 1_000_000;
@@ -88,7 +88,7 @@ describe('the node of a replica that has left', () => {
       v: 1,
       spec,
       node: 'with-vm',
-      wanted: 'stopped',
+      desired: 'stopped',
       task: null,
       generation: 1,
     });

@@ -10,9 +10,9 @@ import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import { commit } from '../../../platform/store/txn';
 import type { VmBackupsService } from '../backups/service';
-import type { PoolsService } from '../pools/service';
-import { createVmsStore } from '../definitions/vm';
 import type { NodeRecord, NodesStore } from '../definitions/node';
+import { createVmsStore } from '../definitions/vm';
+import type { PoolsService } from '../pools/service';
 
 type DeparturesContext = Pick<
   ServiceContext,

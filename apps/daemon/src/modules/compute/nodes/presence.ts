@@ -13,8 +13,8 @@ import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import { commit } from '../../../platform/store/txn';
-import { type NodeCaller, serialForKey } from './admission';
 import type { KnownNodes, NodeRecord, NodesStore } from '../definitions/node';
+import { type NodeCaller, serialForKey } from './admission';
 
 /** The part of the service context that presence tracking uses. */
 export type PresenceContext = Pick<

@@ -14,6 +14,7 @@ import { memoizeByObject } from '@quorate/kit/memoize';
 import type { Wire } from '@quorate/kit/wire';
 import type { ServiceContext } from '../../../platform/context';
 import type { CaRotationService } from '../../cluster/certificates/ca-rotation-service';
+import { createNodesStore } from '../definitions/node';
 import { getUndoneGeneration, type UndoneRecoveryContext } from '../recovery/undone-recovery-effects';
 import {
   type AdmissionContext,
@@ -26,7 +27,6 @@ import {
 } from './admission';
 import { toNodeInfo } from './info';
 import { type PresenceContext, startPresence } from './presence';
-import { createNodesStore } from '../definitions/node';
 
 type NodesContext = AdmissionContext &
   PresenceContext &
@@ -59,7 +59,7 @@ const createClusterInfoSender = (context: NodesContext, deps: NodesServiceDeps) 
         replicaUrls: context.replicaUrls(),
         trustPem,
         caPem: context.ca().certPem,
-        endedSerials: context.revokedCertificates.serials().slice(-MAX_REVOKED_SERIALS),
+        revokedSerials: context.revokedCertificates.serials().slice(-MAX_REVOKED_SERIALS),
       };
       await wire.request(
         { name: nodeCalls.brief.name, input },

@@ -6,11 +6,11 @@ import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { createMutex } from '@quorate/kit/mutex';
 import type { JobRun } from '../../jobs/job-kind';
+import type { ImageRecord } from '../definitions/pool';
 import type { PoolsDeps } from './deps';
 import { lookUpCopies } from './image-copies';
 import { chooseImportTarget, importOnNode, type NodePool } from './node-import';
 import { baseImageVolume, findReadyImage, type ReadyImage, readImageBytes } from './ready-image';
-import type { ImageRecord } from '../definitions/pool';
 import { type NodeVolume, transferVolume, writeVolume } from './volume-transfer';
 
 type Request = NodePool & { readonly image: ReadyImage; readonly record: ImageRecord };

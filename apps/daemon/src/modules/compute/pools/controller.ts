@@ -1,7 +1,7 @@
 /** The part of a storage driver that runs on the replicas: the steps in which the types of pool differ. */
 import type { EditPoolInput } from '@quorate/core/api/pools';
-import type { PoolsDeps } from './deps';
 import type { PoolRecord } from '../definitions/pool';
+import type { PoolsDeps } from './deps';
 
 /** The fields of a request that hold the settings of one type of pool. */
 type PoolSettings = Pick<EditPoolInput, 'ceph'>;

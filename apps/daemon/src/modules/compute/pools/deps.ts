@@ -6,10 +6,10 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { ServiceContext } from '../../../platform/context';
 import type { FilesService } from '../../data/files/service';
 import type { JobQueue } from '../../jobs/queue/service';
+import type { PoolRecord, PoolsStore } from '../definitions/pool';
+import type { VmsStore } from '../definitions/vm';
 import type { VmBackupsStore } from '../definitions/vm-backup';
 import type { NodesService } from '../nodes/service';
-import type { VmsStore } from '../definitions/vm';
-import type { PoolRecord, PoolsStore } from '../definitions/pool';
 
 /** The part of the service context that the storage pool service uses. */
 export type PoolsContext = Pick<
@@ -29,7 +29,7 @@ export type PoolsDeps = PoolsContext &
   PoolsServiceDeps & { readonly store: PoolsStore; readonly vms: VmsStore; readonly backups: VmBackupsStore };
 
 /** A pool that has a record, or the built-in local pool. */
-export type KnownPool = Pick<PoolRecord, 'metadata' | 'place' | 'nodes' | 'isShared' | 'locksHold' | 'ceph'> & {
+export type KnownPool = Pick<PoolRecord, 'metadata' | 'place' | 'nodes' | 'isShared' | 'supportsLocks' | 'ceph'> & {
   readonly createdAt: string | null;
   readonly createdBy: string | null;
 };
@@ -44,7 +44,7 @@ export const listPools = async ({ nodes, store }: PoolsDeps, signal: AbortSignal
       place: { name: LOCAL_POOL, type: 'dir', path: null },
       nodes: names,
       isShared: false,
-      locksHold: null,
+      supportsLocks: null,
       createdAt: null,
       createdBy: null,
     },

@@ -28,8 +28,8 @@ const edit: PoolController['edit'] = async (deps, { before, nodes, removedNodes,
 };
 
 export const DIRECTORY_CONTROLLER: PoolController = {
-  describe: ({ place: location, nodes, isShared, locksHold }) =>
-    `${isShared ? 'Shared directory' : 'Directory'} ${location.path} on ${formatNames(nodes)}${locksHold === null ? '' : `; file locks ${locksHold ? 'work' : 'do not work'} across nodes`}`,
+  describe: ({ place: location, nodes, isShared, supportsLocks }) =>
+    `${isShared ? 'Shared directory' : 'Directory'} ${location.path} on ${formatNames(nodes)}${supportsLocks === null ? '' : `; file locks ${supportsLocks ? 'work' : 'do not work'} across nodes`}`,
   create: probePool,
   edit,
   testNode: async (deps, { record: { place: pool }, node }, signal) => {

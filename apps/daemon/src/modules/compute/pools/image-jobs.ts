@@ -17,11 +17,11 @@ import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import { admitToProject } from '../admission/admission';
 import { getImageUsage } from '../admission/usage';
+import type { ImageRecord } from '../definitions/pool';
 import { isRetryableVmJobError } from '../vm-job';
 import { formatNames, getDirectories, listPools, type PoolsDeps, queryDirectory } from './deps';
 import { chooseImportTarget, importOnNode, isNodeImportAvailable, toImportPool } from './node-import';
 import { baseImageVolume, type ReadyImage, readImageBytes, toReadyImage } from './ready-image';
-import type { ImageRecord } from '../definitions/pool';
 import { type VolumeBytes, writeVolume } from './volume-transfer';
 
 type ImportPayload = { readonly name: string; readonly url: string | null; readonly format: SourceFormat | null };
@@ -147,10 +147,10 @@ const importOnReplica = async (
   run: JobRun,
 ) => {
   const found = await deps.files.find(record.file, run.signal);
-  const isAvailable = found?.isWhole === true && found.sha256 === record.sha256;
+  const isAvailable = found?.isComplete === true && found.sha256 === record.sha256;
   const file = isAvailable ? found : url === null ? null : await download(deps, { record, url }, run);
   if (file === null) throw new AppError('NOT_FOUND', { message: `the image file ${record.file} no longer exists` });
-  run.progress({ percent: null, words: 'inspecting the image' });
+  run.progress({ percent: null, message: 'inspecting the image' });
   const head: Uint8Array[] = [];
   const headRange = { from: 0, to: Math.min(IMAGE_HEADER_BYTES, file.sizeBytes) };
   for await (const chunk of deps.files.read(file, headRange, run.signal)) head.push(Buffer.from(chunk));
@@ -183,7 +183,7 @@ const download = async (
       bytes += chunk.length;
       run.progress({
         percent: Math.floor((100 * bytes) / file.sizeBytes),
-        words: `downloading the image from ${new URL(url).host}`,
+        message: `downloading the image from ${new URL(url).host}`,
       });
       yield chunk;
     }
@@ -196,7 +196,7 @@ const download = async (
     const signal = AbortSignal.timeout(CLEANUP_TIMEOUT_MS);
     await files
       .find(file.name, signal)
-      .then((current) => (current?.isWhole === false ? files.drop(file, signal) : undefined))
+      .then((current) => (current?.isComplete === false ? files.drop(file, signal) : undefined))
       .catch(() => undefined);
     throw error;
   } finally {
@@ -280,7 +280,7 @@ export const deleteImage = async (deps: PoolsDeps, name: string, run: JobRun) =>
   const bases = await listBaseImages(deps, record, signal);
   for (const { directory, volume } of bases) {
     const location = `storage pool ${volume.pool.name}${directory.node === null ? '' : ` on node ${directory.node}`}`;
-    run.progress({ percent: null, words: `scanning ${location}` });
+    run.progress({ percent: null, message: `scanning ${location}` });
     const { names } = await queryDirectory(deps, directory, (node) =>
       links.call({ node, call: volumeCalls.clones }, { volume }, { signal }),
     );

@@ -3,9 +3,9 @@ import { type AddImageInput, imageFileName } from '@quorate/core/api/images';
 import { findDisk } from '@quorate/core/compute/vm-disks';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { ImageRecord } from '../definitions/pool';
 import { findPool, type PoolsDeps } from './deps';
 import { isNodeImportAvailable } from './node-import';
-import type { ImageRecord } from '../definitions/pool';
 
 type Source = Pick<ImageRecord, 'file' | 'url' | 'sha256'> &
   Partial<Pick<ImageRecord, 'sha512' | 'range' | 'disk' | 'isUrlComplete' | 'defaults' | 'target' | 'declaredFormat'>>;
@@ -72,7 +72,7 @@ const resolveFile = async ({ files }: PoolsDeps, input: AddImageInput & { file: 
       message: `file ${file} does not exist`,
       hint: 'Upload the file first with "quorate file put".',
     });
-  if (!found.isWhole)
+  if (!found.isComplete)
     throw new AppError('CONFLICT', {
       message: `the upload of ${file} is incomplete`,
       hint: 'Finish the upload with "quorate file put" first.',
@@ -96,7 +96,7 @@ const resolveVm = async (deps: PoolsDeps, input: AddImageInput & { vm: string },
   if (record === undefined)
     throw new AppError('NOT_FOUND', { message: `VM ${vm} does not exist`, hint: 'Run "quorate vm list".' });
   const { spec, node, task } = record;
-  if (task !== null && !(await deps.queue.jobFactory.isOver(task.jobId, signal)))
+  if (task !== null && !(await deps.queue.jobFactory.isFinished(task.jobId, signal)))
     throw new AppError('VM_BUSY', { message: `VM ${vm} is busy with job ${task.jobId}` });
   const volume = findDisk(spec, input.disk ?? 0)?.volume;
   if (volume === undefined || (input.disk === undefined && spec.disks.length > 1))

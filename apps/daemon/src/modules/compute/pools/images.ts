@@ -22,13 +22,13 @@ import { type AuditedMutationContext, commit } from '../../../platform/store/txn
 import type { JobRun } from '../../jobs/job-kind';
 import { admitToProject, requireAllowedPool, requireFreeShare } from '../admission/admission';
 import { getImageUsage } from '../admission/usage';
-import { buildVmJob } from '../vm-job';
+import type { ImageRecord } from '../definitions/pool';
 import type { StoredVm } from '../definitions/vm';
+import { buildVmJob } from '../vm-job';
 import { findPool, formatNames, type PoolsDeps } from './deps';
 import { importImage } from './image-jobs';
 import { hasSameSource, resolveSource } from './image-sources';
 import { findReadyImage, imageNotFoundError, tinyImage } from './ready-image';
-import type { ImageRecord } from '../definitions/pool';
 
 const MAX_IMAGES = 500;
 const NOT_INSPECTED = { format: null, sizeBytes: null, virtualBytes: null };
@@ -66,7 +66,7 @@ export const createImagesApi = (deps: PoolsDeps) => {
       isPublic: isPublicImage({ name, isPublic }),
       ...(disk === undefined ? {} : { sourceVm: disk.vm }),
       ...getLabelFields(metadata),
-      phase: phase !== 'ready' && (await deps.queue.jobFactory.isOver(jobId, signal)) ? 'failed' : phase,
+      phase: phase !== 'ready' && (await deps.queue.jobFactory.isFinished(jobId, signal)) ? 'failed' : phase,
       jobId: phase === 'ready' ? null : jobId,
     });
     const tiny: Image = {
@@ -214,7 +214,7 @@ const add = async (
       const { phase, jobId } = found.value;
       if (!hasSameSource(found.value, source) || (phase === 'ready' && !idempotency.isRetry)) throw existsError;
       // If an earlier import or deletion has failed, the import starts again.
-      const isReadyOrActive = phase === 'ready' || !(await jobFactory.isOver(jobId, signal));
+      const isReadyOrActive = phase === 'ready' || !(await jobFactory.isFinished(jobId, signal));
       if (isReadyOrActive && phase === 'deleting') throw existsError;
       if (isReadyOrActive) return { name, jobId };
     } else {
@@ -282,7 +282,7 @@ const remove = async (
         message: `to delete image ${name}, enter the image name as confirmation`,
       });
     audit.change({ target: name, before: record });
-    if (record.phase === 'deleting' && !(await jobFactory.isOver(record.jobId, signal)))
+    if (record.phase === 'deleting' && !(await jobFactory.isFinished(record.jobId, signal)))
       return { name, jobId: record.jobId };
     const { enqueue } = await jobFactory.prepare(buildVmJob('image.delete', { name }), actor.name);
     const jobId = await enqueue({
@@ -317,10 +317,10 @@ export const ensureImage = async (deps: PoolsDeps, request: EnsureImageRequest, 
     }
     if (found === null) await requireFreeSlot(deps, signal);
     if (found?.value.jobId === run.id) return void (await importImage(deps, { name, url, format }, run));
-    if (found !== null && !(await deps.queue.jobFactory.isOver(found.value.jobId, signal))) {
+    if (found !== null && !(await deps.queue.jobFactory.isFinished(found.value.jobId, signal))) {
       const progress = (await deps.queue.jobs.show(found.value.jobId, signal).catch(() => null))?.progress;
       const { percent = null, message = '' } = progress ?? {};
-      run.progress({ percent, words: percent === null ? `waiting for the import of image ${name}` : message });
+      run.progress({ percent, message: percent === null ? `waiting for the import of image ${name}` : message });
       await deps.clock.sleep(500, signal);
       continue;
     }

@@ -14,8 +14,8 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { openDownload } from '@quorate/kit/outgoing-request';
 import type { JobRun } from '../../jobs/job-kind';
-import { findPool, type PoolsDeps } from './deps';
 import type { ImageRecord } from '../definitions/pool';
+import { findPool, type PoolsDeps } from './deps';
 import { connectionLostError, readChunks } from './volume-transfer';
 
 /** A storage pool on one node. */
@@ -80,7 +80,7 @@ export const importOnNode = async (deps: PoolsDeps, task: SourceImport, run: Job
     });
   }
   const file = record.file === null ? null : await deps.files.find(record.file, run.signal);
-  if (file?.isWhole !== true || file.sha256 !== (record.range?.fileSha256 ?? record.sha256))
+  if (file?.isComplete !== true || file.sha256 !== (record.range?.fileSha256 ?? record.sha256))
     throw new AppError('NOT_FOUND', { message: `the image file ${record.file} no longer exists` });
   const { offset, length } = record.range ?? { offset: 0, length: file.sizeBytes };
   const content = deps.files.read(file, { from: offset, to: offset + length }, run.signal);
@@ -174,7 +174,7 @@ const readResponse = async (chunks: AsyncIterable<Buffer>, node: string, run: Jo
     if (pending.length > MAX_LINE_CHARS) break;
     for (const message of lines.map((line) => ImportMessageSchema.parse(JSON.parse(line)))) {
       if (message.kind === 'result') return message.image;
-      if (message.kind === 'progress') run.progress({ percent: message.percent, words: message.words });
+      if (message.kind === 'progress') run.progress({ percent: message.percent, message: message.message });
       if (message.kind === 'note') run.log(`node ${node}: ${message.text}`, 'note');
       if (message.kind !== 'error') continue;
       const { code, hint, data } = message;

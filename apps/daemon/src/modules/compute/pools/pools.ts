@@ -15,8 +15,9 @@ import { getOwnedVolumes } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getLabelFields } from '@quorate/core/resources/metadata';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
-import { buildVmJob, VM_JOB_RETRY } from '../vm-job';
+import { type PoolRecord, type ScanRecord, toScanId } from '../definitions/pool';
 import type { StoredVm } from '../definitions/vm';
+import { buildVmJob, VM_JOB_RETRY } from '../vm-job';
 import type { SavePool } from './controller';
 import { POOL_CONTROLLERS } from './controllers';
 import { findPool, formatNames, type KnownPool, listPools, type PoolsDeps, poolNotFoundError } from './deps';
@@ -24,7 +25,6 @@ import { findImagesOnlyIn } from './image-copies';
 import { unmarkPool } from './probe';
 import { listPoolVolumes } from './scan';
 import { createSpaceCache, type ReadSpace } from './space-cache';
-import { type PoolRecord, type ScanRecord, toScanId } from '../definitions/pool';
 
 const MAX_POOLS = 64;
 const LIST_TIMEOUT_MS = 5_000;
@@ -36,11 +36,11 @@ export const createPools = (deps: PoolsDeps) => {
   const describe = async (pools: readonly KnownPool[], readSpace: ReadSpace, signal: AbortSignal): Promise<Pool[]> => {
     const [{ vms }, scans] = await Promise.all([deps.vms.inventory(signal), store.scans.all(signal)]);
     return Promise.all(
-      pools.map(async ({ metadata, place: location, nodes, isShared, locksHold, ceph, createdAt, createdBy }) => ({
+      pools.map(async ({ metadata, place: location, nodes, isShared, supportsLocks, ceph, createdAt, createdBy }) => ({
         ...location,
         ...(ceph && { ceph }),
         ...getLabelFields(metadata),
-        ...{ isShared, supportsLocks: locksHold, createdAt, createdBy },
+        ...{ isShared, supportsLocks: supportsLocks, createdAt, createdBy },
         nodes: await Promise.all(nodes.map((node) => readSpace(location, node))),
         vms: listVmsUsingPool(location.name, vms).map(({ value }) => value.spec.name),
         lastScan: summarizeScans(scans.flatMap(({ value }) => (value.pool === location.name ? [value] : []))),
@@ -67,8 +67,8 @@ export const createPools = (deps: PoolsDeps) => {
      */
     usable: async (signal: AbortSignal) =>
       Promise.all(
-        (await listPools(deps, signal)).map(async ({ place: location, isShared, locksHold, nodes }) => ({
-          ...{ place: location, isShared, locksHold },
+        (await listPools(deps, signal)).map(async ({ place: location, isShared, supportsLocks, nodes }) => ({
+          ...{ place: location, isShared, supportsLocks },
           nodes: await Promise.all(
             nodes.map(async (node) => ({ node, freeBytes: await getFreeBytes(location, node, signal) })),
           ),
@@ -172,14 +172,14 @@ const create = async (
   const location = { name, type, path };
   const controller = POOL_CONTROLLERS[type];
   const isShared = shared || POOL_TYPES[type].capabilities.isAlwaysShared;
-  const save: SavePool = async (locksHold, driverFields = {}) => {
+  const save: SavePool = async (supportsLocks, driverFields = {}) => {
     const record: PoolRecord = {
       v: 1,
       metadata: { createdBySet: actor.manifestSet },
       place: location,
       nodes,
       isShared,
-      locksHold,
+      supportsLocks,
       ...driverFields,
       createdAt: new Date(deps.clock.now()).toISOString(),
       createdBy: actor.name,
@@ -263,19 +263,19 @@ const edit = async (
   const removedNodes = before.nodes.filter((node) => !nodes.includes(node));
   await requireNodes(deps, nodes, signal);
   await requireUnused(deps, { name, nodes: removedNodes }, signal);
-  const save: SavePool = async (locksHold, driverFields = {}) => {
+  const save: SavePool = async (supportsLocks, driverFields = {}) => {
     // The record is read again, because its labels may have changed while the directory was tested.
     const current = await store.pools.get(name, signal);
     if (current?.createRevision !== found.createRevision || current.metadata.generation !== found.metadata.generation)
       throw new AppError('STALE_EDIT', { message: `storage pool ${name} was modified concurrently` });
-    const record = { ...current.value, nodes, locksHold, ...driverFields };
+    const record = { ...current.value, nodes, supportsLocks, ...driverFields };
     const allocationGuard = await requireUnused(deps, { name, nodes: removedNodes }, signal);
     const scans = removedNodes.map((node) => store.scans.remove(toScanId({ pool: name, node })));
     const txn = {
       compares: [store.pools.unchanged(name, current.modRevision), ...allocationGuard.compares],
       then: [...allocationGuard.then, store.pools.put(record), ...scans],
     };
-    if (!(await commit(deps, txn, { signal })).ok) return save(locksHold, driverFields);
+    if (!(await commit(deps, txn, { signal })).ok) return save(supportsLocks, driverFields);
     audit.change({ target: name, before, after: record });
     deps.events.record({ type: 'pool.changed', subject: name, detail: controller.describe(record) });
   };

@@ -14,10 +14,10 @@ import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { Resource } from '../../../platform/resources/resource-store';
 import { commit } from '../../../platform/store/txn';
+import type { PoolRecord } from '../definitions/pool';
 import type { DriverFields, PoolController } from './controller';
 import { formatNames, listPools, type PoolsDeps, poolNotFoundError } from './deps';
 import { unmarkPool, withNodeName } from './probe';
-import type { PoolRecord } from '../definitions/pool';
 
 type RbdPool = Pick<PoolRecord, 'place' | 'nodes'> & DriverFields;
 

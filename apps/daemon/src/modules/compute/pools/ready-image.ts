@@ -6,8 +6,8 @@ import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { lazy } from '@quorate/kit/lazy';
 import { tinyGuestImage } from '@quorate/qemu/tiny-guest';
-import type { PoolsDeps } from './deps';
 import type { ImageRecord } from '../definitions/pool';
+import type { PoolsDeps } from './deps';
 
 /** `sha256` is the checksum of the source. `file` names the source if it is a replicated file. */
 export type ReadyImage = {

@@ -39,16 +39,16 @@ export const reconnectPool = async (
     }
   }
   if (candidates.length === 0) throw errors[0];
-  const save = async (locksHold: boolean | null): Promise<void> => {
+  const save = async (supportsLocks: boolean | null): Promise<void> => {
     const current = await store.pools.get(name, signal);
     if (current === null) return;
-    const then = [store.pools.put({ ...current.value, nodes: candidates, locksHold })];
+    const then = [store.pools.put({ ...current.value, nodes: candidates, supportsLocks })];
     const { ok } = await commit(
       deps,
       { compares: [store.pools.unchanged(name, current.modRevision)], then },
       { signal },
     );
-    if (!ok) return save(locksHold);
+    if (!ok) return save(supportsLocks);
     const detail = `A site restore connected the pool to ${formatNames(candidates)}`;
     deps.events.record({ type: 'pool.changed', subject: name, detail });
   };

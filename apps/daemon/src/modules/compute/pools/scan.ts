@@ -12,6 +12,7 @@ import { withTimeout } from '@quorate/kit/abort';
 import type { Stored } from '../../../platform/store/records';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
+import { type ScanRecord, toScanId } from '../definitions/pool';
 import {
   type Directory,
   findPool,
@@ -23,7 +24,6 @@ import {
 } from './deps';
 import { listVolumesOnNode, type NodeListing } from './list-volumes';
 import { toReadyImage } from './ready-image';
-import { type ScanRecord, toScanId } from '../definitions/pool';
 
 type Owner = NonNullable<PoolVolume['owner']>;
 /** A volume that the records refer to. `node` is null if it may be on any node. `isNeeded` means that it must exist. */
@@ -123,7 +123,7 @@ const classifyVolumes = (
   const owners = new Map(inDirectory([...before, ...after]).map(({ name, owner }) => [name, owner]));
   const findOwner = (name: string): Owner | null =>
     owners.get(name) ?? (name.startsWith(`image-${TINY_IMAGE}@`) ? { kind: 'image', name: TINY_IMAGE } : null);
-  const unowned = new Set(last?.strangers);
+  const unowned = new Set(last?.unknownVolumes);
   const names = new Set(volumes.map(({ name }) => name));
   const stillNeeded = needed(after);
   const expected = new Set([...[...needed(before)].filter((name) => stillNeeded.has(name)), ...unowned]);
@@ -221,7 +221,7 @@ const saveScan = async (
     node,
     jobId: run.id,
     at: new Date(deps.clock.now()).toISOString(),
-    strangers: unowned,
+    unknownVolumes: unowned,
     appeared,
     missing,
   };

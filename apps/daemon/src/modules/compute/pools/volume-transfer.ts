@@ -81,7 +81,10 @@ export const writeVolume = async (
       // Ignore a stream error here, because reading the response reports its cause.
       if (!stream.write(chunk)) await once(stream, 'drain', { signal }).catch(() => undefined);
       sent += chunk.length;
-      run.progress({ percent: Math.floor((100 * sent) / sizeBytes), words: `copying ${volume.name} to node ${node}` });
+      run.progress({
+        percent: Math.floor((100 * sent) / sizeBytes),
+        message: `copying ${volume.name} to node ${node}`,
+      });
     }
     if (sent !== sizeBytes)
       throw new AppError('FILE_CORRUPT', {
@@ -166,7 +169,7 @@ export const transferVolume = async (
     stream: volumeStreams.read,
     input: { volume: from.volume, sizeBytes },
   };
-  run.progress({ percent: 0, words: `copying ${to.volume.name} to node ${to.node}` });
+  run.progress({ percent: 0, message: `copying ${to.volume.name} to node ${to.node}` });
   return withNodeChannel(links, { ...run, ...grant }, async ({ id: channelId, relayReason }) => {
     const input = { volume: to.volume, channelId, sizeBytes, as, sha256, bytesPerSecond };
     await links.call({ node: to.node, call: volumeCalls.pull }, input, { signal, onProgress: run.progress });

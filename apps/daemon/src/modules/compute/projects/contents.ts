@@ -6,15 +6,15 @@ import { getProjectOf } from '@quorate/core/resources/names';
 import type { Compare } from '@quorate/etcd/api';
 import type { Resources } from '../../../platform/resources/resource-store';
 import { keysForKind, keysForResource } from '../../../platform/store/keys';
-import { createPoliciesStore } from '../definitions/vm-backup-policy';
-import { getVmBackupIndex } from '../definitions/vm-backup-index';
 import { createLoadBalancersStore } from '../definitions/load-balancer';
 import { createNetworksStore } from '../definitions/network';
-import { formatNames } from '../pools/deps';
 import { createPoolsStore } from '../definitions/pool';
+import { createProjectsStore } from '../definitions/project';
 import { createSecurityGroupsStore } from '../definitions/security-group';
 import { createVmsStore } from '../definitions/vm';
-import { createProjectsStore } from '../definitions/project';
+import { getVmBackupIndex } from '../definitions/vm-backup-index';
+import { createPoliciesStore } from '../definitions/vm-backup-policy';
+import { formatNames } from '../pools/deps';
 
 const FILES = keysForKind('files/names');
 

@@ -14,13 +14,13 @@ import type { ServiceContext } from '../../../platform/context';
 import type { Resource } from '../../../platform/resources/resource-store';
 import { keysForResource } from '../../../platform/store/keys';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
+import { readUsage } from '../admission/usage';
 import { createNetworkRulesStore } from '../definitions/network-rules';
+import { createProjectsStore, type ProjectRecord, projectNotFoundError, requireProject } from '../definitions/project';
 import { createVmsStore } from '../definitions/vm';
 import { requireEmpty } from './contents';
 import { putDeletion, readDeletionTime } from './deletions';
-import { createProjectsStore, type ProjectRecord, projectNotFoundError, requireProject } from '../definitions/project';
 import { warnAboutUnknownNames } from './unknown-names';
-import { readUsage } from '../admission/usage';
 
 type ProjectsContext = Pick<ServiceContext, 'clock' | 'etcd' | 'events' | 'resources'>;
 

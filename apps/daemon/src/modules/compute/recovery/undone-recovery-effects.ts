@@ -22,7 +22,7 @@ const readUndoneRecovery = async ({ generation, paths }: UndoneRecoveryContext):
 
 /** Returns true unless an undo is still waiting to be written to the audit log. */
 const isSettled = ({ recoveryJournal }: UndoneRecoveryContext): boolean =>
-  recoveryJournal.current()?.kind !== 'undo' || recoveryJournal.current()?.isTold === true;
+  recoveryJournal.current()?.kind !== 'undo' || recoveryJournal.current()?.isReported === true;
 
 /**
  * Marks the VM records as possibly out of date. Call it before the undo is written to the audit log, which happens

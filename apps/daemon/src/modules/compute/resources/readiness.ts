@@ -14,8 +14,8 @@ import type { ServiceContext } from '../../../platform/context';
 import { startReconciler } from '../../../platform/resources/reconciler';
 import type { ResourceRecord, ResourceStore } from '../../../platform/resources/resource-store';
 import { createNetworksStore, type NetworkRecord, type NetworkReport } from '../definitions/network';
-import { formatNames } from '../pools/deps';
 import { createPoolsStore, type PoolRecord, type PoolReport } from '../definitions/pool';
+import { formatNames } from '../pools/deps';
 
 type ReadinessContext = Pick<
   ServiceContext,

@@ -7,14 +7,14 @@ import { tinyGuestImage } from '@quorate/qemu/tiny-guest';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
 import type { JobRun } from '../../jobs/job-kind';
-import { toNodeInfo } from '../nodes/info';
 import { createNodesStore, type NodeRecord } from '../definitions/node';
+import { createPoolsStore } from '../definitions/pool';
+import { createVmsStore } from '../definitions/vm';
+import { toNodeInfo } from '../nodes/info';
 import type { PoolsDeps } from '../pools/deps';
 import { importImage } from '../pools/image-jobs';
 import { createPools } from '../pools/pools';
-import { createPoolsStore } from '../definitions/pool';
 import { getLastFenceBefore } from '../vms/state/confirm-restored-records';
-import { createVmsStore } from '../definitions/vm';
 import { fakeNode, startReplica } from '../vms/testing/fake-nodes';
 import { createResourceRegistry } from './registry';
 
@@ -100,7 +100,7 @@ describe('a label update', () => {
     await write(store.images.put({ v: 1, name: 'disk', phase: 'importing', jobId: 'job', ...source, ...CREATED }));
     const bytes = tinyGuestImage();
     const files = {
-      find: async () => ({ isWhole: true, sha256: source.sha256, sizeBytes: bytes.length }),
+      find: async () => ({ isComplete: true, sha256: source.sha256, sizeBytes: bytes.length }),
       read: async function* () {
         const { status } = await registry.image.update({ name: 'disk', labels: { os: 'none' } }, mutation);
         expect(status.conditions).toMatchObject([{ type: 'Ready', status: 'false' }]);
@@ -127,7 +127,7 @@ describe('a label update', () => {
   it('is kept by a pool edit that started earlier, and does not fail that edit', async () => {
     const { registry, store, vms, write } = open();
     const place = { name: 'fast', type: 'dir', path: '/srv/fast' } as const;
-    await write(store.pools.put({ v: 1, place, nodes: ['n1'], isShared: false, locksHold: null, ...CREATED }));
+    await write(store.pools.put({ v: 1, place, nodes: ['n1'], isShared: false, supportsLocks: null, ...CREATED }));
     const deps = {
       ...{ etcd: server.client, store, vms, clock: { monotonic: () => 0 }, events: { record: () => undefined } },
       backups: { all: async () => [] },

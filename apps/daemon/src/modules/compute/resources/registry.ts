@@ -11,17 +11,17 @@ import type { Condition } from '@quorate/core/resources/metadata';
 import type { ServiceContext } from '../../../platform/context';
 import { createResourceApi, type ResourceApi, type ResourceView } from '../../../platform/resources/resource-api';
 import type { Resource } from '../../../platform/resources/resource-store';
-import { createPoliciesStore, toPolicyRun } from '../definitions/vm-backup-policy';
 import { createLoadBalancersStore } from '../definitions/load-balancer';
 import { createNetworksStore, getNetworkSpec } from '../definitions/network';
 import type { NodeRecord, NodesStore } from '../definitions/node';
-import { tinyImage } from '../pools/ready-image';
 import { createPoolsStore, type ImageRecord, imageResource, poolResource } from '../definitions/pool';
 import { createProjectsStore } from '../definitions/project';
 import { createSecurityGroupsStore } from '../definitions/security-group';
+import { createVmsStore } from '../definitions/vm';
+import { createPoliciesStore, toPolicyRun } from '../definitions/vm-backup-policy';
+import { tinyImage } from '../pools/ready-image';
 import { getLastFenceBefore, isConfirmed } from '../vms/state/confirm-restored-records';
 import { getConditions } from '../vms/state/queries';
-import { createVmsStore } from '../definitions/vm';
 
 type RegistryContext = Pick<ServiceContext, 'etcd' | 'generation' | 'resources'>;
 type Readiness = Omit<Condition, 'type'>;
@@ -93,7 +93,7 @@ export const createResourceRegistry = (
       store: vms,
       redact: (vm) => ({ ...vm, spec: withoutPoolLocations(vm.spec) }),
       toView: (vm, status) => ({
-        spec: { ...vm.value.spec, powerState: vm.value.wanted, node: vm.value.node },
+        spec: { ...vm.value.spec, powerState: vm.value.desired, node: vm.value.node },
         status: { ...status, conditions: getConditions({ store: vms, nodeRecords: nodes }, vm) },
       }),
       dependency: {
@@ -109,7 +109,7 @@ export const createResourceRegistry = (
       prepareUpdate: async (vm, signal) =>
         isConfirmed(context, vm.value)
           ? vm.value
-          : { ...vm.value, trueUpToFence: String(await getLastFenceBefore(context, vm, signal)) },
+          : { ...vm.value, validUpToFence: String(await getLastFenceBefore(context, vm, signal)) },
     }),
     node: createResourceApi(etcd, { kind: 'node', store: nodes, toView: toNodeView }),
     pool: createResourceApi(etcd, {

@@ -14,9 +14,9 @@ export type VmEnforcement = ExplainVm & { readonly node: string; readonly isRunn
 /** Lists all VMs. `warning` is null if a VM needs no filtering or its node filters it. */
 export const listEnforcement = (vms: VmsStore['cache'], { groups, nodes }: Cluster): VmEnforcement[] => {
   const capable = new Set(nodes.filter((node) => hasCapability(node, 'firewall')).map(({ name }) => name));
-  return vms.all().map(({ name, metadata: { project, labels }, value: { node, spec, wanted } }) => {
+  return vms.all().map(({ name, metadata: { project, labels }, value: { node, spec, desired } }) => {
     const { report } = vms.status(name);
-    const isRunning = report === null ? wanted === 'running' : hasProcess(report.state);
+    const isRunning = report === null ? desired === 'running' : hasProcess(report.state);
     const vm = { name, node, project, labels, nics: spec.nics, isRunning };
     if (!capable.has(node) && requiresFirewall(groups, vm))
       return { ...vm, warning: `Node ${node} cannot enforce the VM's rules. Migrate the VM to another node.` };

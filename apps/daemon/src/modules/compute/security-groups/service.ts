@@ -17,11 +17,11 @@ import type { ServiceContext } from '../../../platform/context';
 import type { Resource } from '../../../platform/resources/resource-store';
 import { ALL_PROJECTS } from '../../../platform/rpc/project-scope';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
-import { createLoadBalancersStore } from '../definitions/load-balancer';
 import { admitToProject, requireFreeShare } from '../admission/admission';
+import { createLoadBalancersStore } from '../definitions/load-balancer';
+import { createSecurityGroupsStore, type GroupRecord } from '../definitions/security-group';
 import { createVmsStore } from '../definitions/vm';
 import { listEnforcement, type VmEnforcement } from './enforcement';
-import { createSecurityGroupsStore, type GroupRecord } from '../definitions/security-group';
 
 type GroupsContext = Pick<ServiceContext, 'clock' | 'etcd' | 'resources'>;
 type GroupsDeps = {

@@ -9,8 +9,8 @@ import type { EncryptedObject } from '@quorate/host/encrypted-object';
 import type { StoredObject } from '@quorate/host/object-store';
 import { getEncryptedSize } from '@quorate/kit/age';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
-import { type ReadyImage, toReadyImage } from '../pools/ready-image';
 import { createPoolsStore } from '../definitions/pool';
+import { type ReadyImage, toReadyImage } from '../pools/ready-image';
 import type { SiteDeps } from './deps';
 
 /** `id` includes the checksum of the content, so the copy with that ID never becomes outdated. */

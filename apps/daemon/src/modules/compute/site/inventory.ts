@@ -4,8 +4,8 @@ import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
 import { keys } from '../../../platform/store/keys';
-import { getVmBackupIndex, type VmBackupIndex } from '../definitions/vm-backup-index';
 import { createVmsStore, type VmRecord } from '../definitions/vm';
+import { getVmBackupIndex, type VmBackupIndex } from '../definitions/vm-backup-index';
 import { isAvailable, listContent, withContentBucket } from './content';
 import type { SiteDeps } from './deps';
 

@@ -10,9 +10,9 @@ import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { pluralize } from '@quorate/core/text/format';
 import type { JobRun } from '../../jobs/job-kind';
+import { createVmsStore } from '../definitions/vm';
 import { formatNames } from '../pools/deps';
 import { buildVmJob } from '../vm-job';
-import { createVmsStore } from '../definitions/vm';
 import { isAvailable, listContent, withContentBucket } from './content';
 import type { SiteDeps } from './deps';
 import { readVmInventory, type SiteVm } from './inventory';
@@ -59,7 +59,7 @@ export const runSiteRestore = async (deps: SiteDeps, options: Options, run: JobR
   await waitForHeartbeatsToExpire(deps, restore);
   requireLostNodes(await readVmInventory(deps, signal), options.lostNodes);
   if (options.scan && (await deps.nodes(signal)).length > 0) {
-    run.progress({ percent: null, words: 'scanning the object store for VM backups' });
+    run.progress({ percent: null, message: 'scanning the object store for VM backups' });
     const scan = await enqueue(buildVmJob('vm.backup-scan', {}));
     const { objectStoreError } = VmBackupScanResultSchema.parse(await waitForJob(deps, scan.job.id, signal));
     // Without a complete scan, a VM could be restored from an outdated backup.
@@ -78,7 +78,7 @@ export const runSiteRestore = async (deps: SiteDeps, options: Options, run: JobR
   // Otherwise failover would try to start the HA VMs as soon as their empty pools are connected.
   for (const { record } of vms) if (record !== null) await deps.vms.markLost(record, signal);
 
-  run.progress({ percent: null, words: 'connecting the storage pools to the new nodes' });
+  run.progress({ percent: null, message: 'connecting the storage pools to the new nodes' });
   for (const { place } of await deps.pools.known(signal))
     await deps.pools
       .reconnect({ name: place.name, nodes: inventory.reachableNodes }, signal)
@@ -103,7 +103,7 @@ const waitForHeartbeatsToExpire = async ({ clock, config, nodes }: SiteDeps, { o
         message: `node ${alive.name} was declared lost, but it still sends heartbeats`,
         hint: 'Power off the node or repair its network, and run "quorate site restore" again.',
       });
-    run.progress({ percent: null, words: `waiting for the heartbeat of node ${alive.name} to expire` });
+    run.progress({ percent: null, message: `waiting for the heartbeat of node ${alive.name} to expire` });
     await clock.sleep(500, run.signal);
   }
 };
@@ -112,7 +112,7 @@ const restoreAllContent = (deps: SiteDeps, { run, report }: Restore): Promise<vo
   withContentBucket(deps, run.signal, async (bucket) => {
     for (const content of await listContent(deps, run.signal)) {
       if (await isAvailable(deps, content, run.signal)) continue;
-      run.progress({ percent: null, words: `restoring ${content.kind} ${content.name}` });
+      run.progress({ percent: null, message: `restoring ${content.kind} ${content.name}` });
       await report.track(content.kind, content.name, () => restoreContent(deps, { bucket, content }, run.signal));
     }
   });
@@ -126,7 +126,7 @@ const restoreVms = async (deps: SiteDeps, restore: Restore, vms: readonly SiteVm
     const work = async (): Promise<void> => {
       for (const vm of pending) {
         const words = `restoring VM ${vm.name} (${finished} of ${vms.length} finished)`;
-        restore.run.progress({ percent: Math.floor((100 * finished) / vms.length), words });
+        restore.run.progress({ percent: Math.floor((100 * finished) / vms.length), message: words });
         await restore.report.track('VM', vm.name, () => restoreVm(deps, restore, vm));
         finished += 1;
       }

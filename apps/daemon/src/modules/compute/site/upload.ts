@@ -47,7 +47,7 @@ const uploadMissing = (deps: SiteDeps, uploadedIds: Set<string>, run: JobRun): P
         failures.push(`${subject} (the object store does not list the uploaded copy with the expected size)`);
         continue;
       }
-      run.progress({ percent: Math.floor((100 * index) / missing.length), words: `uploading ${subject}` });
+      run.progress({ percent: Math.floor((100 * index) / missing.length), message: `uploading ${subject}` });
       await uploadContent(deps, { bucket, content }, signal).catch((error: unknown) => {
         signal.throwIfAborted();
         failures.push(`${subject} (${toAppError(error).message})`);

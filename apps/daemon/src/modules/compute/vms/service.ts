@@ -14,35 +14,35 @@ import { createRateLimit } from '@quorate/kit/rate-limit';
 import { z } from 'zod';
 import type { JobRun } from '../../jobs/job-kind';
 import { createNodesStore } from '../definitions/node';
+import { createVmsStore } from '../definitions/vm';
 import { defineVmJobKind } from '../vm-job';
-import { createAllocations } from './state/allocations';
+import { startFailoverLoop } from './ha/failover';
+import { checkTakeover } from './ha/takeover';
 import { createClaims } from './leases/claims';
 import { createCloudInitHandler, createCloudInitOperation } from './lifecycle/cloud-init';
 import { startConverging } from './lifecycle/converge';
 import { createDeleteHandler, createDeleteOperation } from './lifecycle/delete';
-import type { VmsContext, VmsDeps, VmsServiceDeps } from './state/deps';
 import { createDiskHandlers, createDiskOperations } from './lifecycle/disks';
 import { createEditHandlers, createEditOperations } from './lifecycle/edit';
-import { startFailoverLoop } from './ha/failover';
 import { createImportHandler, createImportOperations } from './lifecycle/import';
-import { createVmLocator } from './state/locator';
-import { renderVmMetrics } from './state/metrics';
+import { createPowerHandlers, createPowerOperations, createStopJobOperation } from './lifecycle/power';
+import { createProvisioning, createProvisioningHandlers } from './lifecycle/provision';
+import { createRebootHandler } from './lifecycle/reboot';
+import { startRestoreCleanup } from './lifecycle/restore-cleanup';
+import { createSnapshotHandlers, createSnapshotOperations } from './lifecycle/snapshots';
 import { createMigrationHandler, createMigrations } from './migration/migrate';
 import { getMigrationVerdict } from './migration/migration-verdict';
 import { createPlacementQueries } from './placement/placement-queries';
-import { createPowerHandlers, createPowerOperations, createStopJobOperation } from './lifecycle/power';
-import { createProvisioning, createProvisioningHandlers } from './lifecycle/provision';
-import { createVmQueries } from './state/queries';
-import { createRebootHandler } from './lifecycle/reboot';
-import { createReconciler, handleStatusReport } from './state/reconcile';
 import { createLostVmOperations, createRecoverHandler } from './restore/recover';
-import { startRestoreCleanup } from './lifecycle/restore-cleanup';
 import { createRestoreInPlaceHandler, createRestoreInPlaceOperations } from './restore/restore-in-place';
-import { createSnapshotHandlers, createSnapshotOperations } from './lifecycle/snapshots';
+import { createAllocations } from './state/allocations';
+import type { VmsContext, VmsDeps, VmsServiceDeps } from './state/deps';
+import { createVmLocator } from './state/locator';
+import { renderVmMetrics } from './state/metrics';
+import { createVmQueries } from './state/queries';
+import { createReconciler, handleStatusReport } from './state/reconcile';
 import { startVmStatuses } from './state/status';
-import { createVmsStore } from '../definitions/vm';
 import { createVmSummary } from './state/summary';
-import { checkTakeover } from './ha/takeover';
 import { createUsageCache } from './state/usage';
 import { waitForChange } from './state/wait-for-change';
 import { type WatchOptions, watchVms } from './state/watch';
@@ -144,7 +144,7 @@ export type VmsService = ReturnType<typeof startVmsService>;
 
 /** A waiting migration occupies a worker, so a large drain must leave workers for other jobs, such as failovers. */
 const getJobLimits = (kind: TaskKindName, { config }: VmsContext) =>
-  kind === 'vm.move' ? { concurrency: Math.ceil(config.workers.concurrency / 2) } : {};
+  kind === 'vm.migrate' ? { concurrency: Math.ceil(config.workers.concurrency / 2) } : {};
 
 /** Registers the handlers for the requests that nodes send about their VMs. */
 const registerNodeHandlers = (deps: VmsDeps, reconcile: (node: string) => void): void => {
@@ -162,7 +162,7 @@ const registerNodeHandlers = (deps: VmsDeps, reconcile: (node: string) => void):
     const verdict = await getMigrationVerdict(deps, { ...request, ...requester });
     const reconcileLater = () => clock.sleep(RECONCILE_DELAY_MS, deps.signal).then(() => reconcile(requester.node));
     // The VM may have no record, so reconcile the node once it has acted on the verdict.
-    if (verdict.is === 'here' && (verdict.isStale || request.mark.generation !== deps.generation))
+    if (verdict.kind === 'here' && (verdict.isStale || request.mark.generation !== deps.generation))
       void reconcileLater().catch(() => undefined);
     return verdict;
   });

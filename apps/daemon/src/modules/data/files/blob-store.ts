@@ -3,7 +3,7 @@
  * has been synced, read back and verified. Related files have a suffix:
  * - `.part`: content that is still being received.
  * - `.json`: metadata (the file name, and when the content was last verified).
- * - `.damaged`: a corrupt copy, kept until a good copy arrives.
+ * - `.corrupt`: a corrupt copy, kept until a good copy arrives.
  */
 import { createHash } from 'node:crypto';
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
@@ -28,10 +28,10 @@ const MetadataSchema = z.object({ name: z.string(), modifiedAtMs: z.number(), co
 
 /**
  * The local state of one blob. It is complete and verified (`whole`), modified since its last verification (`unsure`),
- * incomplete (`part`) or corrupt (`damaged`). `isDue` is true if it should be verified again.
+ * incomplete (`part`) or corrupt. `isDue` is true if it should be verified again.
  */
 export type LocalBlob = {
-  readonly state: 'whole' | 'unsure' | 'part' | 'damaged';
+  readonly state: 'whole' | 'unsure' | 'part' | 'corrupt';
   readonly bytes: number;
   readonly name: string | null;
   readonly isDue: boolean;
@@ -70,7 +70,7 @@ export const createBlobStore = (deps: BlobStoreDeps) => {
     return result;
   };
   return {
-    roomBytes: () => getAvailableBytes(dir),
+    availableBytes: () => getAvailableBytes(dir),
     isBusy: (sha256: string): boolean => writers.has(sha256),
     /** Returns the state of a blob, or null if none of it is on disk. */
     getBlob: (sha256: string) => getBlob(deps, sha256),
@@ -119,14 +119,14 @@ export const createBlobStore = (deps: BlobStoreDeps) => {
     recheckQuarantined: (sha256: string, name: string): Promise<boolean> =>
       runExclusive(sha256, async () => {
         const path = join(dir, sha256);
-        if ((await hashFile(`${path}.damaged`, deps.signal).catch(() => null)) !== sha256) return false;
-        await rename(`${path}.damaged`, path);
+        if ((await hashFile(`${path}.corrupt`, deps.signal).catch(() => null)) !== sha256) return false;
+        await rename(`${path}.corrupt`, path);
         await writeMetadata(deps, { sha256, name, path });
         return true;
       }),
     remove: (sha256: string): Promise<void> =>
       runExclusive(sha256, async () => {
-        for (const suffix of ['', '.part', '.damaged', '.json']) await rm(join(dir, sha256 + suffix), { force: true });
+        for (const suffix of ['', '.part', '.corrupt', '.json']) await rm(join(dir, sha256 + suffix), { force: true });
       }),
   };
 };
@@ -157,7 +157,7 @@ const getBlob = async ({ dir, clock }: BlobStoreDeps, sha256: string): Promise<L
   const complete = await statIfExists('');
   if (complete === null && part !== null) return { state: 'part', bytes: part.size, name: null, isDue: false };
   if (complete === null)
-    return (await statIfExists('.damaged')) && { state: 'damaged', bytes: 0, name: null, isDue: false };
+    return (await statIfExists('.corrupt')) && { state: 'corrupt', bytes: 0, name: null, isDue: false };
   const metadata = await readFileIfExists(join(dir, `${sha256}.json`))
     .then((text) => MetadataSchema.parse(JSON.parse(text ?? '')))
     .catch(() => null);
@@ -176,7 +176,7 @@ const writeMetadata = async (
   );
 
 const quarantine = async ({ dir, logger, onCorrupt }: BlobStoreDeps, sha256: string): Promise<void> => {
-  await rename(join(dir, sha256), join(dir, `${sha256}.damaged`)).catch(ignoreUnreadable);
+  await rename(join(dir, sha256), join(dir, `${sha256}.corrupt`)).catch(ignoreUnreadable);
   logger.warn({ sha256 }, 'the local copy of a file is corrupt; copying the file again from another replica');
   onCorrupt();
 };
@@ -202,7 +202,7 @@ const fill = async (deps: BlobStoreDeps, request: FillRequest, signal: AbortSign
   }
   await writeMetadata(deps, { sha256, name, path });
   await rename(path, join(dir, sha256));
-  await rm(join(dir, `${sha256}.damaged`), { force: true });
+  await rm(join(dir, `${sha256}.corrupt`), { force: true });
   await syncDirectory(dir);
   return true;
 };
@@ -248,7 +248,7 @@ async function* read(
   { from, to }: { readonly from: number; readonly to: number },
 ): AsyncGenerator<Uint8Array> {
   const blob = await getBlob(deps, sha256);
-  if (blob === null || blob.state === 'damaged' || blob.bytes < to)
+  if (blob === null || blob.state === 'corrupt' || blob.bytes < to)
     throw new AppError('NOT_FOUND', { message: 'this replica does not have the requested part of the file' });
   const isPart = blob.state === 'part';
   const hash = !isPart && from === 0 && to === blob.bytes ? createHash('sha256') : null;

@@ -147,7 +147,7 @@ export const createInternalFiles = (deps: FilesDeps) => {
       const file = await lookUp(name, signal);
       return file === undefined
         ? null
-        : { name, sha256: file.sha256, sizeBytes: file.sizeBytes, isWhole: file.record.phase !== 'uploading' };
+        : { name, sha256: file.sha256, sizeBytes: file.sizeBytes, isComplete: file.record.phase !== 'uploading' };
     },
     /** Lists the files whose upload was acknowledged. */
     listStored: async (signal: AbortSignal): Promise<FileContent[]> =>
@@ -318,10 +318,11 @@ const requireLimits = ({ config }: FilesDeps, requested: UploadRequest, { files 
 /** Requires enough disk space on a majority of the voters. An unreachable replica is assumed to have space. */
 const requireDiskSpace = (requested: FileContent, replicas: readonly ReplicaHoldings[]): void => {
   const fits = (replica: ReplicaHoldings): boolean =>
-    replica.holdings === null || replica.holdings.roomBytes >= requested.sizeBytes - countBytesOn(replica, requested);
+    replica.holdings === null ||
+    replica.holdings.availableBytes >= requested.sizeBytes - countBytesOn(replica, requested);
   if (isMajority(replicas, fits)) return;
   const fullReplicas = replicas.flatMap((replica) =>
-    fits(replica) ? [] : [`${replica.name} has ${formatBytes(replica.holdings?.roomBytes ?? 0)} available`],
+    fits(replica) ? [] : [`${replica.name} has ${formatBytes(replica.holdings?.availableBytes ?? 0)} available`],
   );
   throw new AppError('DISK_FULL', {
     message: `file ${requested.name} requires ${formatBytes(requested.sizeBytes)} of disk space on a majority of the voters, but ${fullReplicas.join(', ')}`,

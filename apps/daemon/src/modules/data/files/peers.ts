@@ -64,7 +64,7 @@ export const countBytesOn = ({ holdings }: ReplicaHoldings, { sha256 }: FileCont
   holdings?.held[sha256]?.bytes ?? 0;
 /** Returns whether the replica has a complete, verified copy of the file. */
 export const hasCompleteCopy = ({ holdings }: ReplicaHoldings, { sha256, sizeBytes }: FileContent): boolean =>
-  holdings?.held[sha256]?.isWhole === true && holdings.held[sha256].bytes === sizeBytes;
+  holdings?.held[sha256]?.isComplete === true && holdings.held[sha256].bytes === sizeBytes;
 
 /** Returns whether `predicate` is true for more than half of the voters. */
 export const isMajority = (
@@ -83,7 +83,7 @@ export const describeFile = (file: FileRecord, reports: readonly ReplicaHoldings
     const replica = report.name;
     const bytes = countBytesOn(report, file);
     if (hasCompleteCopy(report, file)) return { replica, has: 'all', bytes, problem: null };
-    if (report.holdings === null) return { replica, has: 'no-answer', bytes, problem: null };
+    if (report.holdings === null) return { replica, has: 'no-response', bytes, problem: null };
     return { replica, has: bytes > 0 ? 'part' : 'nothing', bytes, problem: report.holdings.problems[sha256] ?? null };
   });
   return {

@@ -61,11 +61,11 @@ export const createFileReconciler = (deps: ReconcilerDeps) => {
       if (lastComplete.some((sha256) => local.get(sha256)?.state !== 'whole')) deps.wake();
       lastComplete = listComplete(local);
       return {
-        roomBytes: await blobs.roomBytes(),
+        availableBytes: await blobs.availableBytes(),
         held: Object.fromEntries(
           [...local].map(([sha256, { state, bytes }]) => [
             sha256,
-            { bytes: state === 'unsure' ? 0 : bytes, isWhole: state === 'whole' },
+            { bytes: state === 'unsure' ? 0 : bytes, isComplete: state === 'whole' },
           ]),
         ),
         problems: Object.fromEntries(problems),

@@ -76,7 +76,7 @@ export const createExternalClaim = (deps: ExternalClaimDeps) => {
   /** Returns true if the worker has sent a newer request or is no longer registered. */
   const isSuperseded = ({ input, calledAt }: ClaimRequest): boolean =>
     queueCache.roster().revision > calledAt && queueCache.roster().external.get(input.id) !== calledAt;
-  const isOver = (request: ClaimRequest): boolean =>
+  const isFinished = (request: ClaimRequest): boolean =>
     request.signal.aborted || request.closing.aborted || isSuperseded(request) || request.shouldReturn?.() === true;
 
   const claimQueued = (request: ClaimRequest): Promise<readonly ClaimedAttempt[]> =>
@@ -91,13 +91,13 @@ export const createExternalClaim = (deps: ExternalClaimDeps) => {
     const { input, signal, closing, worker } = request;
     const alarm = createAlarm(signal, clock);
     const unsubscribe = queueCache.listen(
-      () => (isOver(request) || pickForRequest(deps, input).picked.length > 0) && alarm.ring(),
+      () => (isFinished(request) || pickForRequest(deps, input).picked.length > 0) && alarm.ring(),
     );
     closing.addEventListener('abort', alarm.ring, { once: true });
     const endsAtMs = clock.monotonic() + Math.max(SHORTEST_WAIT_MS, input.wait * 1_000);
     const renewAfterMs = (worker.leaseSeconds * 1_000) / RENEWALS;
     try {
-      for (let renewAtMs = clock.monotonic() + renewAfterMs; !isOver(request); ) {
+      for (let renewAtMs = clock.monotonic() + renewAfterMs; !isFinished(request); ) {
         const queued = await claimQueued(request);
         if (queued.length > 0 || clock.monotonic() >= endsAtMs) return queued;
         if (clock.monotonic() >= renewAtMs)
@@ -158,7 +158,7 @@ const deliver = async (
     const releaseJobs = (lateClaim: LoadedClaim | null): void => {
       if (lateClaim === null) return;
       for (const { id } of lateClaim.jobs)
-        deps.end(worker, { id, fence: getFencingToken(lateClaim.claim) }, { kind: 'handed-back' });
+        deps.end(worker, { id, fence: getFencingToken(lateClaim.claim) }, { kind: 'released' });
     };
     void claiming.then(releaseJobs, () => undefined);
     throw error;
@@ -183,7 +183,7 @@ const findUndeliveredJobs = async (
   const { floor } = deps.engine.queueCache.fenceOffset();
   const isOutdated = (claim: FoundClaim): boolean => BigInt(getFencingToken(claim)) < floor;
   for (const claim of unknown.filter(isOutdated))
-    for (const { id } of claim.jobs) deps.end(worker, { id, fence: getFencingToken(claim) }, { kind: 'handed-back' });
+    for (const { id } of claim.jobs) deps.end(worker, { id, fence: getFencingToken(claim) }, { kind: 'released' });
   const current = unknown.filter((claim) => !isOutdated(claim));
   const values = await readJobValues(deps.etcd, { jobs: current.flatMap(({ jobs }) => jobs) }, signal);
   return current.flatMap((claim) => toClaimedJobs(deps, worker, loadClaim(claim, values)));

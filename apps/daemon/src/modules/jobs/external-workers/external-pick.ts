@@ -58,10 +58,10 @@ export const acceptNewJobs = (
 ): (() => Promise<LoadedClaim | null> | null) => {
   const { queueCache, enqueuer } = deps.engine;
   let pending: Promise<LoadedClaim | null> | null = null;
-  const endOffer = enqueuer.offerTo((wanted, jobs) => {
-    if (pending !== null || wanted.reduce((sum, { count }) => sum + count, 0) > input.max) return null;
+  const endOffer = enqueuer.offerTo((desired, jobs) => {
+    if (pending !== null || desired.reduce((sum, { count }) => sum + count, 0) > input.max) return null;
     const classes = getClasses(deps, input);
-    const queueIds = wanted.map(({ queueId }) => queueId);
+    const queueIds = desired.map(({ queueId }) => queueId);
     if (!queueIds.every((id) => classes.some(({ queueId }) => queueId === id))) return null;
     const guard = queueCache.limits.guardIfUnlimited(queueIds);
     const queued = pickForRequest(deps, input);

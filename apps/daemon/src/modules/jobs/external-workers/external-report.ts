@@ -92,7 +92,7 @@ const planReports = async (
 
 const merge = (before: Progress | undefined, { percent, message }: Report): Progress => ({
   percent: percent === undefined ? (before?.percent ?? null) : percent,
-  words: message ?? before?.words ?? '',
+  message: message ?? before?.message ?? '',
 });
 
 /** Returns the leading reports that fit in one transaction, and at least one. */

@@ -118,7 +118,7 @@ describe('the freed-capacity signal for external workers', () => {
     };
     await n1.enqueue({ queue: 'mail' });
     const claimed = await n1.claim(id);
-    await expectSignalAfter(() => n1.end(id, claimed, { kind: 'handed-back' }));
+    await expectSignalAfter(() => n1.end(id, claimed, { kind: 'released' }));
     const reclaimed = await n1.claim(id);
     await expectSignalAfter(() => n1.end(id, reclaimed, SUCCEEDED));
     await n1.enqueue({ queue: 'mail', timeout: '1s', ...FINAL });
@@ -185,7 +185,7 @@ describe('a job that depends on an external job', () => {
     // The worker holds the job, so the job keeps running and is canceled only when the worker releases it.
     expect((await n1.jobs.cancel(first, NEVER)).phase).toBe('running');
     expect(await readPhase(dependent)).toBe('scheduled');
-    await n1.end(id, held, { kind: 'handed-back' });
+    await n1.end(id, held, { kind: 'released' });
     await expect.poll(() => readPhase(first), poll).toBe('cancelled');
     await expect.poll(() => readPhase(dependent), BEFORE_SWEEP).toBe('cancelled');
     const slow = await n1.enqueue({ timeout: '1s', ...FINAL });

@@ -136,7 +136,7 @@ const storeReports = async (
 
 const toAttemptEnd = ({ outcome, result = null, error, isFinal }: JobReport, isCancelled: boolean): AttemptEnd => {
   if (error !== undefined) return isCancelled ? { kind: 'cancelled', error } : { kind: 'failed', error, isFinal };
-  return outcome === 'succeeded' ? { kind: 'succeeded', result } : { kind: 'handed-back' };
+  return outcome === 'succeeded' ? { kind: 'succeeded', result } : { kind: 'released' };
 };
 
 const toAssignedJob = ({ id, attempt, fence, record, payload }: ClaimedAttempt): AssignedJob => ({

@@ -254,7 +254,7 @@ describe('an external worker', () => {
     const secondAttempt = first(await claim(n1, id));
     expect([secondAttempt.attempt, BigInt(secondAttempt.fence) > BigInt(attempt.fence)]).toEqual([2, true]);
     expect(
-      await n1.workers.end({ ...attemptInput(id, secondAttempt), end: { kind: 'handed-back' } }, NEVER),
+      await n1.workers.end({ ...attemptInput(id, secondAttempt), end: { kind: 'released' } }, NEVER),
     ).toMatchObject({
       phase: 'queued',
       attempts: 1,

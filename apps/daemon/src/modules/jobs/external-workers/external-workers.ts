@@ -133,7 +133,7 @@ export const createExternalWorkers = (deps: ExternalWorkersDeps): ExternalWorker
       for (const claim of (await readClaims(etcd, { worker: id }, signal)).claims)
         await Promise.all(
           claim.jobs.map((job) =>
-            outcomeWriter.end({ worker, jobId: job.id, fence: getFencingToken(claim), end: { kind: 'handed-back' } }),
+            outcomeWriter.end({ worker, jobId: job.id, fence: getFencingToken(claim), end: { kind: 'released' } }),
           ),
         );
       await unregisterWorker(etcd, worker.registration, signal);

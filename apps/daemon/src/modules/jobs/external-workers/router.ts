@@ -89,7 +89,7 @@ const releaseIfRevoked = async (
   if (rejection === null) return;
   await Promise.allSettled(
     attempts.map(({ id, fence }) =>
-      services.workers.end({ id: worker, jobId: id, fence, end: { kind: 'handed-back' } }, closing),
+      services.workers.end({ id: worker, jobId: id, fence, end: { kind: 'released' } }, closing),
     ),
   );
   throw rejection;
@@ -182,7 +182,7 @@ const releaseJob = operatorProcedure
   .input(ReleaseJobInputSchema.strict())
   .output(JobSchema)
   .mutation(({ ctx, input, signal }) =>
-    ctx.services.workers.end({ ...input, end: { kind: 'handed-back' } }, signal ?? ctx.closing),
+    ctx.services.workers.end({ ...input, end: { kind: 'released' } }, signal ?? ctx.closing),
   );
 
 // Procedures for worker registrations. They are not audited, because workers register and unregister automatically.

@@ -156,7 +156,7 @@ const writeNew = async (deps: AcceptDeps, items: readonly PendingJob[], guard: G
  * @throws AppError `IDEMPOTENCY_MISMATCH` if the key of the request was used for other jobs.
  */
 const writeKeyed = async (deps: AcceptDeps, groups: readonly KeyedJobs[], { signal }: EnqueueCaller): Promise<void> => {
-  const { lease } = await deps.buckets('once', deps.clock.now(), signal);
+  const { lease } = await deps.buckets('idempotency', deps.clock.now(), signal);
   for (let remaining = groups; remaining.length > 0; ) {
     signal.throwIfAborted();
     const jobs = remaining.flatMap(({ items }) => items);

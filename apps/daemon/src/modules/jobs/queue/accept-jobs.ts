@@ -185,7 +185,7 @@ const buildGuard = async (
   { idempotency, unique }: DedupKeys,
   signal: AbortSignal,
 ): Promise<Guard> => {
-  const bucket = idempotency === null ? null : await buckets('once', clock.now(), signal);
+  const bucket = idempotency === null ? null : await buckets('idempotency', clock.now(), signal);
   return {
     compares: [
       ...(idempotency === null ? [] : [absent(keys.jobs.idempotencyKey(idempotency.key))]),

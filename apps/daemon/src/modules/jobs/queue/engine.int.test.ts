@@ -165,7 +165,7 @@ describe('createJobsEngine', () => {
     await stopping.end();
     expect(await findJob(server.client, id, NEVER)).toMatchObject({
       phase: 'queued',
-      record: { attempts: 0, history: [{ outcome: 'handed-back' }] },
+      record: { attempts: 0, history: [{ outcome: 'released' }] },
     });
     start('n2', async (_, { attempt }) => attempt);
     await expect.poll(() => readPhase(id), poll).toBe('succeeded');

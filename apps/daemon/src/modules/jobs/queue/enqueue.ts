@@ -40,7 +40,7 @@ export type ImmediateClaim = {
 };
 /** Offers new jobs to a worker. Returns null if the worker cannot start them now, so they must be queued. */
 export type ProposeClaim = (
-  wanted: readonly (NewJob & { readonly count: number })[],
+  desired: readonly (NewJob & { readonly count: number })[],
   jobs: () => readonly JobRef[],
 ) => ImmediateClaim | null;
 /** The local worker's interface to the writer. */

@@ -117,23 +117,23 @@ export const createIntake = (
    * Claims new jobs immediately only within this worker's fair share, so that the jobs of one busy replica spread over
    * all workers, and only if they would not overtake a queued job.
    */
-  const propose: LocalWorker['propose'] = (wanted, jobs) => {
-    const count = wanted.reduce((sum, group) => sum + group.count, 0);
+  const propose: LocalWorker['propose'] = (desired, jobs) => {
+    const count = desired.reduce((sum, group) => sum + group.count, 0);
     const share = Math.ceil(concurrency / Math.max(1, queueCache.roster().workers.length)) - capacity.active();
-    const guard = limits.guardIfUnlimited(wanted.map(({ queueId }) => queueId));
+    const guard = limits.guardIfUnlimited(desired.map(({ queueId }) => queueId));
     if (!isOpen() || guard === null || count > Math.min(share, capacity.free())) return null;
     const classes = getRunnableClasses();
-    const hasCapacity = ({ queueId, record }: (typeof wanted)[number]): boolean =>
+    const hasCapacity = ({ queueId, record }: (typeof desired)[number]): boolean =>
       count <=
       Math.min(capacity.capacityOfKind(record.kind), classes.find((group) => group.queueId === queueId)?.capacity ?? 0);
-    const queued = wanted.every(hasCapacity) ? pick(classes, 1) : null;
+    const queued = desired.every(hasCapacity) ? pick(classes, 1) : null;
     if (queued === null || queued.picked.length > 0 || !queued.isComplete) return null;
     const pendingClaim = newClaim(deps, { ...claimant, compares: [...claimant.compares, ...guard.compares] }, jobs());
     const finishClaim = (claimed: LoadedClaim | null): void => {
-      for (const group of wanted) capacity.reserve(group.record, -group.count);
+      for (const group of desired) capacity.reserve(group.record, -group.count);
       startJobs(claimed);
     };
-    for (const group of wanted) capacity.reserve(group.record, group.count);
+    for (const group of desired) capacity.reserve(group.record, group.count);
     // If the result of the claim is unknown, the worker session must end, so that other workers recover the claim.
     return {
       write: pendingClaim.write,

@@ -31,9 +31,9 @@ export const createJobFactory = ({ engine, service, etcd, clock }: JobFactoryDep
    */
   prepare: async (input: JobRequest, actorName: string) => {
     const job = await buildNewJob({ engine, clock }, input, actorName);
-    const { payload, sealed } = job.record;
+    const { payload, ciphertext } = job.record;
     return {
-      storedPayload: { payload, ...(sealed === undefined ? {} : { sealed }) },
+      storedPayload: { payload, ...(ciphertext === undefined ? {} : { ciphertext }) },
       enqueue: async ({ compares, ops }: Guard): Promise<string | null> =>
         (await engine.enqueuer.enqueue([job], { compares, ops: ([id = '']) => ops(id) }))?.[0] ?? null,
     };
@@ -66,7 +66,7 @@ export const createJobFactory = ({ engine, service, etcd, clock }: JobFactoryDep
     return accepted;
   },
   /** Returns true if the job is finished, quarantined or deleted. */
-  isOver: async (id: string, signal: AbortSignal): Promise<boolean> => {
+  isFinished: async (id: string, signal: AbortSignal): Promise<boolean> => {
     const job = await findJob(etcd, id, signal);
     return job === null || isJobSettled(job.phase);
   },

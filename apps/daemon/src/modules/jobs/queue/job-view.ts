@@ -55,7 +55,7 @@ export const toJob = ({ id, phase, record, over, claim }: Omit<FoundJob, 'kv' | 
 /** Adds the job's progress, if `progressById` has an entry for the job. */
 export const withProgress = (job: Job, progressById: ReadonlyMap<string, Progress>): Job => {
   const stored = progressById.get(job.id);
-  return { ...job, progress: stored === undefined ? null : { percent: stored.percent, message: stored.words } };
+  return { ...job, progress: stored === undefined ? null : { percent: stored.percent, message: stored.message } };
 };
 
 const runningAttempt = (id: string, claim: FoundJob['claim']): Job['history'] => {

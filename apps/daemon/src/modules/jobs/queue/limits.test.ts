@@ -109,7 +109,7 @@ describe('readySinceMs', () => {
   });
 
   it('returns null for a job that was released or manually retried', () => {
-    expect(readySinceMs({ ...job, history: [{ ...attempt, outcome: 'handed-back' }] })).toBeNull();
+    expect(readySinceMs({ ...job, history: [{ ...attempt, outcome: 'released' }] })).toBeNull();
   });
 });
 

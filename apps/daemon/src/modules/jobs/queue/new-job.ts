@@ -11,8 +11,8 @@ import type { JobsEngine } from './engine';
 import type { NewJob } from './enqueue';
 import type { StoredPayload } from './payload-vault';
 
-/** An enqueue request. A job from a schedule can include secrets that are already encrypted (`sealed`). */
-export type JobRequest = EnqueueJob & Pick<StoredPayload, 'sealed'>;
+/** An enqueue request. A job from a schedule can include secrets that are already encrypted (`ciphertext`). */
+export type JobRequest = EnqueueJob & Pick<StoredPayload, 'ciphertext'>;
 
 /**
  * Builds a job from a request: applies defaults, encrypts secrets and resolves the job class.
@@ -47,9 +47,9 @@ export const buildNewJob = async (
       message: `the job payload (${formatBytes(bytes)}) exceeds the limit of ${formatBytes(JOB_PAYLOAD_MAX_BYTES)}`,
       hint: 'Store the data elsewhere, and pass a reference to it in the payload.',
     });
-  const { sealed } = input;
+  const { ciphertext } = input;
   // A payload with encrypted secrets was validated before it was encrypted.
-  const problem = sealed === undefined ? (kind?.problem(input.payload) ?? null) : null;
+  const problem = ciphertext === undefined ? (kind?.problem(input.payload) ?? null) : null;
   if (problem !== null)
     throw new AppError('INVALID_INPUT', { message: `invalid payload for ${input.kind}: ${problem}` });
   const nowMs = clock.now();
@@ -63,9 +63,9 @@ export const buildNewJob = async (
       v: 1,
       kind: input.kind,
       queue,
-      ...(sealed === undefined
+      ...(ciphertext === undefined
         ? engine.vault.encrypt(input.kind, input.payload, input.secrets)
-        : { payload: input.payload, sealed }),
+        : { payload: input.payload, ciphertext }),
       createdAtMs: nowMs,
       createdBy: by,
       attempts: 0,

@@ -146,7 +146,7 @@ describe('the result of a finished job', () => {
     await expect.poll(async () => (await readJob(server, two))?.phase, poll).toBe('succeeded');
     expect((await readJob(server, one))?.over).toMatchObject({ attempts: 1, result: 'one is done' });
     expect((await readJob(server, two))?.over?.history?.map(({ outcome }) => outcome)).toEqual([
-      'handed-back',
+      'released',
       'succeeded',
     ]);
   });

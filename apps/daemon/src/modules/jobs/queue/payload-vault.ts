@@ -7,8 +7,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { type Payload, splitPayload } from '@quorate/core/jobs/payload-secrets';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
 
-/** A stored payload. `payload` is redacted, and `sealed` holds the encrypted secrets, if there are any. */
-export type StoredPayload = { readonly payload: Payload; readonly sealed?: string | undefined };
+/** A stored payload. `payload` is redacted, and `ciphertext` holds the encrypted secrets, if there are any. */
+export type StoredPayload = { readonly payload: Payload; readonly ciphertext?: string | undefined };
 export type PayloadVault = {
   /**
    * Redacts and encrypts the secrets of a payload. `marked` names additional secret fields. Throws `INVALID_INPUT` or
@@ -48,12 +48,15 @@ export const createPayloadVault = ({ key }: VaultDeps): PayloadVault => {
           hint: 'Provide the actual secret values. A schedule keeps its stored secrets only if the rest of its payload is unchanged.',
         });
       if (secret === null) return { payload };
-      return { payload: shown, sealed: sealer().encrypt(JSON.stringify(secret), payloadContext(kind)) };
+      return { payload: shown, ciphertext: sealer().encrypt(JSON.stringify(secret), payloadContext(kind)) };
     },
-    decrypt: (kind, { payload, sealed }) =>
-      sealed === undefined
+    decrypt: (kind, { payload, ciphertext }) =>
+      ciphertext === undefined
         ? payload
-        : { ...payload, ...(JSON.parse(sealer().decrypt(sealed, payloadContext(kind)).toString('utf8')) as Payload) },
+        : {
+            ...payload,
+            ...(JSON.parse(sealer().decrypt(ciphertext, payloadContext(kind)).toString('utf8')) as Payload),
+          },
   };
 };
 

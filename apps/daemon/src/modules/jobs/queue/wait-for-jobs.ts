@@ -74,7 +74,7 @@ export const createWaitForJobs = (deps: WaitDeps): WaitForJobs => {
 
   return async ({ ids, wait }, caller) => {
     const deadlineMs = clock.monotonic() + wait * 1_000;
-    const wanted = new Set(ids);
+    const desired = new Set(ids);
     for (;;) {
       if (caller.closing.aborted) throw new AppError('STOPPING', { message: 'this replica is shutting down' });
       caller.signal.throwIfAborted();
@@ -82,12 +82,12 @@ export const createWaitForJobs = (deps: WaitDeps): WaitForJobs => {
       const tracker = current;
       const woken = new AbortController();
       const listener = (settled: readonly string[] | null): void => {
-        if (settled === null || settled.some((id) => wanted.has(id))) woken.abort();
+        if (settled === null || settled.some((id) => desired.has(id))) woken.abort();
       };
       tracker.listeners.add(listener);
       try {
         await tracker.ready;
-        const output = await collectOutcomes({ etcd, tracker }, wanted, caller);
+        const output = await collectOutcomes({ etcd, tracker }, desired, caller);
         const remainingMs = deadlineMs - clock.monotonic();
         if (output.jobs.length > 0 || output.rejected.length > 0 || remainingMs <= 0) return output;
         await sleep(remainingMs, AbortSignal.any([woken.signal, caller.signal]));

@@ -90,7 +90,7 @@ describe('watching a job', () => {
     const step = steps();
     const { jobs } = start('n1', async ({ progress }) => {
       await step.next();
-      progress({ percent: 40, words: 'nearly half' });
+      progress({ percent: 40, message: 'nearly half' });
       await step.next();
     });
     const { jobs: other } = start('n2', null);
@@ -179,17 +179,17 @@ describe('the job log', () => {
       '4 attempt 2 ends',
     ]);
     expect(texts(late.seen)).toEqual(['3 attempt 2 begins', '4 attempt 2 ends']);
-    expect(all.seen.map(({ message }) => message.isOver)).toEqual([
+    expect(all.seen.map(({ message }) => message.isFinished)).toEqual([
       ...Array.from({ length: all.seen.length - 1 }, () => false),
       true,
     ]);
     expect(all.seen.at(-1)?.seq).toBe(4);
     const page = JobLogSchema.parse(await other.log({ id, after: 1, limit: 2 }, NEVER));
-    expect(page).toMatchObject({ lines: [{ seq: 2 }, { seq: 3 }], nextAfter: 3, isOver: false });
+    expect(page).toMatchObject({ lines: [{ seq: 2 }, { seq: 3 }], nextAfter: 3, isFinished: false });
     expect(await other.log({ id, after: 3, limit: 2 }, NEVER)).toMatchObject({
       lines: [{ seq: 4 }],
       nextAfter: null,
-      isOver: true,
+      isFinished: true,
     });
   });
 
@@ -198,7 +198,7 @@ describe('the job log', () => {
     const id = await enqueue(jobs);
     const watched = collect(jobs.watchLog({ id, after: 0 }, NEVER));
     await watched.done;
-    expect(watched.seen.at(-1)).toEqual({ seq: 0, message: { lines: [], dropped: 0, isOver: true } });
+    expect(watched.seen.at(-1)).toEqual({ seq: 0, message: { lines: [], dropped: 0, isFinished: true } });
   });
 
   it('is deleted with the job, even if it has hundreds of chunks', async () => {
@@ -236,10 +236,10 @@ describe('the job log', () => {
     }
     start('n4', async () => 1);
     await expect.poll(async () => (await jobs.show(id, NEVER)).phase, poll).toBe('quarantined');
-    const { lines, isOver } = await jobs.log({ id, after: 0, limit: 50 }, NEVER);
+    const { lines, isFinished } = await jobs.log({ id, after: 0, limit: 50 }, NEVER);
     expect(lines.map(({ attempt, text }) => [attempt, text])).toEqual(
       [1, 2, 3].map((attempt) => [attempt, `attempt ${attempt} of doom`]),
     );
-    expect(isOver).toBe(true);
+    expect(isFinished).toBe(true);
   }, 60_000);
 });

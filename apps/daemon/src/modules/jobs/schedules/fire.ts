@@ -15,7 +15,7 @@ import type { ScheduleRecord, SchedulesStore } from './store';
 
 export type FireDeps = {
   readonly store: Pick<SchedulesStore, 'find' | 'put' | 'buildGuard'>;
-  readonly jobs: Pick<JobFactory, 'prepare' | 'isOver'>;
+  readonly jobs: Pick<JobFactory, 'prepare' | 'isFinished'>;
   readonly requireReplica: RequireReplica;
   readonly clock: Pick<Clock, 'now'>;
 };
@@ -64,7 +64,7 @@ export const fireDue = async (deps: FireDeps, name: string, signal: AbortSignal)
     if (step === undefined || (previousStep !== undefined && stored.value.doneMs !== previousStep.toMs)) return created;
     const outcome = await runStep(deps, { stored, step }, signal);
     if (outcome === 'lost') return created;
-    if (outcome === 'made') created += 1;
+    if (outcome === 'created') created += 1;
   }
 };
 
@@ -77,7 +77,7 @@ const runStep = async (
   deps: FireDeps,
   { stored, step }: Step,
   signal: AbortSignal,
-): Promise<'made' | 'passed' | 'lost'> => {
+): Promise<'created' | 'passed' | 'lost'> => {
   const record = stored.value;
   const skipTick = async (problem: ScheduleRecord['problem']): Promise<'passed' | 'lost'> => {
     const missedTicks = record.missedTicks + step.missed + (step.isRun ? 1 : 0);
@@ -87,7 +87,7 @@ const runStep = async (
     return outcome === 'committed' ? 'passed' : 'lost';
   };
   if (!step.isRun) return skipTick(record.problem);
-  if (record.overlap === 'skip' && record.last !== null && !(await deps.jobs.isOver(record.last.jobId, signal)))
+  if (record.overlap === 'skip' && record.last !== null && !(await deps.jobs.isFinished(record.last.jobId, signal)))
     return skipTick(record.problem);
   const job = await prepareJob(deps, record, signal);
   if (job instanceof AppError) return skipTick({ code: job.code, message: job.message, atMs: deps.clock.now() });
@@ -102,7 +102,7 @@ const runStep = async (
   const guard = (jobId: string) =>
     deps.store.buildGuard(stored.modRevision, { ...advanced, last: { tickMs: step.toMs, jobId } });
   const created = await job.enqueue({ compares: [guard('').compare], ops: (jobId) => [guard(jobId).op] });
-  return created === null ? 'lost' : 'made';
+  return created === null ? 'lost' : 'created';
 };
 
 /**

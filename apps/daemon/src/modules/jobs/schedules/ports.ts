@@ -10,7 +10,7 @@ export type PreparedJob = Awaited<ReturnType<JobFactory['prepare']>>;
 export type TickGuard = Parameters<PreparedJob['enqueue']>[0];
 
 /** An enqueue request that can include the schedule's encrypted secrets. */
-export type ScheduledJob = EnqueueJob & Pick<ScheduleRecord['job'], 'sealed'>;
+export type ScheduledJob = EnqueueJob & Pick<ScheduleRecord['job'], 'ciphertext'>;
 
 /** Throws `INVALID_INPUT` if no member has this name. */
 export type RequireReplica = (name: string, signal: AbortSignal) => Promise<void>;

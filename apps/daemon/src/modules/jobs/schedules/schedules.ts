@@ -129,7 +129,7 @@ const putSchedule = async (
 };
 
 /** The job from a request, with any encrypted secrets that are kept from the stored schedule. */
-type RequestedJob = PutSchedule['job'] & Pick<ScheduleRecord['job'], 'sealed'>;
+type RequestedJob = PutSchedule['job'] & Pick<ScheduleRecord['job'], 'ciphertext'>;
 
 /**
  * Keeps the stored secrets if the request repeats the redacted payload. A changed payload must provide its secrets
@@ -137,7 +137,7 @@ type RequestedJob = PutSchedule['job'] & Pick<ScheduleRecord['job'], 'sealed'>;
  */
 const withKnownSecrets = (job: PutSchedule['job'], old: ScheduleRecord | null): RequestedJob =>
   old !== null && old.job.kind === job.kind && canonicalJson(redactPayload(old.job)) === canonicalJson(job.payload)
-    ? { ...job, payload: old.job.payload, sealed: old.job.sealed }
+    ? { ...job, payload: old.job.payload, ciphertext: old.job.ciphertext }
     : job;
 
 /** Rejects a timing that never ticks and a job that the queue would not accept. Returns the job in its stored form. */
@@ -199,7 +199,7 @@ const buildRecord = (
 
 /** Returns true if the request changes nothing, which is common with declarative tools. */
 const isSame = ({ jobs }: SchedulesDeps, old: ScheduleRecord, record: ScheduleRecord): boolean => {
-  const serializeSettings = ({ edit, doneMs, job: { payload, sealed, ...job }, ...rest }: ScheduleRecord): string =>
+  const serializeSettings = ({ edit, doneMs, job: { payload, ciphertext, ...job }, ...rest }: ScheduleRecord): string =>
     canonicalJson({ ...rest, job });
   return (
     serializeSettings(old) === serializeSettings(record) && jobs.isSamePayload(record.job.kind, old.job, record.job)

@@ -29,7 +29,7 @@ export const ScheduleRecordSchema = z.object({
     kind: z.string(),
     payload: z.record(z.string(), JsonSchema),
     /** The encrypted secrets of the payload, in the same format as in a job record. */
-    sealed: z.string().optional(),
+    ciphertext: z.string().optional(),
     queue: z.string(),
     priority: z.number().int(),
     retry: z.object({ attempts: z.number(), first: z.number(), factor: z.number(), cap: z.number() }).optional(),

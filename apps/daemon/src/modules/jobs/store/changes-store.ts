@@ -111,7 +111,7 @@ const resetForRetry = (record: JobRecord | FinishedJobRecord): JobRecord => {
     kind,
     queue,
     payload,
-    sealed,
+    ciphertext,
     createdAtMs,
     createdBy,
     retry,
@@ -122,7 +122,7 @@ const resetForRetry = (record: JobRecord | FinishedJobRecord): JobRecord => {
     history,
   } = record;
   const optionalFields = {
-    ...(sealed === undefined ? {} : { sealed }),
+    ...(ciphertext === undefined ? {} : { ciphertext }),
     ...(replica === undefined ? {} : { replica }),
     ...(after === undefined ? {} : { after }),
     ...(timeoutMs === undefined ? {} : { timeoutMs }),

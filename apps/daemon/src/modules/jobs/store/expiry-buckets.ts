@@ -13,21 +13,21 @@ import type { Bucket } from './lane';
 const HOUR_SECONDS = 3_600;
 const DAY_SECONDS = 24 * HOUR_SECONDS;
 /**
- * The retention by kind of record. `once` means idempotency keys. Each lease lasts one hour longer, because it starts
- * with the first record of its hour.
+ * The retention by kind of record. `idempotency` means idempotency keys. Each lease lasts one hour longer, because it
+ * starts with the first record of its hour.
  */
 const RETENTION_SECONDS = {
   succeeded: 7 * DAY_SECONDS,
   failed: 30 * DAY_SECONDS,
   cancelled: 30 * DAY_SECONDS,
   log: 30 * DAY_SECONDS,
-  once: DAY_SECONDS,
+  idempotency: DAY_SECONDS,
 } as const;
 
 const codec = createCodec(z.object({ v: z.literal(1), lease: z.string() }));
 type BucketsEtcd = Pick<EtcdClient, 'txn' | 'status' | 'get' | 'leaseGrant' | 'leaseRevoke'>;
 
-type BucketKind = FinishedJobRecord['phase'] | 'log' | 'once';
+type BucketKind = FinishedJobRecord['phase'] | 'log' | 'idempotency';
 
 /** Returns the name of the bucket for a kind of record and a time. */
 export const bucketName = (kind: BucketKind, atMs: number): string =>

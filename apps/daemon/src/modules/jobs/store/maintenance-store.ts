@@ -131,8 +131,8 @@ const SWEEP_PAGE_SIZE = 2_000;
 const SWEEP_BATCH_SIZE = 50;
 
 /**
- * Deletes the pages from before `beforeMs` that no entry, claim or `ends/` record refers to. An unreferenced page can
- * never be referenced again, so a wrong clock cannot cause the loss of a job.
+ * Deletes the pages from before `beforeMs` that no entry, claim or `completions/` record refers to. An unreferenced
+ * page can never be referenced again, so a wrong clock cannot cause the loss of a job.
  *
  * @throws AppError `RECORD_UNREADABLE` if a claim is unreadable.
  */

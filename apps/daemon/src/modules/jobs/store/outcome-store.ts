@@ -1,6 +1,6 @@
 /**
  * Builds the etcd writes that end attempts and remove their jobs from a claim. Jobs that succeed within their page
- * share one record in `ends/`. Every other job gets its own record.
+ * share one record in `completions/`. Every other job gets its own record.
  */
 import { isTooDeep } from '@quorate/core/api/depth';
 import { type AttemptEnd, endAttempt } from '@quorate/core/jobs/end-attempt';
@@ -70,7 +70,7 @@ export const fitOutcomes = <T extends AttemptOutcome>(outcomes: readonly T[], bu
   return firstOverBudget < 0 ? outcomes : outcomes.slice(0, firstOverBudget);
 };
 
-/** Subtracts the cost of one shared `ends/` record or of one job's own record. */
+/** Subtracts the cost of one shared `completions/` record or of one job's own record. */
 const chargeBudget = (budget: TxnBudget, { job, end }: AttemptOutcome, isInPage: boolean): void => {
   // Each class needs one counter for unfinished jobs, one per final phase, and the freed-capacity signal.
   if (!budget.classes.has(getJobQueueId(job.id))) budget.ops -= 5;

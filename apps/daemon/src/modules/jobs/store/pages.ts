@@ -35,8 +35,8 @@ export const isSameHead = (left: PageHead, right: PageHead): boolean =>
   left.retry.cap === right.retry.cap;
 
 /** Serializes a job's line in a page, without the slot number. */
-export const textInPage = ({ createdAtMs, payload, sealed }: JobRecord): string =>
-  `${createdAtMs},${JSON.stringify(payload)}${sealed === undefined ? '' : `,${JSON.stringify(sealed)}`}`;
+export const textInPage = ({ createdAtMs, payload, ciphertext }: JobRecord): string =>
+  `${createdAtMs},${JSON.stringify(payload)}${ciphertext === undefined ? '' : `,${JSON.stringify(ciphertext)}`}`;
 
 /** Encodes a page. `texts` are the results of `textInPage`, in slot order. */
 export const encodePage = (
@@ -72,12 +72,12 @@ const findLine = (lines: readonly string[], slot: number): string => {
 };
 
 const decodeJobLine = (head: PageHead | null, line: string, slot: number): JobRecord | null => {
-  const { 1: createdAtMs, 2: payload, 3: sealed } = parseLine(line, slot) ?? [];
+  const { 1: createdAtMs, 2: payload, 3: ciphertext } = parseLine(line, slot) ?? [];
   if (
     head === null ||
     typeof createdAtMs !== 'number' ||
     !isRecord(payload) ||
-    (sealed !== undefined && typeof sealed !== 'string')
+    (ciphertext !== undefined && typeof ciphertext !== 'string')
   )
     return null;
   const { v, kind, queue, createdBy, retry, timeoutMs, replica } = head;
@@ -87,7 +87,7 @@ const decodeJobLine = (head: PageHead | null, line: string, slot: number): JobRe
     kind,
     queue,
     payload: payload as JobRecord['payload'],
-    sealed,
+    ciphertext,
     createdAtMs,
     createdBy,
     attempts: 0,

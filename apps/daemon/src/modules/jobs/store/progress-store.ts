@@ -6,25 +6,29 @@ import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';
 import type { JobsEtcd, Registration } from './worker-store';
 
-const ProgressSchema = z.object({ v: z.literal(1), percent: z.number().min(0).max(100).nullable(), words: z.string() });
+const ProgressSchema = z.object({
+  v: z.literal(1),
+  percent: z.number().min(0).max(100).nullable(),
+  message: z.string(),
+});
 const codec = createCodec(ProgressSchema);
 /**
- * The progress of a job. `percent` is null if unknown. `words` is the status message, and is stored under that name.
+ * The progress of a job. `percent` is null if unknown.
  */
-export type Progress = { readonly percent: number | null; readonly words: string };
+export type Progress = { readonly percent: number | null; readonly message: string };
 
 const MAX_MESSAGE_LENGTH = 256;
 /** The number of gets per transaction. etcd allows 128 operations. */
 const READ_BATCH_SIZE = 100;
 
 /** Builds the operation that stores progress. It clamps the percentage and truncates the message. */
-export const putProgress = (worker: Registration, id: string, { percent, words: message }: Progress): Op => ({
+export const putProgress = (worker: Registration, id: string, { percent, message }: Progress): Op => ({
   kind: 'put',
   key: keys.jobs.progress(id),
   value: codec.encode({
     v: 1,
     percent: percent === null || Number.isNaN(percent) ? null : Math.min(100, Math.max(0, percent)),
-    words: message.slice(0, MAX_MESSAGE_LENGTH),
+    message: message.slice(0, MAX_MESSAGE_LENGTH),
   }),
   lease: worker.lease,
 });
@@ -61,7 +65,7 @@ export const readProgress = async (
     for (const [index, id] of batch.entries()) {
       const kv = gets[index];
       const progress = kv ? tryDecode(() => codec.decode(kv).value) : null;
-      if (progress !== null) progressById.set(id, { percent: progress.percent, words: progress.words });
+      if (progress !== null) progressById.set(id, { percent: progress.percent, message: progress.message });
     }
   }
   return progressById;

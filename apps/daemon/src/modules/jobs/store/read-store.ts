@@ -39,7 +39,7 @@ export type JobLocation = {
   readonly place: Exclude<JobPhase, 'scheduled' | 'retrying'> | 'waiting';
   /**
    * The key that proves the location, which the next write must compare: the job's record, its entry in `open/`, its
-   * claim or its record in `ends/`.
+   * claim or its record in `completions/`.
    */
   readonly kv: KeyValue;
   /** Where the job's record is stored. If absent, `kv` is the record. */
@@ -79,7 +79,7 @@ export const toRunningLocation = (claim: FoundClaim, { id, storage }: JobRef): J
   kv: asStored(claim.key, new Uint8Array()),
 });
 
-/** Returns the locations of the jobs in an `ends/` record. */
+/** Returns the locations of the jobs in a `completions/` record. */
 export const toSucceededLocations = (kv: KeyValue): readonly JobLocation[] => {
   const page = kv.key.split('/').at(-2) ?? '';
   const ends = readOrNull(kv, endsCodec.decode);

@@ -267,7 +267,7 @@ describe('jobs that are claimed immediately', () => {
     await ended;
     expect(await findJob(server.client, await id, NEVER)).toMatchObject({
       phase: 'queued',
-      record: { attempts: 0, history: [{ outcome: 'handed-back' }] },
+      record: { attempts: 0, history: [{ outcome: 'released' }] },
     });
     expect(await readClaimKeys()).toEqual([]);
   });

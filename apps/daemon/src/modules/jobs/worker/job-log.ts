@@ -34,7 +34,7 @@ export const readJobLog = async (
     lines: [...lines],
     dropped,
     nextAfter: more ? (lines.at(-1)?.seq ?? after) : null,
-    isOver: state === 'settled' && !more,
+    isFinished: state === 'settled' && !more,
   };
 };
 
@@ -50,7 +50,7 @@ const readJobState = async (
 
 /**
  * Streams the lines after line number `after`. When the job is finished, quarantined or deleted, a last message has
- * `isOver` set. `seq` is the number of the last line sent so far.
+ * `isFinished` set. `seq` is the number of the last line sent so far.
  *
  * @throws AppError `NOT_FOUND` if the job does not exist at the start.
  */
@@ -76,18 +76,21 @@ export async function* watchJobLog(
       page = await readLog(etcd, { id, after: lines.at(-1)?.seq ?? seq, limit: MAX_LINES_PER_EVENT }, until);
       lines.push(...page.lines);
     }
-    return { value: { lines, dropped: page.dropped, isOver: state !== 'active' }, isLast: state !== 'active' };
+    return { value: { lines, dropped: page.dropped, isFinished: state !== 'active' }, isLast: state !== 'active' };
   };
-  for await (const { lines, dropped, isOver } of readOnChange({ clock, subscribe, read }, signal)) {
+  for await (const { lines, dropped, isFinished } of readOnChange({ clock, subscribe, read }, signal)) {
     for (
       let offset = 0;
-      offset < lines.length || (offset === 0 && (isOver || isFirst));
+      offset < lines.length || (offset === 0 && (isFinished || isFirst));
       offset += MAX_LINES_PER_EVENT
     ) {
       const batch = lines.slice(offset, offset + MAX_LINES_PER_EVENT);
       seq = batch.at(-1)?.seq ?? seq;
       isFirst = false;
-      yield { seq, message: { lines: batch, dropped, isOver: isOver && offset + MAX_LINES_PER_EVENT >= lines.length } };
+      yield {
+        seq,
+        message: { lines: batch, dropped, isFinished: isFinished && offset + MAX_LINES_PER_EVENT >= lines.length },
+      };
     }
   }
 }

@@ -189,7 +189,7 @@ describe('the job log', () => {
     await expect.poll(() => readTexts(id), poll).toEqual(['alive']);
     await unregisterWorker(server.client, worker, NEVER);
     report.log('from the dead');
-    report.progress({ percent: 50, words: 'still here' });
+    report.progress({ percent: 50, message: 'still here' });
     await report.end();
     expect(await readTexts(id)).toEqual(['alive']);
     expect((await readProgress(server.client, [id], NEVER)).size).toBe(0);
@@ -216,12 +216,12 @@ describe('job progress', () => {
     const { reporter } = await start('n1');
     const id = newId();
     const report = reporter.open({ id, number: 1, isFirst: true });
-    report.progress({ percent: 1, words: 'begun' });
-    await expect.poll(() => readJobProgress(id), poll).toEqual({ percent: 1, words: 'begun' });
+    report.progress({ percent: 1, message: 'started' });
+    await expect.poll(() => readJobProgress(id), poll).toEqual({ percent: 1, message: 'started' });
     const { createRevision } = (await server.client.get(keys.jobs.progress(id))) ?? {};
-    for (let n = 0; n < 10_000; n += 1) report.progress({ percent: n / 100, words: 'on the way' });
-    report.progress({ percent: 250, words: 'x'.repeat(5_000) });
-    await expect.poll(() => readJobProgress(id), poll).toEqual({ percent: 100, words: 'x'.repeat(256) });
+    for (let n = 0; n < 10_000; n += 1) report.progress({ percent: n / 100, message: 'on the way' });
+    report.progress({ percent: 250, message: 'x'.repeat(5_000) });
+    await expect.poll(() => readJobProgress(id), poll).toEqual({ percent: 100, message: 'x'.repeat(256) });
     const kv = await server.client.get(keys.jobs.progress(id));
     expect((kv?.modRevision ?? 0n) - (createRevision ?? 0n)).toBe(1n);
     await report.end();
@@ -231,8 +231,8 @@ describe('job progress', () => {
   it("expires with the worker's lease", async () => {
     const { worker, reporter } = await start('n1');
     const id = newId();
-    reporter.open({ id, number: 1, isFirst: true }).progress({ percent: null, words: 'looking' });
-    await expect.poll(() => readJobProgress(id), poll).toEqual({ percent: null, words: 'looking' });
+    reporter.open({ id, number: 1, isFirst: true }).progress({ percent: null, message: 'looking' });
+    await expect.poll(() => readJobProgress(id), poll).toEqual({ percent: null, message: 'looking' });
     await unregisterWorker(server.client, worker, NEVER);
     expect(await readJobProgress(id)).toBeNull();
   });

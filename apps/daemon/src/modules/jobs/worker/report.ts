@@ -209,9 +209,9 @@ const openReport = (
       state.pending.push({ atMs: clock.now(), stream, text });
       markDirty(state);
     },
-    progress: ({ percent, words: message }) => {
+    progress: ({ percent, message }) => {
       if (isEnded || signal.aborted) return;
-      getEntry().progress = { percent, words: message };
+      getEntry().progress = { percent, message };
       markDirty(getEntry());
     },
     end: () => {

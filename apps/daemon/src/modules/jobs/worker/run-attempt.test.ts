@@ -179,7 +179,7 @@ describe('stopping the worker', () => {
     const ends = [stopped, lost].map((job) => runAttempt(makeKind(waitForAbort), job, { reporter }));
     stopped.stopper.abort(STOP.stopping);
     lost.stopper.abort(STOP.lost);
-    expect(await Promise.all(ends)).toEqual([{ kind: 'handed-back' }, null]);
+    expect(await Promise.all(ends)).toEqual([{ kind: 'released' }, null]);
     expect(lines).toEqual(['note stopping the attempt: the worker is stopping']);
   });
 });
@@ -195,7 +195,7 @@ describe('an attempt that is aborted before it starts', () => {
       job.stopper.abort(reason);
       return runAttempt(kind, job, fakeReporter());
     };
-    expect(await endWith(STOP.stopping)).toEqual({ kind: 'handed-back' });
+    expect(await endWith(STOP.stopping)).toEqual({ kind: 'released' });
     expect(await endWith(STOP.cancelled)).toMatchObject({ kind: 'cancelled' });
     expect(await endWith(STOP.lost)).toBeNull();
     expect(runs).toBe(0);

@@ -179,7 +179,7 @@ const createJobRun = ({ id, fence, number, stopper }: RunningJob, report: Handle
 
 const errorToOutcome = (abortReason: Error | null, error: unknown): AttemptEnd | null => {
   if (abortReason === STOP.lost) return null;
-  if (abortReason === STOP.stopping || abortReason === STOP.disconnected) return { kind: 'handed-back' };
+  if (abortReason === STOP.stopping || abortReason === STOP.disconnected) return { kind: 'released' };
   if (abortReason === STOP.cancelled) {
     const isAbandoned = isAppError(error, 'TIMEOUT') && error.data.isLeft === true;
     return {

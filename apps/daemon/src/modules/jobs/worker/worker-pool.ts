@@ -75,7 +75,7 @@ export const startWorkerPool = (deps: WorkerDeps, session: WorkerSession) => {
   ): void => {
     const { id, record, attempt } = job;
     if (record === null) {
-      outcomeWriter.add(activeClaim, { job, end: { kind: 'handed-back' }, endedAtMs: timing.nowMs });
+      outcomeWriter.add(activeClaim, { job, end: { kind: 'released' }, endedAtMs: timing.nowMs });
       return;
     }
     const stopper = createStopper();

@@ -26,7 +26,7 @@ export const alertChannelHandler: KindHandler<'AlertChannel'> = {
     const before = (await createAlertsStore(etcd).read({ signal })).channels.find((channel) => channel.name === name);
     // Building the record validates the spec. The record keeps its ciphertext if the secrets are unchanged.
     const after = buildChannelRecord({ name, ...spec }, { before, cipher, by: actor.name, newSecret: '' });
-    return after.sealed === before?.sealed ? { ...spec, url: undefined, secret: undefined } : spec;
+    return after.ciphertext === before?.ciphertext ? { ...spec, url: undefined, secret: undefined } : spec;
   },
   create: putChannel,
   update: putChannel,

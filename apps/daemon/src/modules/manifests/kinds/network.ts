@@ -5,10 +5,10 @@ import { compareValues } from '@quorate/core/manifests/compare';
 import type { ManifestSpec } from '@quorate/core/manifests/documents';
 import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
 import { getLocalName, getProjectOf } from '@quorate/core/resources/names';
-import { planNetwork } from '../../compute/networks/plan-network';
-import { createNetworkRulesStore } from '../../compute/definitions/network-rules';
 import { createNetworksStore } from '../../compute/definitions/network';
+import { createNetworkRulesStore } from '../../compute/definitions/network-rules';
 import { createProjectsStore } from '../../compute/definitions/project';
+import { planNetwork } from '../../compute/networks/plan-network';
 import { describeMetadata, fieldError, type KindHandler, requireMutable, type Step } from '../kind-handler';
 import { atField } from './references';
 

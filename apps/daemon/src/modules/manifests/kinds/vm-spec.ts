@@ -8,8 +8,8 @@ import { toSize } from '@quorate/core/manifests/size';
 import { getLocalName, getProjectOf } from '@quorate/core/resources/names';
 import { resolveReference } from '@quorate/core/resources/references';
 import { omitUnchangedSecrets } from '../../compute/cloud-init/digests';
-import { getOpenChange } from '../../compute/vms/state/change-state';
 import { createVmsStore, type VmRecord } from '../../compute/definitions/vm';
+import { getOpenChange } from '../../compute/vms/state/change-state';
 import type { Described, PlanContext, Target } from '../kind-handler';
 import { atField, toFullImageName, toShortImageName } from './references';
 import { compareDisks, describeDisks, resolveDisks } from './vm-disks';
@@ -46,7 +46,7 @@ export const describeVm = (record: VmRecord): Spec => {
     placement: omitEmptyLists(placement),
     spread: spread.length > 0 ? spread : undefined,
     ha: spec.ha,
-    powerState: getOpenChange(record)?.power?.state ?? record.wanted,
+    powerState: getOpenChange(record)?.power?.state ?? record.desired,
     ...getVmSettings(spec),
   };
 };

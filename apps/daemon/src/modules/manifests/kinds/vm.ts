@@ -2,8 +2,8 @@
 import { NO_PLACEMENT_RULES } from '@quorate/core/compute/placement-rules';
 import { pickVmSettings } from '@quorate/core/compute/vm-settings';
 import { toBytes } from '@quorate/core/manifests/size';
-import { toConvergedCondition } from '../../compute/vms/state/change-state';
 import { createVmsStore, type VmRecord } from '../../compute/definitions/vm';
+import { toConvergedCondition } from '../../compute/vms/state/change-state';
 import {
   type Described,
   describeMetadata,

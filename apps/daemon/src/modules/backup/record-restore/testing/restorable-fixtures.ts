@@ -44,7 +44,7 @@ export const makeCredentials = (id: string, overrides: Partial<CredentialsRecord
   mustChangePassword: false,
   epoch: 3,
   lastSignInAtMs: 5,
-  secondFactor: { sealed: 'qs1.x', confirmedAtMs: 2, lastStep: 9, recovery: ['a'.repeat(64)] },
+  twoFactor: { ciphertext: 'qs1.x', confirmedAtMs: 2, lastStep: 9, recovery: ['a'.repeat(64)] },
   pending: null,
   resetTag: 'r',
   ...overrides,

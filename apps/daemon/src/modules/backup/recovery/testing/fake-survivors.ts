@@ -33,9 +33,9 @@ export const makePeer = (name: string, overrides: Partial<PeerState> = {}): Peer
   role: 'voter',
   replicaUrl: `https://${name}:8443`,
   report: null,
-  answersAt: [],
+  reachableAddresses: [],
   generation: null,
-  refusal: null,
+  rejection: null,
   ...overrides,
 });
 
@@ -43,7 +43,7 @@ export const makePeer = (name: string, overrides: Partial<PeerState> = {}): Peer
 export const makeRunningPeer = (name: string, overrides: Partial<PeerState> = {}): PeerState =>
   makePeer(name, {
     report: makeReport(name),
-    answersAt: [`https://${name}:2380`, `https://${name}:8443`],
+    reachableAddresses: [`https://${name}:2380`, `https://${name}:8443`],
     generation: 1,
     ...overrides,
   });

@@ -30,8 +30,8 @@ describe('backup.fetch', () => {
       result: { name: NAME, bytes: 4_194_304, isNew: true },
       lines: [`note downloaded ${NAME} (4 MiB) with a matching checksum; the backup will be verified next`],
       steps: [
-        { percent: 25, words: '1.0 of 4.0 MiB' },
-        { percent: 0, words: '0.0 of 0.0 MiB' },
+        { percent: 25, message: '1.0 of 4.0 MiB' },
+        { percent: 0, message: '0.0 of 0.0 MiB' },
       ],
     });
   });

@@ -31,7 +31,7 @@ export const backupFetchKind = ({ fetch }: FetchKindDeps): DeclaredJobKind =>
       const onProgress = ({ bytes, ofBytes }: { bytes: number; ofBytes: number }) =>
         progress({
           percent: Math.min(99, Math.floor((100 * bytes) / Math.max(1, ofBytes))),
-          words: `${mebibytes(bytes)} of ${mebibytes(ofBytes)} MiB`,
+          message: `${mebibytes(bytes)} of ${mebibytes(ofBytes)} MiB`,
         });
       const fetched = await fetch(name, { onProgress, signal });
       log(

@@ -35,11 +35,11 @@ export const backupSnapshotKind = ({ take }: SnapshotKindDeps): DeclaredJobKind 
     // A few attempts are enough, because the next backup is due soon and the user sees the failure.
     retry: { attempts: 3, first: 5_000, factor: 4, cap: 60_000 },
     run: async ({ origin }, { id, signal, progress, log }) => {
-      progress({ percent: null, words: 'waiting for other backups to finish' });
+      progress({ percent: null, message: 'waiting for other backups to finish' });
       const onProgress = ({ bytes, ofBytes }: { bytes: number; ofBytes: number }) =>
         progress({
           percent: Math.min(99, Math.floor((100 * bytes) / ofBytes)),
-          words: `${mebibytes(bytes)} of ${mebibytes(ofBytes)} MiB`,
+          message: `${mebibytes(bytes)} of ${mebibytes(ofBytes)} MiB`,
         });
       const {
         name,

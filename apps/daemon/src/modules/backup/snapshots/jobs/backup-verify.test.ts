@@ -22,7 +22,7 @@ const run = async (verification: Verification) => {
   const lines: string[] = [];
   const steps: unknown[] = [];
   const verify: BackupVerifyDeps['verify'] = async (_name, { onCheck, onProgress }) => {
-    onProgress({ percent: 20, words: 'test-restoring the backup' });
+    onProgress({ percent: 20, message: 'test-restoring the backup' });
     for (const check of verification.checks) onCheck({ ...check, tookMs: 12.4 });
     return verification;
   };
@@ -42,7 +42,7 @@ describe('backup.verify', () => {
     expect(await run(passed)).toEqual({
       result: { name: NAME, verified: true, failed: null, detail: null, restoreMs: 80 },
       lines: ['note footer check passed in 12 ms: whole'],
-      steps: [{ percent: 20, words: 'test-restoring the backup' }],
+      steps: [{ percent: 20, message: 'test-restoring the backup' }],
     });
   });
 

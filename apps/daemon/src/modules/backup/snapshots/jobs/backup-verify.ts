@@ -9,7 +9,7 @@ const TIMEOUT_MS = 60 * 60_000;
 
 export type VerifyOptions = {
   readonly onCheck: (result: Verification['checks'][number] & { readonly tookMs: number }) => void;
-  readonly onProgress: (progress: { readonly percent: number; readonly words: string }) => void;
+  readonly onProgress: (progress: { readonly percent: number; readonly message: string }) => void;
   readonly signal: AbortSignal;
 };
 export type BackupVerifyDeps = { readonly verify: (name: string, options: VerifyOptions) => Promise<Verification> };

@@ -56,7 +56,7 @@ export const defineDefragmentJob = (deps: DefragmentDeps): DeclaredJobKind =>
 const defragment = async ({ etcd, clock }: DefragmentDeps, { signal, progress, log }: JobRun) => {
   const before = await etcd.status({ signal });
   signal.throwIfAborted();
-  progress({ percent: null, words: 'defragments' });
+  progress({ percent: null, message: 'defragments' });
   const startedAt = clock.monotonic();
   // The call ignores the job's signal, because etcd would continue anyway, and the lock must be held until etcd
   // finishes.
@@ -96,7 +96,7 @@ const acquireLock = async ({ etcd, store, clock, votes }: DefragmentDeps, run: J
       if (lock !== null) return lock;
       progress({
         percent: null,
-        words: isLeader
+        message: isLeader
           ? 'waiting for the other members to finish defragmenting, because the leader is defragmented last'
           : 'waiting for another member to finish defragmenting',
       });

@@ -93,7 +93,7 @@ describe('maintenance.defragment', () => {
     let maxConcurrent = 0;
     const results = await Promise.all(
       [0, 1, 2].map(async (at) => {
-        const progress: JobRun['progress'] = ({ words: messages }) => {
+        const progress: JobRun['progress'] = ({ message: messages }) => {
           if (messages !== 'defragments') return;
           concurrent += 1;
           maxConcurrent = Math.max(maxConcurrent, concurrent);
@@ -139,7 +139,7 @@ describe('maintenance.defragment', () => {
       fakeJobRun('w1', {
         signal: controller.signal,
         progress: (at) => {
-          messages.push(at.words);
+          messages.push(at.message);
           if (messages.length === 3) controller.abort(new Error('cancelled'));
         },
       }),

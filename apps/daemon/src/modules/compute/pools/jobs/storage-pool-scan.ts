@@ -137,7 +137,7 @@ const scanAll = async (compare: CompareDeps, { run, last }: ScanState): Promise<
     const fraction = last.fractionRead();
     run.progress({
       percent: fraction === null ? null : Math.min(99, Math.floor(fraction * 100)),
-      words: `${pluralize(tally.files, 'file')} scanned, ${tally.hashedFiles} hashed`,
+      message: `${pluralize(tally.files, 'file')} scanned, ${tally.hashedFiles} hashed`,
     });
   }
   await finishComparison(compare);

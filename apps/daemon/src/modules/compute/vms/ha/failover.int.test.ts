@@ -10,8 +10,8 @@ import { createLatch } from '@quorate/kit/abort';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createEventsStore } from '../../../../platform/events/store';
 import { createResources } from '../../../../platform/resources/resource-store';
-import { createClaimsStore } from '../leases/claims-store';
 import { createVmsStore, type VmRecord } from '../../definitions/vm';
+import { createClaimsStore } from '../leases/claims-store';
 import { type FakeNode, fakeNode, LEASE_SECONDS, SHARED_POOL, startReplica } from '../testing/fake-nodes';
 
 const { signal } = new AbortController();
@@ -67,10 +67,10 @@ const recordVm = async (overrides: Partial<VmRecord> = {}, specOverrides: Partia
     v: 1,
     spec,
     node: 'n1',
-    wanted: 'running',
+    desired: 'running',
     task: null,
     generation: 1,
-    isMade: true,
+    hasDisks: true,
     ...overrides,
   };
   await server.client.txn({ compares: [], then: [vms().put(record)] }, { signal });
@@ -134,7 +134,7 @@ describe('a snapshot revert without a result', () => {
 
   it('keeps the VM stopped and says why if the node failed during the revert', async () => {
     const { spec, replica } = await failAfterRevert(0);
-    await expect.poll(() => readRecord(spec), POLL_OPTIONS).toMatchObject({ node: 'n1', wanted: 'stopped' });
+    await expect.poll(() => readRecord(spec), POLL_OPTIONS).toMatchObject({ node: 'n1', desired: 'stopped' });
     expect(await readEvents('vm.failed')).toEqual([expect.stringContaining('failed during a snapshot revert')]);
     await expect.poll(() => readScheduled(spec)).toMatchObject({ status: 'false', reason: 'RevertInterrupted' });
     expect(await replica.vms.get(spec.name, signal)).toMatchObject(FENCED);
@@ -194,7 +194,7 @@ describe('the lease of a VM', () => {
   });
 
   it('is denied to a node that the record does not name, for an unknown VM, and for a VM that must stay stopped', async () => {
-    const spec = await recordVm({ wanted: 'stopped' });
+    const spec = await recordVm({ desired: 'stopped' });
     const replica = startReplica(server.client, { nodes });
     await expect(replica.hold('n2', firstRun(spec, true))).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
     await expect(replica.hold('n1', { id: randomUUID(), run: 'first', isHeld: true })).rejects.toMatchObject({
@@ -205,7 +205,7 @@ describe('the lease of a VM', () => {
   });
 
   it('is not granted on a record that changed after the replica had read it', async () => {
-    const spec = await recordVm({ wanted: 'stopped' });
+    const spec = await recordVm({ desired: 'stopped' });
     const record = (await readRecord(spec)) as VmRecord;
     let isArmed = false;
     // The replica asks etcd for a lease after it has read the record and before it writes the claim.
@@ -286,7 +286,7 @@ describe('the lease of a node', () => {
   it('never shortens the lease of a claim', async () => {
     const { web, db, replica, renewUntilShared } = await runTwoVms();
     await renewUntilShared();
-    const mail = firstRun(await recordVm({ wanted: 'stopped' }, { name: 'mail' }));
+    const mail = firstRun(await recordVm({ desired: 'stopped' }, { name: 'mail' }));
     const precondition = claims().unclaimed(mail.id);
     await claims().take({ ...mail, node: 'n1', ttlSeconds: 2 * LEASE_SECONDS, precondition }, signal);
     const renewAll = async () => (await replica.renew('n1', [web, db, mail])).renewed.map((one) => one.ttlSeconds);
@@ -399,7 +399,7 @@ describe('failover', () => {
     await expireLease(spec);
     await expect
       .poll(() => readRecord(spec), POLL_OPTIONS)
-      .toMatchObject({ node: 'n1', wanted: 'running', isStranded: true });
+      .toMatchObject({ node: 'n1', desired: 'running', isStranded: true });
     await expect
       .poll(() => readScheduled(spec), POLL_OPTIONS)
       .toMatchObject({
@@ -422,7 +422,7 @@ describe('failover', () => {
     const { spec, replica } = await runVm({}, { restartsMs: Array(RESTART_LIMIT.maxRestarts).fill(Date.now()) });
     n1.vms.set(spec.id, { spec, fence: '1', state: 'crashed' });
     await expireLease(spec);
-    await expect.poll(() => readRecord(spec), POLL_OPTIONS).toMatchObject({ wanted: 'stopped', task: null });
+    await expect.poll(() => readRecord(spec), POLL_OPTIONS).toMatchObject({ desired: 'stopped', task: null });
     expect(await readEvents('vm.failed')).toEqual([expect.stringContaining('will not be restarted again')]);
     await expect
       .poll(() => readScheduled(spec), POLL_OPTIONS)
@@ -474,7 +474,7 @@ describe('after a restore of the cluster, which contains no leases', () => {
       sizeBytes: 2 ** 20,
       image: null,
     }));
-    const spec = await recordVm({ wanted: 'stopped' }, { disks });
+    const spec = await recordVm({ desired: 'stopped' }, { disks });
     n1.isAlive = false;
     const checkSecond = vi.fn((): 'open' | 'closed' => 'open');
     n2.checkUse = (volume) => (volume === 'second' ? checkSecond() : 'closed');

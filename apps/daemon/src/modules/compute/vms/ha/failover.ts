@@ -9,15 +9,15 @@ import type { NodeInfo } from '@quorate/core/compute/node';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { runLoop } from '@quorate/kit/loop';
 import type { Txn } from '../../../../platform/store/txn';
+import type { VmRecord, VmResource } from '../../definitions/vm';
+import { getRequirements, type PlacementState, readPlacementState } from '../placement/placement-state';
 import { getOpenChange } from '../state/change-state';
 import { confirmRecord, isConfirmed } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
 import { isBootDiskMissing } from '../state/disk-use';
-import { getRequirements, type PlacementState, readPlacementState } from '../placement/placement-state';
 import { fetchVmStatuses } from '../state/queries';
-import { type Restart, restartVms, updateUnclaimedVm } from './restart-vms';
-import type { VmRecord, VmResource } from '../../definitions/vm';
 import { getPendingJob, isJobActive } from '../state/tasks';
+import { type Restart, restartVms, updateUnclaimedVm } from './restart-vms';
 import {
   GIVEN_UP_TEXTS,
   needsClaim,
@@ -169,7 +169,7 @@ const checkVm = async (
     return { nextCheckMs: SHORT_DELAY_MS, blocksLaterVms: isRestarting };
   const state = await view.fetchState(record);
   const restartsMs = (record.restartsMs ?? []).filter((atMs) => nowMs - atMs < RESTART_LIMIT.withinMs);
-  const decision = decideRestart({ task, state, isMade: record.isMade === true, restartsMs, nowMs });
+  const decision = decideRestart({ task, state, hasDisks: record.hasDisks === true, restartsMs, nowMs });
   if (decision === 'leave') return { nextCheckMs: IDLE_DELAY_MS };
   if (decision === 'wait') return { nextCheckMs: SHORT_DELAY_MS };
   // A start would define a VM that was deleted after the cluster backup, which would then look crashed, not missing.
@@ -188,7 +188,7 @@ const leaveStopped = async (
   signal: AbortSignal,
 ): Promise<CheckResult> => {
   const failure = givenUpReason === undefined ? null : GIVEN_UP_TEXTS[givenUpReason];
-  await updateUnclaimedVm(deps, { stored, change: { wanted: 'stopped', givenUpReason }, failure }, signal);
+  await updateUnclaimedVm(deps, { stored, change: { desired: 'stopped', givenUpReason }, failure }, signal);
   return { nextCheckMs: SHORT_DELAY_MS };
 };
 
@@ -243,5 +243,5 @@ export const planOnAnotherNode = async (
     memoryBytes,
     ...(memoryBytes === 0 ? { nics: [], ignoresRules: true } : {}),
   });
-  return { record: { ...record, node, move: undefined }, allocationGuard: guardUnclaimed(deps, record, cluster) };
+  return { record: { ...record, node, migration: undefined }, allocationGuard: guardUnclaimed(deps, record, cluster) };
 };

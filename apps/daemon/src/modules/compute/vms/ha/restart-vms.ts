@@ -2,11 +2,11 @@
 import type { UnclaimedVm } from '@quorate/core/compute/claims';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { commit } from '../../../../platform/store/txn';
+import type { StoredVm, VmRecord } from '../../definitions/vm';
 import { buildVmJob } from '../../vm-job';
+import { getRequirements, type PlacementState, readPlacementState } from '../placement/placement-state';
 import { withoutOpenChange } from '../state/change-state';
 import type { VmsDeps } from '../state/deps';
-import { getRequirements, type PlacementState, readPlacementState } from '../placement/placement-state';
-import type { StoredVm, VmRecord } from '../../definitions/vm';
 import { reportStrandedVms } from './unclaimed-vms';
 
 /** A VM to restart. `restartsMs` includes the time of this restart. */
@@ -128,7 +128,7 @@ const planRestarts = async (cluster: PlacementState, restarts: readonly Restart[
         restartsMs,
         isStranded: false,
         givenUpReason: undefined,
-        move: undefined,
+        migration: undefined,
       };
       cluster.reserve(request, node);
       placed.push({ ...restart, record });
@@ -170,7 +170,7 @@ const commitRestarts = async (
     compares: [...compares, ...allocationGuard.compares],
     ops: (ids) => {
       const puts = placed.map(({ record }, index) => {
-        const task = { jobId: ids[index] ?? '', kind: 'vm.start', isDone: false, asked: '', generation };
+        const task = { jobId: ids[index] ?? '', kind: 'vm.start', isDone: false, requestId: '', generation };
         return store.put({ ...withoutOpenChange(record), generation, task });
       });
       return [...puts, ...allocationGuard.then, ...eventPuts];

@@ -2,9 +2,9 @@
 import { poolCalls } from '@quorate/core/compute/pool-calls';
 import type { PoolLocation } from '@quorate/core/compute/vm';
 import { withTimeout } from '@quorate/kit/abort';
-import type { VmsDeps } from '../state/deps';
 import type { Requester } from '../leases/node-lease';
 import { readPlacementState } from '../placement/placement-state';
+import type { VmsDeps } from '../state/deps';
 import { getRestartRequirements } from './restart-vms';
 import { needsClaim } from './unclaimed-vms';
 
@@ -42,7 +42,7 @@ export const checkTakeover = async (deps: VmsDeps, ids: readonly string[], { nod
     const pools = requirements.pools.map(({ name }) => cluster.pool(name));
     // Until the loss is recorded, the restart would choose the same node. NFS fences only through its locks.
     if (!pools.some(({ place }) => lostPools.includes(place.name))) continue;
-    if (pools.some(({ locksHold }) => locksHold === false)) continue;
+    if (pools.some(({ supportsLocks }) => supportsLocks === false)) continue;
     const target = await cluster.place(requirements).catch(() => null);
     if (target === null) continue;
     if ((await Promise.all(pools.map(({ place }) => isResponding(place, target)))).includes(false)) continue;

@@ -7,9 +7,9 @@ import { hasProcess } from '@quorate/core/compute/vm';
 import { type Condition, withCondition } from '@quorate/core/resources/metadata';
 import { runLoop } from '@quorate/kit/loop';
 import { startReconciler } from '../../../../platform/resources/reconciler';
+import type { VmRecord, VmResource } from '../../definitions/vm';
 import type { VmsDeps } from '../state/deps';
 import { toStoppedStatus } from '../state/status';
-import type { VmRecord, VmResource } from '../../definitions/vm';
 
 const WATCH_BACKOFF = { baseMs: 300, maxMs: 3_000 };
 const SCHEDULED = 'Scheduled';
@@ -24,12 +24,12 @@ export const GIVEN_UP_TEXTS = {
 };
 
 /** Returns why failover has left the VM stopped, or undefined if it has not, or if the VM was started since. */
-const getGivenUpReason = ({ spec, wanted, givenUpReason }: VmRecord): VmRecord['givenUpReason'] =>
-  spec.ha && wanted === 'stopped' ? givenUpReason : undefined;
+const getGivenUpReason = ({ spec, desired, givenUpReason }: VmRecord): VmRecord['givenUpReason'] =>
+  spec.ha && desired === 'stopped' ? givenUpReason : undefined;
 
 /** Returns true if the failover loop is responsible for keeping the VM running. */
-export const needsClaim = ({ spec, wanted, lost }: VmRecord): boolean =>
-  spec.ha && wanted === 'running' && lost === undefined;
+export const needsClaim = ({ spec, desired, lost }: VmRecord): boolean =>
+  spec.ha && desired === 'running' && lost === undefined;
 
 /**
  * Starts tracking, and calls `onChange` whenever an unclaimed VM appears, changes or disappears. The tracker can lag

@@ -7,9 +7,9 @@ import type { ProcessRef } from '@quorate/core/compute/claims';
 import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ServiceContext } from '../../../../platform/context';
+import type { VmRecord, VmsStore } from '../../definitions/vm';
 import { createClaimsStore } from './claims-store';
 import { createNodeLeases, type Requester } from './node-lease';
-import type { VmRecord, VmsStore } from '../../definitions/vm';
 
 type Deps = Pick<ServiceContext, 'clock' | 'config' | 'etcd' | 'gate' | 'generation' | 'logger' | 'signal'> & {
   readonly store: VmsStore;
@@ -119,8 +119,8 @@ export const createClaims = (deps: Deps) => {
 export type Claims = ReturnType<typeof createClaims>;
 
 /** Returns true if the VM must not start. A superseded start call may still be on its way to the node. */
-const mustStayStopped = ({ wanted, task }: VmRecord): boolean =>
-  wanted === 'stopped' && (task === null || task.isDone || hasTaskTrait(task.kind, 'stopsVm'));
+const mustStayStopped = ({ desired, task }: VmRecord): boolean =>
+  desired === 'stopped' && (task === null || task.isDone || hasTaskTrait(task.kind, 'stopsVm'));
 
 const vmBusyError = (message: string): AppError =>
   new AppError('VM_BUSY', { message, hint: "Retry after the VM's HA lease has expired.", data: { isFinal: false } });

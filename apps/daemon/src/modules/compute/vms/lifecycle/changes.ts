@@ -7,12 +7,12 @@ import type { VmChange, VmTask } from '@quorate/core/api/vms';
 import { hasTaskTrait, type TaskKindName } from '@quorate/core/compute/task-kinds';
 import type { DesiredPower } from '@quorate/core/compute/vm';
 import { commit } from '../../../../platform/store/txn';
+import type { SpecChange, VmRecord } from '../../definitions/vm';
 import { admitVm } from '../state/admission';
 import { getOpenChange } from '../state/change-state';
 import { confirmRecord, isConfirmed } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
 import { createOperationFactory, type Named, type Plan, requireAvailable } from '../state/operation';
-import type { SpecChange, VmRecord } from '../../definitions/vm';
 import { findVm, getRequestId, type RequestContext, takeTurn } from '../state/tasks';
 
 /** A plan without `power` keeps the power state, or the start or stop that is still open. */
@@ -68,7 +68,7 @@ const writeChange = async <Input extends Named>(
   const { value: current, metadata, modRevision } = found;
   if (current.change?.id === id)
     return { name, node: current.node, generation: current.change.generation, jobId: null };
-  if (current.task?.asked === id) return null;
+  if (current.task?.requestId === id) return null;
   if (!isConfirmed(deps, current)) {
     await confirmRecord(deps, found, signal);
     return 'retry';

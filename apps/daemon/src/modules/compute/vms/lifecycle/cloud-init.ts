@@ -10,10 +10,10 @@ import { FALLBACK_USER } from '@quorate/core/compute/vm-defaults';
 import { AppError } from '@quorate/core/errors/app-error';
 import { digestSecrets, SeedDigestsSchema } from '../../cloud-init/digests';
 import { checkSeedSettings, toSeedSettings } from '../../cloud-init/settings';
+import type { VmRecord } from '../../definitions/vm';
 import type { VmsDeps } from '../state/deps';
 import { createOperationFactory, type Plan } from '../state/operation';
 import { requireStopped } from '../state/queries';
-import type { VmRecord } from '../../definitions/vm';
 import { defineTaskHandler, type RequestContext, type TaskContext, type TaskHandler } from '../state/tasks';
 
 /** This test image reads the user, the password, the SSH keys and a shell script from its seed, but has no cloud-init. */

@@ -8,8 +8,8 @@ import { createLatch } from '@quorate/kit/abort';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createEventsStore } from '../../../../platform/events/store';
 import { createResources } from '../../../../platform/resources/resource-store';
-import { createClaimsStore } from '../leases/claims-store';
 import { createVmsStore, type VmRecord } from '../../definitions/vm';
+import { createClaimsStore } from '../leases/claims-store';
 import { type FakeNode, fakeNode, SHARED_POOL, startReplica } from '../testing/fake-nodes';
 
 const { signal } = new AbortController();
@@ -58,7 +58,16 @@ const recordVm = async (
   const history = { snapshots: [], createdAt: '', createdBy: 'ada' };
   const spec: VmSpec = { id: randomUUID(), ...WEB, ...hardware, disks, ha, startOrder: 100, ...history };
   n1.vms.set(spec.id, { spec, fence: '1', state });
-  await writeRecord({ v: 1, spec, node: 'n1', wanted: state, task: null, generation: 1, isMade: true, ...overrides });
+  await writeRecord({
+    v: 1,
+    spec,
+    node: 'n1',
+    desired: state,
+    task: null,
+    generation: 1,
+    hasDisks: true,
+    ...overrides,
+  });
   return spec;
 };
 const failWith = (code: AppError['code'], message: string) => () => {
@@ -80,7 +89,7 @@ describe('a change of the spec', () => {
     expect(n1.vms.get(id)).toMatchObject({ state: 'running', spec: { cpus: 2 } });
     expect(await waitFor(first, started)).toMatchObject({ state: 'superseded' });
     await waitFor(first, await first.vms.stop(GRACEFUL, request()));
-    expect([n1.vms.get(id)?.state, (await readRecord())?.wanted]).toEqual(['stopped', 'stopped']);
+    expect([n1.vms.get(id)?.state, (await readRecord())?.desired]).toEqual(['stopped', 'stopped']);
     expect(await readEventTypes()).toEqual(['vm.started', 'vm.stopped']);
     expect(await readConverged(second)).toMatchObject({ status: 'true', reason: 'Applied' });
     await expect(waitFor(first, { ...WEB, generation: 99 })).rejects.toMatchObject({ code: 'INVALID_INPUT' });
@@ -113,7 +122,7 @@ describe('a change of the spec', () => {
     });
     const condition = { status: 'false', reason: 'StartFailed', message: 'port 2222 is taken' };
     expect(await readConverged(replica)).toMatchObject(condition);
-    expect((await readRecord())?.wanted).toBe('running');
+    expect((await readRecord())?.desired).toBe('running');
     await expect(replica.vms.edit({ ...WEB, ha: true }, request())).rejects.toMatchObject({ code: 'VM_STATE' });
 
     n1.beforeApply = undefined;
@@ -128,7 +137,7 @@ describe('a change of the spec', () => {
     const progress = await waitFor(replica, await replica.vms.stop(GRACEFUL, request()));
     expect(progress).toMatchObject({ state: 'failed', error: { code: 'VM_SHUTDOWN_TIMEOUT' } });
     expect(await readConverged(replica)).toMatchObject({ status: 'false', reason: 'ShutdownTimeout' });
-    expect((await readRecord())?.wanted).toBe('running');
+    expect((await readRecord())?.desired).toBe('running');
   });
 
   it('does not start a VM in a shared pool that another node runs', async () => {
@@ -137,7 +146,7 @@ describe('a change of the spec', () => {
     const replica = start();
     const progress = await waitFor(replica, await replica.vms.start(WEB, request()));
     expect(progress.error).toMatchObject({ code: 'VM_STATE', message: 'VM web is running on node n2 instead of n1' });
-    expect([n1.vms.get(spec.id)?.state, (await readRecord())?.wanted]).toEqual(['stopped', 'stopped']);
+    expect([n1.vms.get(spec.id)?.state, (await readRecord())?.desired]).toEqual(['stopped', 'stopped']);
   });
 
   it('is not sent during a job, even after a label edit, and is sent with a higher token after the job', async () => {
@@ -162,7 +171,7 @@ describe('a change of the spec', () => {
     await writeRecord({ ...record, metadata: { ...record.metadata, labels: { app: 'web' } } });
     await expect(replica.vms.start(WEB, request())).rejects.toMatchObject({ code: 'VM_BUSY' });
     const other = { ...record.spec, id: randomUUID(), name: 'other' };
-    await writeRecord({ v: 1, spec: other, node: 'n1', wanted: 'stopped', task: null, generation: 1 });
+    await writeRecord({ v: 1, spec: other, node: 'n1', desired: 'stopped', task: null, generation: 1 });
     await waitFor(replica, await replica.vms.stop({ name: 'other', force: true }, request()));
     expect(beforeApply.mock.calls.map(([{ spec }]) => spec.name)).toEqual(['other']);
 
@@ -175,9 +184,9 @@ describe('a change of the spec', () => {
   it('fails instead of stopping the VM if it was restored from a backup', async () => {
     const power = { state: 'stopped', waitMs: 0, isForced: true } as const;
     const change = { id: 'restored', generation: 1, power, state: 'pending', error: null } as const;
-    const { id } = await recordVm('running', { wanted: 'stopped', change });
+    const { id } = await recordVm('running', { desired: 'stopped', change });
     const replica = start({ generation: 2 });
-    await expect.poll(readRecord, POLL_OPTIONS).toMatchObject({ generation: 2, wanted: 'running' });
+    await expect.poll(readRecord, POLL_OPTIONS).toMatchObject({ generation: 2, desired: 'running' });
     const progress = await waitFor(replica, { ...WEB, generation: 1 });
     expect(progress).toMatchObject({ state: 'failed', error: { code: 'CONFLICT' } });
     expect(n1.vms.get(id)).toMatchObject({ state: 'running', fence: '1' });
@@ -196,12 +205,12 @@ describe('a change of an HA VM', () => {
       await replica.release('n1', { id, run });
       // Failover has examined `web` once it has restarted a VM that became unclaimed later.
       const other = { ...spec, id: randomUUID(), name: 'witness' };
-      await writeRecord({ v: 1, spec: other, node: 'n2', wanted: 'running', task: null, generation: 1 });
+      await writeRecord({ v: 1, spec: other, node: 'n2', desired: 'running', task: null, generation: 1 });
       await vi.waitUntil(() => [n1, n2].some(({ vms }) => vms.has(other.id)), POLL_OPTIONS);
     };
     const stopped = await replica.vms.stop(GRACEFUL, request());
     expect(await waitFor(replica, stopped)).toMatchObject({ state: 'applied' });
-    expect(await readRecord()).toMatchObject({ wanted: 'stopped', task: null, restartsMs: [] });
+    expect(await readRecord()).toMatchObject({ desired: 'stopped', task: null, restartsMs: [] });
   });
 
   it.each([GRACEFUL, FORCED])('stops the VM on a lost node only after its lease has expired: %o', async (input) => {
@@ -213,7 +222,7 @@ describe('a change of an HA VM', () => {
     expect(await waitFor(replica, stopped, 200)).toMatchObject({ state: 'pending' });
     await server.client.leaseRevoke((await createClaimsStore(server.client).get(id, signal))?.lease ?? 0n);
     expect(await waitFor(replica, stopped)).toMatchObject({ state: 'applied' });
-    expect([await readRecord(), n2.vms.size]).toMatchObject([{ node: 'n1', wanted: 'stopped' }, 0]);
+    expect([await readRecord(), n2.vms.size]).toMatchObject([{ node: 'n1', desired: 'stopped' }, 0]);
   });
 
   it('leaves a failed start to failover', async () => {

@@ -10,12 +10,12 @@ import { withTimeout } from '@quorate/kit/abort';
 import { type Backoff, createBackoff } from '@quorate/kit/backoff';
 import { startReconciler } from '../../../../platform/resources/reconciler';
 import { commit } from '../../../../platform/store/txn';
+import type { SpecChange, VmReport, VmResource } from '../../definitions/vm';
+import { hasLostItsNode } from '../ha/failover';
 import { findNewResult, getOpenChange, withResult } from '../state/change-state';
 import { isConfirmed } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
-import { hasLostItsNode } from '../ha/failover';
 import { requireNotRunningElsewhere } from '../state/running-elsewhere';
-import type { SpecChange, VmReport, VmResource } from '../../definitions/vm';
 
 const MAX_CONCURRENT_NODES = 16;
 const CALL_TIMEOUT_MS = 5_000;

@@ -6,16 +6,16 @@ import { getOwnedVolumes } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { commit } from '../../../../platform/store/txn';
+import type { VmRecord } from '../../definitions/vm';
 import { isRetryableVmJobError } from '../../vm-job';
+import { hasLostItsNode, planOnAnotherNode } from '../ha/failover';
 import type { VmsDeps } from '../state/deps';
 import { requireClosedDisks } from '../state/disk-use';
-import { hasLostItsNode, planOnAnotherNode } from '../ha/failover';
 import { createOperationFactory } from '../state/operation';
-import { removeRestoreVolumes } from './restore-cleanup';
 import { requireNotRunningElsewhere } from '../state/running-elsewhere';
-import type { VmRecord } from '../../definitions/vm';
 import { defineTaskHandler, type RequestContext, type TaskContext, type TaskHandler } from '../state/tasks';
 import { requireAbsentIfUnreported } from '../state/unreported-vms';
+import { removeRestoreVolumes } from './restore-cleanup';
 
 /** Creates the API method that deletes a VM. */
 export const createDeleteOperation = (deps: VmsDeps) => {
@@ -27,7 +27,7 @@ export const createDeleteOperation = (deps: VmsDeps) => {
         message: `deleting VM ${name} destroys its disks and snapshots, and requires confirmation`,
         hint: `Send the request again with confirm=${name}.`,
       });
-    const record: VmRecord = { ...found, wanted: 'stopped' };
+    const record: VmRecord = { ...found, desired: 'stopped' };
     return (await hasLostItsNode(deps, record, signal))
       ? planOnAnotherNode(deps, { record, memoryBytes: 0 }, signal)
       : { record };
@@ -57,7 +57,7 @@ const deleteVm = async (deps: VmsDeps, task: TaskContext): Promise<'removed'> =>
   if (isDefined) await call(vmCalls.stop, { ...fenced, waitMs: 0, isForced: true });
   // An unusable pool must not block the deletion of a VM that was never created.
   const ignoreIfNeverCreated = (error: unknown) =>
-    !isDefined && record.isMade !== true && isAppError(error, 'POOL_UNUSABLE') ? undefined : Promise.reject(error);
+    !isDefined && record.hasDisks !== true && isAppError(error, 'POOL_UNUSABLE') ? undefined : Promise.reject(error);
   await requireClosedDisks(deps, { record }, run.signal).catch(ignoreIfNeverCreated);
   for (const volume of getOwnedVolumes(spec)) await call(volumeCalls.remove, { volume }).catch(ignoreIfNeverCreated);
   for (const entry of record.restoreVolumes ?? []) await removeRestoreVolumes(deps, { record, entry }, run.signal);
@@ -70,7 +70,7 @@ const deleteVm = async (deps: VmsDeps, task: TaskContext): Promise<'removed'> =>
     const then = [
       ...allocationGuard.then,
       ...store.remove(spec.name),
-      ...(isShared || found.value.movedBy !== undefined ? [store.putDeleted(spec)] : []),
+      ...(isShared || found.value.migratedBy !== undefined ? [store.putDeleted(spec)] : []),
     ];
     if (
       !(

@@ -19,13 +19,11 @@ import {
 } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
 import { randomHex } from '@quorate/kit/ids';
-import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
+import type { VmRecord } from '../../definitions/vm';
+import { getRequirements, readPlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
 import { requireClosedDisks } from '../state/disk-use';
 import { createOperationFactory, type Plan } from '../state/operation';
-import { getRequirements, readPlacementState } from '../placement/placement-state';
-import { normalizeLimits, planDisk, validateDisks } from './plan-disks';
-import type { VmRecord } from '../../definitions/vm';
 import {
   defineTaskHandler,
   type TaskContext,
@@ -33,6 +31,8 @@ import {
   updateTaskRecord,
   withReservedDiskSpace,
 } from '../state/tasks';
+import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
+import { normalizeLimits, planDisk, validateDisks } from './plan-disks';
 
 /** Returns the attached or unused disk in a slot. Throws `NOT_FOUND`. */
 export const requireDisk = (spec: VmSpec, slot: number): SlottedDisk => {

@@ -3,9 +3,9 @@ import type { EditVmInput, NicRequest } from '@quorate/core/api/vms';
 import { findBridgeProblem, getVlan } from '@quorate/core/compute/nic-options';
 import { getSlot, MAX_NICS, type VmNic, type VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { VmsDeps } from '../state/deps';
-import type { PlacementState } from '../placement/placement-state';
 import type { VmRecord } from '../../definitions/vm';
+import type { PlacementState } from '../placement/placement-state';
+import type { VmsDeps } from '../state/deps';
 
 type NicEdit = Pick<EditVmInput, 'nics' | 'addNic' | 'setNic' | 'removeNic'>;
 type Edit = Pick<PlacementState, 'planNics'> & { readonly record: VmRecord; readonly input: NicEdit };
@@ -18,7 +18,7 @@ type Edit = Pick<PlacementState, 'planNics'> & { readonly record: VmRecord; read
  */
 export const planEditedNics = async (
   deps: VmsDeps,
-  { record: { spec, node, wanted }, input, planNics }: Edit,
+  { record: { spec, node, desired }, input, planNics }: Edit,
   signal: AbortSignal,
 ): Promise<VmNic[]> => {
   const requests = toNicRequests(spec, input);
@@ -29,7 +29,7 @@ export const planEditedNics = async (
   const changed = nics.filter((nic) => nic.network.bridge !== null && !isUnchanged(nic));
   // A stopped VM is checked when it starts, and a node that is offline checks the NIC when it applies the change.
   const bridges =
-    wanted === 'running' && changed.length > 0 ? await deps.networks.getBridges(node, { maxAgeMs: 0, signal }) : null;
+    desired === 'running' && changed.length > 0 ? await deps.networks.getBridges(node, { maxAgeMs: 0, signal }) : null;
   const problem = bridges && changed.map((nic) => findBridgeProblem(nic, bridges)).find((entry) => entry !== null);
   if (problem)
     throw new AppError('NODE_UNSCHEDULABLE', {

@@ -7,20 +7,20 @@ import { getAllDisks, withChangedDisk } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { z } from 'zod';
+import type { VmRecord } from '../../definitions/vm';
+import { getRequirements, planPlacementRules, readPlacementState } from '../placement/placement-state';
+import type { VmsDeps } from '../state/deps';
+import { createOperationFactory, defineOnNode } from '../state/operation';
+import { requireStopped } from '../state/queries';
+import { defineTaskHandler, type TaskHandler, updateTaskRecord, withReservedDiskSpace } from '../state/tasks';
 import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
 import { getCustomNetworkWarnings } from './cloud-init';
-import type { VmsDeps } from '../state/deps';
 import { requireDisk } from './disks';
 import { planEditedNics } from './edit-nics';
 import { provideFirmwareForEdit } from './firmware';
 import { planEditedSettings } from './hardware';
 import { resolveIsos, withInsertedIsos } from './isos';
-import { createOperationFactory, defineOnNode } from '../state/operation';
-import { getRequirements, planPlacementRules, readPlacementState } from '../placement/placement-state';
 import { validateDisks } from './plan-disks';
-import { requireStopped } from '../state/queries';
-import type { VmRecord } from '../../definitions/vm';
-import { defineTaskHandler, type TaskHandler, updateTaskRecord, withReservedDiskSpace } from '../state/tasks';
 
 /** Creates the API methods that edit a VM and resize a disk. */
 export const createEditOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
@@ -28,7 +28,7 @@ export const createEditOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
   const defineChange = createChangeFactory(deps, hooks);
   return {
     edit: defineChange('vm.edit', (record, input: EditVmInput, signal) => planEdit(deps, { record, input }, signal)),
-    resize: defineOperation('vm.grow', ({ spec }, { disk, sizeBytes }: ResizeVmInput) => {
+    resize: defineOperation('vm.resize', ({ spec }, { disk, sizeBytes }: ResizeVmInput) => {
       const currentBytes = requireDisk(spec, disk).sizeBytes;
       if (sizeBytes <= currentBytes)
         throw new AppError('INVALID_INPUT', {
@@ -76,7 +76,7 @@ const planEdit = async (
   // Only capacity is checked. New rules may exclude the current node, because they apply to the VM's next placement.
   const isGrowing =
     memoryBytes > current.memoryBytes || (cpus > current.cpus && deps.config.vms.cpu_overcommit_ratio > 0);
-  if (record.wanted === 'running' && isGrowing)
+  if (record.desired === 'running' && isGrowing)
     await place({ ...getRequirements(spec), node, ignoresRules: true, acceptsOfflineNode: true });
   else if (isGrowing) requireSizeFits(spec);
   return {
@@ -89,7 +89,7 @@ const planEdit = async (
   };
 };
 
-/** Creates the job handlers for editing a VM and for resizing a disk (the job kind `vm.grow`). */
+/** Creates the job handlers for editing a VM and for resizing a disk. */
 export const createEditHandlers = (deps: VmsDeps): readonly TaskHandler[] => [
   defineTaskHandler(deps, {
     kind: 'vm.edit',
@@ -102,7 +102,7 @@ export const createEditHandlers = (deps: VmsDeps): readonly TaskHandler[] => [
     },
   }),
   defineTaskHandler(deps, {
-    kind: 'vm.grow',
+    kind: 'vm.resize',
     shape: { disk: z.number(), sizeBytes: z.number() },
     work: async (resize, task) => {
       const plannedSpec = withChangedDisk(task.record.spec, resize.disk, { sizeBytes: resize.sizeBytes });

@@ -24,11 +24,18 @@ import type { ByteRange } from '@quorate/core/ova/tar';
 import { z } from 'zod';
 import { getDefaultPool } from '../../admission/admission';
 import { isRetryableVmJobError } from '../../vm-job';
-import { admitVm, readProjectLimits } from '../state/admission';
-import { isDefinedOnNode } from './delete';
-import type { VmsDeps } from '../state/deps';
-import { planNewSettings } from './hardware';
 import { readPlacementState } from '../placement/placement-state';
+import { admitVm, readProjectLimits } from '../state/admission';
+import type { VmsDeps } from '../state/deps';
+import {
+  type RequestContext,
+  type TaskContext,
+  type TaskHandler,
+  type TaskPlan,
+  updateTaskRecord,
+} from '../state/tasks';
+import { isDefinedOnNode } from './delete';
+import { planNewSettings } from './hardware';
 import {
   createNewVmSubmitter,
   defineAndStart,
@@ -38,7 +45,6 @@ import {
   requireNameFree,
   withMetadata,
 } from './provision';
-import { type RequestContext, type TaskContext, type TaskHandler, type TaskPlan, updateTaskRecord } from '../state/tasks';
 
 const MIB = 2 ** 20;
 const MemberSchema = z.object({
@@ -84,7 +90,7 @@ const collect = async (content: AsyncIterable<Uint8Array>): Promise<Buffer> => {
 /** Reads an uploaded OVA file, and verifies the checksum of its descriptor. */
 const openOva = async (deps: VmsDeps, input: Pick<ImportVmInput, 'configuration' | 'file'>, signal: AbortSignal) => {
   const found = await deps.files.find(input.file, signal);
-  if (!found?.isWhole)
+  if (!found?.isComplete)
     throw new AppError('NOT_FOUND', {
       message: `file ${input.file} does not exist, or its upload is incomplete`,
       hint: 'Upload the file with "quorate file put".',

@@ -13,11 +13,11 @@ import { resolveImageName } from '@quorate/core/resources/references';
 import { commit } from '../../../../platform/store/txn';
 import { findBuild } from '../../catalogs/service';
 import { createPoolsStore } from '../../definitions/pool';
+import type { PlacementState } from '../placement/placement-state';
 import { admitVm } from '../state/admission';
 import type { UsableImage, VmsDeps } from '../state/deps';
-import { planNewSettings } from './hardware';
-import type { PlacementState } from '../placement/placement-state';
 import { supersededError, type TaskContext } from '../state/tasks';
+import { planNewSettings } from './hardware';
 
 /** The image of a new VM. Before its download, a catalog image has its catalog name and no sizes. */
 export type NewVmImage = Pick<UsableImage, 'defaults' | 'kind' | 'name' | 'virtualBytes'> & {

@@ -7,9 +7,9 @@ import type { DiskLimits, PoolLocation, VmDisk, VmSpec } from '@quorate/core/com
 import { getVmSettings, type SomeVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getDefaultPool } from '../../admission/admission';
+import type { PlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
 import { getMinDiskBytes, requireDiskFits, requireImage } from './new-vm-image';
-import type { PlacementState } from '../placement/placement-state';
 
 const EMPTY_DISK_BYTES = 2 ** 30;
 

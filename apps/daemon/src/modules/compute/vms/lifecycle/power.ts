@@ -7,17 +7,17 @@ import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
-import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
-import type { VmsDeps } from '../state/deps';
-import { hasLostItsNode, planOnAnotherNode } from '../ha/failover';
-import { provideIso, resolveIsos } from './isos';
-import { createOperationFactory, type Named } from '../state/operation';
-import { getRequirements, readPlacementState } from '../placement/placement-state';
-import { requireStopped } from '../state/queries';
-import { requireRebootable } from './reboot';
-import { requireNotRunningElsewhere } from '../state/running-elsewhere';
 import type { VmRecord } from '../../definitions/vm';
+import { hasLostItsNode, planOnAnotherNode } from '../ha/failover';
+import { getRequirements, readPlacementState } from '../placement/placement-state';
+import type { VmsDeps } from '../state/deps';
+import { createOperationFactory, type Named } from '../state/operation';
+import { requireStopped } from '../state/queries';
+import { requireNotRunningElsewhere } from '../state/running-elsewhere';
 import { defineTaskHandler, storeStatus, type TaskContext, type TaskHandler } from '../state/tasks';
+import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
+import { provideIso, resolveIsos } from './isos';
+import { requireRebootable } from './reboot';
 
 const SHUTDOWN_TIMEOUT_MS = 120_000;
 
@@ -26,7 +26,7 @@ const planStop = (record: VmRecord, { wait, force }: StopVmInput): ChangePlan =>
   return {
     // During a graceful shutdown the guest keeps running, so its memory stays allocated.
     // Stopping a VM that failover has given up on clears its health check.
-    record: { ...record, wanted: force ? 'stopped' : record.wanted, givenUpReason: undefined },
+    record: { ...record, desired: force ? 'stopped' : record.desired, givenUpReason: undefined },
     power: { state: 'stopped', ...options },
     payload: options,
   };
@@ -60,7 +60,7 @@ export const createPowerOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
       const bootOnce = bootIso === undefined ? {} : await planBootFromIso(deps, { record, bootIso }, signal);
       const starting: VmRecord = {
         ...record,
-        wanted: 'running',
+        desired: 'running',
         ...(record.spec.ha ? { restartsMs: [], isStranded: false, givenUpReason: undefined } : {}),
       };
       const power = { state: 'running' } as const;
@@ -74,7 +74,7 @@ export const createPowerOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
     stop: defineChange('vm.stop', planStop),
     reboot: defineOperation('vm.reboot', async (record, { wait = SHUTDOWN_TIMEOUT_MS }: RebootVmInput, signal) => {
       await requireRebootable(deps, record, signal);
-      return { record: { ...record, wanted: 'running' }, payload: { waitMs: wait } };
+      return { record: { ...record, desired: 'running' }, payload: { waitMs: wait } };
     }),
     reset: defineOperation<Named>('vm.reset'),
     pause: defineOperation<Named>('vm.pause'),
@@ -111,14 +111,14 @@ export const createPowerHandlers = (deps: VmsDeps): readonly TaskHandler[] => {
       kind: 'vm.stop',
       shape: { waitMs: z.number(), isForced: z.boolean() },
       work: async (options, task) => {
-        if (options.waitMs > 0) task.run.progress({ percent: null, words: 'waiting for the guest to shut down' });
+        if (options.waitMs > 0) task.run.progress({ percent: null, message: 'waiting for the guest to shut down' });
         // Once the claim has expired, the watchdog on the lost node has killed the process.
         if (await hasLostItsNode(deps, task.record, task.run.signal)) {
           await deps.claims.requireUnclaimed(task.record, { exceptNode: null, signal: task.run.signal });
           await deps.statuses.storeStopped(task.record, task.run.signal);
         } else await task.call(vmCalls.stop, { ...task.fenced, ...options });
         await recordEvent('vm.stopped', task, options.isForced ? ' (forced power-off)' : '');
-        return (record) => ({ ...record, wanted: 'stopped' });
+        return (record) => ({ ...record, desired: 'stopped' });
       },
     }),
     simpleHandler('vm.reset', vmCalls.reset),

@@ -24,22 +24,14 @@ import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
-import { getDiskOptions } from '../../definitions/vm-backup-devices';
-import { readProjectLimits } from '../state/admission';
-import { getCustomNetworkWarnings, planNewSeed, writeNewSeed } from './cloud-init';
-import { confirmRecord, isConfirmed } from '../state/confirm-restored-records';
-import { createOrRollBack } from './delete';
-import type { VmsDeps } from '../state/deps';
-import { cloneFirmware, provideFirmwareForNewVm } from './firmware';
-import { planNewSettings } from './hardware';
-import { resolveIsos, withInsertedIsos } from './isos';
-import { applyImageDefaults, withDownloadedImage } from './new-vm-image';
-import { getRequirements, planPlacementRules, readPlacementState } from '../placement/placement-state';
-import { choosePool, planNewVmDisks, withFirstDiskFields } from './plan-disks';
-import { requireStopped } from '../state/queries';
-import { planRestoredVm } from './restore-plan';
-import { withSshForward } from '../state/ssh-forward';
 import type { StoredVm } from '../../definitions/vm';
+import { getDiskOptions } from '../../definitions/vm-backup-devices';
+import { getRequirements, planPlacementRules, readPlacementState } from '../placement/placement-state';
+import { readProjectLimits } from '../state/admission';
+import { confirmRecord, isConfirmed } from '../state/confirm-restored-records';
+import type { VmsDeps } from '../state/deps';
+import { requireStopped } from '../state/queries';
+import { withSshForward } from '../state/ssh-forward';
 import {
   defineTaskHandler,
   findVm,
@@ -53,6 +45,14 @@ import {
   type TaskPlan,
   updateTaskRecord,
 } from '../state/tasks';
+import { getCustomNetworkWarnings, planNewSeed, writeNewSeed } from './cloud-init';
+import { createOrRollBack } from './delete';
+import { cloneFirmware, provideFirmwareForNewVm } from './firmware';
+import { planNewSettings } from './hardware';
+import { resolveIsos, withInsertedIsos } from './isos';
+import { applyImageDefaults, withDownloadedImage } from './new-vm-image';
+import { choosePool, planNewVmDisks, withFirstDiskFields } from './plan-disks';
+import { planRestoredVm } from './restore-plan';
 import { waitForFirstNode } from './wait-for-local-node';
 
 const DEFAULT_NICS = [{ network: 'default', forwards: [] }];
@@ -97,7 +97,7 @@ export const requireNameFree = (found: StoredVm | null): void => {
 
 /** Returns the record of a new VM. */
 export const newStoredVm = (spec: VmSpec, node: string, isStarted: boolean): StoredVm => ({
-  value: { v: 1, spec, node, wanted: isStarted ? 'running' : 'stopped', task: null },
+  value: { v: 1, spec, node, desired: isStarted ? 'running' : 'stopped', task: null },
   modRevision: 0n,
 });
 
@@ -306,12 +306,12 @@ const updateCopiedSeed = async ({ record: { spec }, call }: TaskContext): Promis
 export const defineAndStart = async (deps: VmsDeps, task: TaskContext, planned: VmSpec) => {
   const { record, run, fenced, call } = task;
   const spec = await provideFirmwareForNewVm(deps, task, planned);
-  if (spec.ha) await updateTaskRecord(deps, { name: spec.name, run }, (current) => ({ ...current, isMade: true }));
-  await call(record.wanted === 'running' ? vmCalls.start : vmCalls.define, { ...fenced, spec });
+  if (spec.ha) await updateTaskRecord(deps, { name: spec.name, run }, (current) => ({ ...current, hasDisks: true }));
+  await call(record.desired === 'running' ? vmCalls.start : vmCalls.define, { ...fenced, spec });
   deps.events.record({
     type: 'vm.created',
     subject: spec.name,
-    detail: `VM ${spec.name} was created${record.wanted === 'running' ? ' and started' : ''} on node ${record.node}`,
+    detail: `VM ${spec.name} was created${record.desired === 'running' ? ' and started' : ''} on node ${record.node}`,
   });
 };
 

@@ -6,9 +6,9 @@ import { hasProcess } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
+import type { VmRecord } from '../../definitions/vm';
 import type { VmsDeps } from '../state/deps';
 import { requireNotRunningElsewhere } from '../state/running-elsewhere';
-import type { VmRecord } from '../../definitions/vm';
 import { defineTaskHandler, type TaskHandler, updateTaskRecord } from '../state/tasks';
 
 /**
@@ -42,12 +42,12 @@ export const createRebootHandler = (deps: VmsDeps): TaskHandler =>
       // The shutdown is recorded before the start. Otherwise a retry after a replica crash would reboot the guest
       // twice.
       if (record.shutDownByJobId !== run.id) {
-        run.progress({ percent: null, words: 'waiting for the guest to shut down' });
+        run.progress({ percent: null, message: 'waiting for the guest to shut down' });
         await call(vmCalls.stop, { ...fenced, waitMs, isForced: false });
         await updateTaskRecord(deps, { name, run }, (current) => ({ ...current, shutDownByJobId: run.id }));
       }
       deps.failpoint('reboot.stopped');
-      run.progress({ percent: null, words: 'starting the VM' });
+      run.progress({ percent: null, message: 'starting the VM' });
       await requireNotRunningElsewhere(deps, task.record, task.run.signal);
       await call(vmCalls.start, { ...fenced, spec: record.spec });
       deps.failpoint('reboot.started');
@@ -56,6 +56,6 @@ export const createRebootHandler = (deps: VmsDeps): TaskHandler =>
         subject: name,
         detail: `VM ${name} was rebooted on node ${record.node}.`,
       });
-      return (current) => ({ ...current, wanted: 'running' });
+      return (current) => ({ ...current, desired: 'running' });
     },
   });

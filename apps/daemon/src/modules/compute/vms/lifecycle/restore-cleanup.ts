@@ -8,9 +8,9 @@ import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
 import { startReconciler } from '../../../../platform/resources/reconciler';
 import { commit } from '../../../../platform/store/txn';
+import type { RestoreVolumes, VmRecord } from '../../definitions/vm';
 import { isConfirmed } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
-import type { RestoreVolumes, VmRecord } from '../../definitions/vm';
 
 const CHECK_INTERVAL_MS = 2_000;
 /** Deleting a large volume can be slow, but a node that hangs must not block the cleanup of other VMs. */
@@ -75,7 +75,7 @@ const advanceEntry = async (
   const nowMs = deps.clock.now();
   // The decision to delete is stored first, so that a delayed attempt cannot switch the VM to deleted volumes.
   if (entry.deleteUntilMs === null)
-    return (await deps.queue.jobFactory.isOver(entry.jobId, signal))
+    return (await deps.queue.jobFactory.isFinished(entry.jobId, signal))
       ? { ...entry, deleteUntilMs: nowMs + LATE_VOLUME_MS }
       : entry;
   const { vms } = await deps.links.call({ node: record.node, call: vmCalls.specs }, { id: record.spec.id }, { signal });

@@ -3,10 +3,10 @@ import { RestoreVmBackupInputSchema } from '@quorate/core/api/vm-backups';
 import { createAddressIndex, planNics } from '@quorate/core/compute/network';
 import { VmSpecSchema } from '@quorate/core/compute/vm';
 import { describe, expect, it } from 'vitest';
-import { getDiskOptions, toBackupDevices } from '../../definitions/vm-backup-devices';
 import { createBackupRecord } from '../../backups/testing/backup-record';
-import type { VmsDeps } from '../state/deps';
+import { getDiskOptions, toBackupDevices } from '../../definitions/vm-backup-devices';
 import type { PlacementState } from '../placement/placement-state';
+import type { VmsDeps } from '../state/deps';
 import { planRestoredVm } from './restore-plan';
 
 const POOLS = ['local', 'nas'].map((name) => ({ place: { name, type: 'dir', path: null }, isShared: name === 'nas' }));

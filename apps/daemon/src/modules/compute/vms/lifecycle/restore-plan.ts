@@ -11,11 +11,11 @@ import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { getLocalName } from '@quorate/core/resources/names';
 import { withTimeout } from '@quorate/kit/abort';
-import { getGuestFields, getNicOptions } from '../../definitions/vm-backup-devices';
 import { getDefaultPool } from '../../admission/admission';
+import { getGuestFields, getNicOptions } from '../../definitions/vm-backup-devices';
+import type { PlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
 import { LOCATE_TIMEOUT_MS } from '../state/locator';
-import type { PlacementState } from '../placement/placement-state';
 
 /** The options of a backed-up NIC that a request can replace or remove. */
 const NIC_OPTIONS = ['model', 'vlan', 'rateLimitMbps', 'securityGroups', 'antiSpoofing'] as const;

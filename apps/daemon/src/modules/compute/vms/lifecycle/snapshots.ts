@@ -5,10 +5,10 @@ import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { withSnapshotDisks } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
+import { getRequirements, readPlacementState } from '../placement/placement-state';
 import { toDesiredState } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
 import { createOperationFactory, defineOnNode } from '../state/operation';
-import { getRequirements, readPlacementState } from '../placement/placement-state';
 import { requireNotRunningElsewhere } from '../state/running-elsewhere';
 import { defineTaskHandler, type TaskHandler } from '../state/tasks';
 
@@ -36,7 +36,7 @@ export const createSnapshotOperations = (deps: VmsDeps) => {
       if (hasMemory) {
         // A running VM already has its memory and its place, but the new process also needs the pools and the bridges.
         const ifRunning = { memoryBytes: 0, ignoresRules: true, acceptsOfflineNode: true };
-        const requirements = { ...getRequirements(record.spec), ...(record.wanted !== 'stopped' && ifRunning) };
+        const requirements = { ...getRequirements(record.spec), ...(record.desired !== 'stopped' && ifRunning) };
         await (await readPlacementState(deps, signal)).place({ ...requirements, node: record.node });
       }
       return { payload: { snapshot, hasMemory } };
@@ -81,7 +81,7 @@ export const createSnapshotHandlers = (deps: VmsDeps): readonly TaskHandler[] =>
         return (record) => ({
           ...record,
           spec: withSnapshotDisks(spec, requireSnapshot(spec, name)),
-          wanted: toDesiredState(status),
+          desired: toDesiredState(status),
           givenUpReason: undefined,
         });
       },

@@ -20,7 +20,7 @@ type LiveTransfer = {
   readonly from: string;
   readonly to: string;
   readonly step: z.input<typeof migrationCalls.send.input>;
-  readonly handover: Pick<z.input<typeof migrationCalls.prepare.input>, 'luggage'>;
+  readonly handover: Pick<z.input<typeof migrationCalls.prepare.input>, 'handover'>;
   readonly run: JobRun;
 };
 /** `pausedAtMs` is when the guest was paused, on this replica's monotonic clock, or null if that is unknown. */
@@ -113,10 +113,10 @@ const runSteps = async (
   const input = { ...step, isDirect: relay === null };
   const options = { signal: run.signal, onProgress: run.progress };
   await links.call({ node: to, call: migrationCalls.prepare }, { ...input, ...handover }, options);
-  failpoint('move.prepared');
+  failpoint('migration.prepared');
   for (const disk of step.disks) await relay?.(disk);
   if (step.disks.length > 0) await links.call({ node: from, call: migrationCalls.mirror }, input, options);
-  failpoint('move.mirrored');
+  failpoint('migration.mirrored');
   await relay?.(null);
   const { pausedAgoMs, connections } = await links.call({ node: from, call: migrationCalls.send }, input, options);
   const pausedAtMs = pausedAgoMs === null ? null : clock.monotonic() - pausedAgoMs;

@@ -18,14 +18,11 @@ import { abandonDuringOutage } from '@quorate/kit/outage';
 import { z } from 'zod';
 import { commit } from '../../../../platform/store/txn';
 import { requireAllowedPool } from '../../admission/admission';
+import type { StoredVm, VmRecord } from '../../definitions/vm';
+import { getRequirements, readPlacementState } from '../placement/placement-state';
 import { requireHaSupport } from '../state/admission';
 import type { VmsDeps } from '../state/deps';
-import { withMigrationSlots } from './migration-slots';
-import { type MigrationAttempt, type TransferResult, transferVm } from './migration-transfer';
-import { abandonMigration } from './migration-verdict';
-import { getRequirements, readPlacementState } from '../placement/placement-state';
 import { getVmState } from '../state/queries';
-import type { StoredVm, VmRecord } from '../../definitions/vm';
 import {
   defineTaskHandler,
   getPendingJob,
@@ -38,6 +35,9 @@ import {
   throwVmNotFound,
   updateTaskRecord,
 } from '../state/tasks';
+import { withMigrationSlots } from './migration-slots';
+import { type MigrationAttempt, type TransferResult, transferVm } from './migration-transfer';
+import { abandonMigration } from './migration-verdict';
 
 /**
  * The timeout for rolling back a failed attempt, independent of the job's signal. Nodes that miss the rollback request
@@ -63,7 +63,7 @@ const planTask = async (
   { value: record, modRevision }: StoredVm,
   { node, pool: name, liveOnly, bytesPerSecond, signal }: Omit<MigrateVmInput, 'name'> & Pick<RequestContext, 'signal'>,
 ) => {
-  const { spec, node: from, wanted } = record;
+  const { spec, node: from, desired } = record;
   const { inventory, place, pool } = await readPlacementState(deps, signal);
   const isNewPool = name !== undefined && getAllDisks(spec).some(({ volume }) => volume.pool.name !== name);
   if (isNewPool) await requireAllowedPool(deps.resources, { project: getProjectOf(spec.name), pool: name }, signal);
@@ -82,13 +82,13 @@ const planTask = async (
     name: name ?? volume.pool.name,
     bytes: isNewPool || !pool(volume.pool.name).isShared ? 0 : null,
   }));
-  const request = { ...getRequirements(spec), pools, memoryBytes: wanted === 'running' ? spec.memoryBytes : 0 };
+  const request = { ...getRequirements(spec), pools, memoryBytes: desired === 'running' ? spec.memoryBytes : 0 };
   const placeOnSameNode = () => place({ ...request, node: from });
   const placeOnOtherNode = () => place({ ...request, node, excludedNodes: [from] });
   // For a pool change, a running VM prefers another node, because live migration is not possible within one node.
   const to = await (node !== undefined || !isNewPool
     ? placeOnOtherNode()
-    : wanted === 'running'
+    : desired === 'running'
       ? placeOnOtherNode().catch(placeOnSameNode)
       : placeOnSameNode().catch(placeOnOtherNode));
   const payload: Route = {
@@ -99,7 +99,7 @@ const planTask = async (
     ...(bytesPerSecond && { bytesPerSecond }),
   };
   return {
-    records: [{ value: { ...record, move: { to, attempt: null } }, modRevision }],
+    records: [{ value: { ...record, migration: { to, attempt: null } }, modRevision }],
     payload,
     allocationGuard: inventory.allocationGuard,
   } satisfies TaskPlan;
@@ -118,7 +118,7 @@ export const createMigrations = (
       await requireIdle(deps, stored.value, signal);
       return planTask(deps, stored, { ...input, signal });
     };
-    const task = await startTask(deps, { name: input.name, kind: 'vm.move', plan }, context);
+    const task = await startTask(deps, { name: input.name, kind: 'vm.migrate', plan }, context);
     // The response names the target node.
     return { ...task, node: String((await deps.queue.jobs.show(task.jobId, signal)).payload.to) };
   };
@@ -128,7 +128,7 @@ export const createMigrations = (
     if (isJobActive(job) && hasTaskTrait(job.kind, 'vacatesNode')) return { name, node: record.node, jobId: job.id };
     return migrate({ name }, context).catch((error: unknown) => {
       if (!isAppError(error) || !PLACEMENT_ERROR_CODES.includes(error.code)) throw error;
-      return record.wanted === 'running' ? stop({ name, force: false }, context) : null;
+      return record.desired === 'running' ? stop({ name, force: false }, context) : null;
     });
   };
   /**
@@ -157,10 +157,10 @@ export const createMigrations = (
   return { migrate, drain };
 };
 
-/** Creates the job handler for migrations, whose job kind is `vm.move`. */
+/** Creates the job handler for migrations. */
 export const createMigrationHandler = (deps: VmsDeps) =>
   defineTaskHandler(deps, {
-    kind: 'vm.move',
+    kind: 'vm.migrate',
     shape: PAYLOAD_SHAPE,
     work: async (route, task) => {
       const { record, run } = task;
@@ -175,7 +175,10 @@ export const createMigrationHandler = (deps: VmsDeps) =>
         const attempt = randomHex(4);
         try {
           // After this write, no earlier attempt can commit.
-          await updateTaskRecord(deps, { name, run }, (current) => ({ ...current, move: { to: route.to, attempt } }));
+          await updateTaskRecord(deps, { name, run }, (current) => ({
+            ...current,
+            migration: { to: route.to, attempt },
+          }));
           for (const node of [route.to, route.from]) await settle(node, run.signal);
           const slots = { ...route, run, checkWhileWaiting: () => requireNoPendingRestart(deps, name) };
           // The job waits only now, when a guest that an earlier attempt left paused is running again.
@@ -196,14 +199,14 @@ export const createMigrationHandler = (deps: VmsDeps) =>
           throw error;
         }
       }
-      deps.failpoint('move.decided');
+      deps.failpoint('migration.decided');
       const releaseSource = () =>
         route.from === route.to
           ? null
           : settle(route.from, withTimeout(run.signal, RELEASE_TIMEOUT_MS)).catch(() => null);
       // A failure here is safe, because an unreachable source never resumes the guest on its own.
       await releaseSource();
-      deps.failpoint('move.let-go');
+      deps.failpoint('migration.source-released');
       const { resumedAgoMs } = await settle(route.to, run.signal).catch((error: unknown) => {
         // The source may still hold the claim of an HA VM, so the job retries.
         const isTransient = record.spec.ha && isAppError(error) && error.code !== 'QEMU_FAILED';
@@ -247,7 +250,7 @@ const findTargetOutage = async (
 /** Throws `VM_STATE` if an HA VM is down. Failover waits for a VM's job, so that job must not wait for a slot. */
 const requireNoPendingRestart = (deps: VmsDeps, name: string): void => {
   const vm = deps.store.cache.get(name);
-  if (!vm?.value.spec.ha || vm.value.wanted !== 'running') return;
+  if (!vm?.value.spec.ha || vm.value.desired !== 'running') return;
   const state = getVmState(deps, vm);
   if (state === 'unknown' || state === 'missing' || hasProcess(state)) return;
   throw new AppError('VM_STATE', {
@@ -267,18 +270,18 @@ const commitMigration = async (
   const detail = `VM ${name} was migrated ${from === to ? `on node ${to}` : `from ${from} to ${to}`}${pool === null ? '' : ` and now uses storage pool ${pool}`}${eventSuffix}`;
   const event = await events.toPut({ type: 'vm.migrated', subject: name, detail }, run.signal);
   const finishedAt = new Date(deps.clock.now()).toISOString();
-  deps.failpoint('move.brought');
+  deps.failpoint('migration.transferred');
   for (;;) {
     const found = await store.get(name, run.signal);
-    if (found?.value.task?.jobId !== run.id || found.value.move?.attempt !== attempt)
+    if (found?.value.task?.jobId !== run.id || found.value.migration?.attempt !== attempt)
       throw new AppError('JOB_LEASE_LOST', { message: `this attempt to migrate VM ${name} is no longer active` });
     const then = [
       store.put({
         ...found.value,
         node: to,
         spec,
-        move: undefined,
-        movedBy: { jobId: run.id, attempt },
+        migration: undefined,
+        migratedBy: { jobId: run.id, attempt },
         lastMigration: { jobId: run.id, from, to, finishedAt, durationMs, pauseMs: null, relayReason },
       }),
       event,

@@ -3,8 +3,8 @@
 import { planMigration } from '@quorate/core/compute/migration-plan';
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { describe, expect, it } from 'vitest';
-import { planConversions, requireSameBases } from './migration-bases';
 import type { TaskContext } from '../state/tasks';
+import { planConversions, requireSameBases } from './migration-bases';
 
 const toVolume = (name: string): Volume => ({
   pool: { name: 'local', type: 'dir', path: null },

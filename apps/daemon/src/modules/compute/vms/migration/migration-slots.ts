@@ -36,13 +36,13 @@ export const withMigrationSlots = async <T>(
     for (const node of [...new Set([from, to])].sort()) {
       const { isFull, bytesPerSecond } = await links.call({ node, call: migrationCalls.limits }, {}, { signal });
       if (bytesPerSecond > 0) rates.push(bytesPerSecond);
-      if (isFull) run.progress({ percent: null, words: `waiting for other migrations on node ${node}` });
+      if (isFull) run.progress({ percent: null, message: `waiting for other migrations on node ${node}` });
       const opening = links.open({ node, stream: migrationStreams.slot }, {}, signal);
       while ((await Promise.race([opening, setTimeout(CHECK_INTERVAL_MS, null)])) === null) checkWhileWaiting?.();
       const slot = await opening;
       // A broken link releases the slot, so the job must not continue when it gets the other slot.
       slot.once('error', (error) => released.abort(error));
-      if (isFull) run.progress({ percent: null, words: 'preparing the migration' });
+      if (isFull) run.progress({ percent: null, message: 'preparing the migration' });
     }
     return await use(rates.length === 0 ? 0 : Math.min(...rates));
   } finally {

@@ -2,11 +2,11 @@
 
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { describe, expect, it } from 'vitest';
-import { markNodes } from './migration-transfer';
 import type { TaskContext } from '../state/tasks';
+import { markNodes } from './migration-transfer';
 
 const SIZE = 16 * 2 ** 20;
-const PROCESS = { board: 'pc-q35-7.2', memoryBytes: SIZE + 8_192 };
+const PROCESS = { machineType: 'pc-q35-7.2', memoryBytes: SIZE + 8_192 };
 
 type Scenario = {
   readonly liveOnly?: boolean;
@@ -20,8 +20,8 @@ const mark = ({ liveOnly, isRestartNeeded = false, kvmProblem }: Scenario) => {
   const spec = { id: 'id', name: 'web', memoryBytes: SIZE, snapshots: [] };
   const call = async ({ node, call: { name } }: { node: string; call: { name: string } }) => {
     if (name === 'vm.specs') return { vms: [{ spec, status: { state: 'running', isRestartNeeded } }] };
-    const host = { accel: 'tcg', version: '7.2.22', processor: '', networkBackend: 'overlay' };
-    if (name === 'move.host') return node === 'a' ? host : { ...host, kvmProblem };
+    const host = { accel: 'tcg', version: '7.2.22', cpuName: '', networkBackend: 'overlay' };
+    if (name === 'migration.host') return node === 'a' ? host : { ...host, kvmProblem };
     return { isRunning: true, isPaused: false, process: PROCESS, pausesGuest: false };
   };
   const run = { id: 'job', log: () => undefined, progress: () => undefined, signal: new AbortController().signal };
@@ -44,7 +44,7 @@ describe('a live-only migration', () => {
   it('fails instead of restarting the VM', async () => {
     expect(await mark({ liveOnly: true })).toMatchObject({
       eventSuffix: ' (live migration)',
-      luggage: { process: PROCESS },
+      handover: { process: PROCESS },
     });
     await expect(mark({ liveOnly: true, isRestartNeeded: true })).rejects.toThrow('cannot be live-migrated');
   });

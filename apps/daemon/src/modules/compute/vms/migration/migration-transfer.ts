@@ -32,12 +32,12 @@ import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { findDisk, getAllDisks } from '@quorate/core/compute/vm-disks';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { VmsDeps } from '../state/deps';
 import { provideIso, withInsertedIsos } from '../lifecycle/isos';
+import { readPlacementState } from '../placement/placement-state';
+import type { VmsDeps } from '../state/deps';
+import type { TaskContext } from '../state/tasks';
 import { type TransferMeasurements, transferLive } from './live-transfer';
 import { planConversions, requireSameBases } from './migration-bases';
-import { readPlacementState } from '../placement/placement-state';
-import type { TaskContext } from '../state/tasks';
 
 /**
  * One attempt to migrate a VM. `from` and `to` are node names. `pool` is the target pool, or null if the disks stay in
@@ -100,16 +100,12 @@ export const transferVm = async (
   const { spec, bases } = await provideImages(deps, { spec: plan.spec, node: to }, run);
   await requireSameBases(source, { spec: record.spec, copies: plan.copies, bases });
   const provideBootIso = (image: string) => provideIso(deps, { record: { spec, node: to }, run }, image);
-  const {
-    luggage: handover,
-    savedMemory,
-    eventSuffix,
-  } = await markNodes(
+  const { handover, savedMemory, eventSuffix } = await markNodes(
     { links, generation: deps.generation, provideBootIso },
     { ...migration, plan: { ...plan, spec } },
     task,
   );
-  deps.failpoint('move.marked');
+  deps.failpoint('migration.marked');
 
   const isLive = handover.process !== null && savedMemory === undefined;
   const disks = isLive ? plan.copies.flatMap(({ disk }) => disk ?? []) : [];
@@ -148,13 +144,13 @@ export const transferVm = async (
         base: bases.get(disk) ?? null,
       });
   }
-  const targetInput = { luggage: handover };
+  const targetInput = { handover: handover };
   if (isLive) {
     const live = await transferLive(deps, { from, to, step, handover: targetInput, run });
     return { spec, eventSuffix, pausedAtMs: live.pausedAtMs, relayReason: live.relayReason ?? relayReason };
   }
   if (!isSameNode) await target(migrationCalls.prepare, { ...step, ...targetInput });
-  deps.failpoint('move.prepared');
+  deps.failpoint('migration.prepared');
   return { spec, eventSuffix, pausedAtMs: null, relayReason };
 };
 
@@ -165,7 +161,7 @@ const createNodeCaller =
 
 /**
  * Chooses how the VM is migrated, marks it on both nodes, and shuts the guest down if its memory cannot be migrated.
- * The returned `luggage` is the state that the source hands over to the target.
+ * The returned `handover` is the state that the source hands over to the target.
  */
 export const markNodes = async (
   deps: MarkingDeps,
@@ -204,7 +200,7 @@ export const markNodes = async (
     });
   if (blocker !== null) {
     run.log(`VM ${spec.name} will be shut down and restarted after the migration: ${blocker}`, 'note');
-    run.progress({ percent: null, words: `shutting down the VM because ${blocker}` });
+    run.progress({ percent: null, message: `shutting down the VM because ${blocker}` });
   }
   const sourceMark: MigrationMark = isSameNode
     ? { ...mark, role: 'both', peer: to, volumes: [...oldVolumes, ...newVolumes], savedMemory }
@@ -216,7 +212,7 @@ export const markNodes = async (
     waitMs: SHUTDOWN_TIMEOUT_MS,
   });
 
-  const marked = { luggage: sourceState, savedMemory };
+  const marked = { handover: sourceState, savedMemory };
   if (!sourceState.isRunning) return { ...marked, eventSuffix: '' };
   if (sourceState.process === null)
     return {
@@ -226,7 +222,7 @@ export const markNodes = async (
   if (savedMemory !== undefined) return { ...marked, eventSuffix: ' (including its memory and pending disk writes)' };
   if (!sourceState.pausesGuest) return { ...marked, eventSuffix: ' (live migration)' };
   run.log(`VM ${spec.name} is paused while its memory is copied: ${PAUSE_REASON}`, 'note');
-  run.progress({ percent: null, words: `pausing the VM while its memory is copied: ${PAUSE_REASON}` });
+  run.progress({ percent: null, message: `pausing the VM while its memory is copied: ${PAUSE_REASON}` });
   return { ...marked, eventSuffix: ` (paused while its memory was copied: ${PAUSE_REASON})` };
 };
 

@@ -12,7 +12,7 @@ const mark: MigrationMark = { attempt: '00000001', role: 'source', peer: 'b', ge
 const migrated = {
   spec: { id: 'vm', disks: [{ volume: NEW }], seed: null },
   node: 'b',
-  movedBy: { attempt: mark.attempt },
+  migratedBy: { attempt: mark.attempt },
 };
 
 /** `peer` is the VM state that the target reports, or null if the target does not respond. */
@@ -46,29 +46,29 @@ describe('the verdict for the source of a migration', () => {
     [
       'keeps the disks until the target has taken over the VM',
       { record: migrated, peer: 'migrating' },
-      { is: 'promised' },
+      { kind: 'reserved' },
     ],
     [
       'deletes the disks once the target has taken over',
       { record: migrated, peer: 'running' },
-      { is: 'elsewhere', unused: [OLD] },
+      { kind: 'elsewhere', unused: [OLD] },
     ],
     [
       'keeps the VM stopped if the target node and the record were deleted',
       { peer: null, isPeerRemoved: true },
-      { is: 'here', spec: null, isStale: true },
+      { kind: 'here', spec: null, isStale: true },
     ],
-    ['deletes the disks if the VM was deleted', { peer: null, isDeleted: true }, { is: 'elsewhere', unused: [OLD] }],
+    ['deletes the disks if the VM was deleted', { peer: null, isDeleted: true }, { kind: 'elsewhere', unused: [OLD] }],
     [
       'does not resume on the old disks if the VM has returned to this node',
       { record: { ...migrated, node: 'a' }, peer: null },
-      { is: 'here', spec: migrated.spec, isStale: true },
+      { kind: 'here', spec: migrated.spec, isStale: true },
     ],
-    ['waits for the target after a restore', { record: before, peer: null, generation: 2 }, { is: 'open' }],
+    ['waits for the target after a restore', { record: before, peer: null, generation: 2 }, { kind: 'open' }],
     [
       'yields to a target that runs it, whatever a restored record says',
       { record: before, peer: 'running', generation: 2 },
-      { is: 'elsewhere', unused: [] },
+      { kind: 'elsewhere', unused: [] },
     ],
   ])('%s', async (_, scenario, verdict) => {
     expect(await getVerdict(scenario)).toEqual(verdict);

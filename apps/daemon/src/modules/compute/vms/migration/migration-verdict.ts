@@ -5,9 +5,9 @@
 import type { MigrationMark, MigrationVerdict } from '@quorate/core/compute/migration-calls';
 import { getOwnedVolumes, includesVolume } from '@quorate/core/compute/vm';
 import { commit } from '../../../../platform/store/txn';
+import type { VmRecord } from '../../definitions/vm';
 import type { VmsDeps } from '../state/deps';
 import { fetchVmStatuses } from '../state/queries';
-import type { VmRecord } from '../../definitions/vm';
 import { getPendingJob, isJobActive } from '../state/tasks';
 
 type VerdictRequest = {
@@ -17,8 +17,8 @@ type VerdictRequest = {
   readonly signal: AbortSignal;
 };
 
-const UNDECIDED = { is: 'open' } as const;
-const STAYS_HERE = { is: 'here', spec: null } as const;
+const UNDECIDED = { kind: 'open' } as const;
+const STAYS_HERE = { kind: 'here', spec: null } as const;
 
 /** Finds a VM by ID. `isCertain` is false if an unreadable record could be that VM's. */
 const findVmById = async ({ store }: VmsDeps, id: string, signal: AbortSignal) => {
@@ -37,10 +37,10 @@ export const abandonMigration = async (
   const { store } = deps;
   for (;;) {
     const { found } = await findVmById(deps, id, signal);
-    if (found?.value.move?.attempt !== attempt) return;
+    if (found?.value.migration?.attempt !== attempt) return;
     const txn = {
       compares: [store.unchanged(found.value.spec.name, found.modRevision)],
-      then: [store.put({ ...found.value, move: undefined })],
+      then: [store.put({ ...found.value, migration: undefined })],
     };
     if ((await commit(deps, txn, { signal })).ok) return;
   }
@@ -58,9 +58,9 @@ export const getMigrationVerdict = async (deps: VmsDeps, request: VerdictRequest
   // After a cluster restore, the tombstone may belong to an earlier VM whose backup was restored with the same ID.
   const isTombstoneCurrent = record === undefined && mark.generation === deps.generation;
   if (isTombstoneCurrent && (await deps.store.wasDeleted({ id }, signal))) return elsewhere(mark, record);
-  if (record?.move?.attempt !== mark.attempt) return VERDICT_BY_ROLE[mark.role](deps, request, record);
+  if (record?.migration?.attempt !== mark.attempt) return VERDICT_BY_ROLE[mark.role](deps, request, record);
   if (
-    record.task?.kind === 'vm.move' &&
+    record.task?.kind === 'vm.migrate' &&
     record.task.generation === deps.generation &&
     isJobActive(await getPendingJob(deps, record, signal))
   )
@@ -70,19 +70,19 @@ export const getMigrationVerdict = async (deps: VmsDeps, request: VerdictRequest
 };
 
 const elsewhere = ({ volumes }: MigrationMark, record: VmRecord | undefined): MigrationVerdict => ({
-  is: 'elsewhere',
+  kind: 'elsewhere',
   unused: volumes.filter((volume) => record === undefined || !includesVolume(getOwnedVolumes(record.spec), volume)),
 });
 
 const VERDICT_BY_ROLE = {
   both: ({ generation }, { mark, node }, record) => {
     if (mark.generation !== generation || record === undefined) return STAYS_HERE;
-    return record.node === node ? { is: 'here', spec: record.spec } : elsewhere(mark, record);
+    return record.node === node ? { kind: 'here', spec: record.spec } : elsewhere(mark, record);
   },
   target: (_, { mark, node }, record) => {
     // Compare the attempt too, because a failover may also have assigned an HA VM to this node.
-    if (record?.node !== node || record.movedBy?.attempt !== mark.attempt) return elsewhere(mark, record);
-    return { ...STAYS_HERE, isStale: record.spec.ha && record.movedBy.jobId !== record.task?.jobId };
+    if (record?.node !== node || record.migratedBy?.attempt !== mark.attempt) return elsewhere(mark, record);
+    return { ...STAYS_HERE, isStale: record.spec.ha && record.migratedBy.jobId !== record.task?.jobId };
   },
   source: async (deps, { id, mark, node, signal }, record) => {
     const isRestored = mark.generation !== deps.generation;
@@ -90,15 +90,15 @@ const VERDICT_BY_ROLE = {
       if (record.node !== node) return elsewhere(mark, record);
       // An HA VM may have left this node and returned by failover, with different volumes.
       const hasLeft =
-        record.movedBy?.attempt === mark.attempt ||
+        record.migratedBy?.attempt === mark.attempt ||
         mark.volumes.some((volume) => !includesVolume(getOwnedVolumes(record.spec), volume));
-      return hasLeft ? { is: 'here', spec: record.spec, isStale: true } : STAYS_HERE;
+      return hasLeft ? { kind: 'here', spec: record.spec, isStale: true } : STAYS_HERE;
     }
     // The source keeps its disks until the target has taken over. One node therefore always has the complete VM,
     // whatever a restored record says.
     const peerVms = (await fetchVmStatuses(deps, [mark.peer], signal)).get(mark.peer);
     if ((peerVms?.get(id)?.state ?? 'migrating') !== 'migrating') return elsewhere(mark, record);
-    if (record !== undefined && record.node !== node) return { is: 'promised' };
+    if (record !== undefined && record.node !== node) return { kind: 'reserved' };
     if (peerVms !== undefined) return STAYS_HERE;
     // If the target node was deleted along with the record, the source has the only copy. That copy stays stopped and
     // gets a new record.

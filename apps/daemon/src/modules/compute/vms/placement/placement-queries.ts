@@ -20,8 +20,8 @@ import {
 import { planRebalance } from '@quorate/core/compute/rebalance';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { VmsDeps } from '../state/deps';
-import { getRequirements, type PlacementState, readPlacementState } from './placement-state';
 import { findVm } from '../state/tasks';
+import { getRequirements, type PlacementState, readPlacementState } from './placement-state';
 
 const NO_QUORUM_PROBLEM = 'without quorum, HA VMs lose their leases and cannot be restarted';
 
@@ -73,8 +73,8 @@ export const createPlacementQueries = (deps: VmsDeps) => ({
       .filter(({ name, isReplica }) => input.nodes.includes(name) || (isReplica && input.replicas.includes(name)))
       .map(({ name, isReplica }) => ({ name, isReplica }));
     const failedNodes = nodes.map(({ name }) => name);
-    const running = state.inventory.vms.flatMap(({ value: { spec, node, wanted } }) =>
-      wanted === 'running' ? [{ name: spec.name, node, ha: spec.ha, startOrder: spec.startOrder }] : [],
+    const running = state.inventory.vms.flatMap(({ value: { spec, node, desired } }) =>
+      desired === 'running' ? [{ name: spec.name, node, ha: spec.ha, startOrder: spec.startOrder }] : [],
     );
     const vms = input.isQuorumLost
       ? running

@@ -35,8 +35,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Labels } from '@quorate/core/resources/metadata';
 import { getProjectOf } from '@quorate/core/resources/names';
 import { resolveReference } from '@quorate/core/resources/references';
-import type { KnownPool } from '../../pools/deps';
 import { createSecurityGroupsStore } from '../../definitions/security-group';
+import type { KnownPool } from '../../pools/deps';
 import type { VmsDeps } from '../state/deps';
 
 type VmRequirements = Omit<PlacementRequest, 'vm'> &

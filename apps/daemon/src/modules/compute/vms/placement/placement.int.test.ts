@@ -5,8 +5,8 @@ import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-e
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { z } from 'zod';
 import { createResources } from '../../../../platform/resources/resource-store';
-import { createClaimsStore } from '../leases/claims-store';
 import { createVmsStore } from '../../definitions/vm';
+import { createClaimsStore } from '../leases/claims-store';
 import { fakeNode, startReplica } from '../testing/fake-nodes';
 
 const { signal } = new AbortController();

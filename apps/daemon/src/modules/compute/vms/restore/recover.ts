@@ -17,14 +17,13 @@ import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { commit } from '../../../../platform/store/txn';
+import type { StoredVm, VmRecord } from '../../definitions/vm';
 import { isRetryableVmJobError } from '../../vm-job';
 import { writeNewSeed } from '../lifecycle/cloud-init';
-import type { VmsDeps } from '../state/deps';
 import { withInsertedIsos } from '../lifecycle/isos';
-import { getRequirements, type PlacementState, readPlacementState } from '../placement/placement-state';
 import { defineAndStart } from '../lifecycle/provision';
-import { planRestoredSpec } from './restore-in-place-plan';
-import type { StoredVm, VmRecord } from '../../definitions/vm';
+import { getRequirements, type PlacementState, readPlacementState } from '../placement/placement-state';
+import type { VmsDeps } from '../state/deps';
 import {
   defineTaskHandler,
   findVm,
@@ -39,6 +38,7 @@ import {
   throwVmNotFound,
   updateTaskRecord,
 } from '../state/tasks';
+import { planRestoredSpec } from './restore-in-place-plan';
 
 /** `backup` is the ID of the backup to restore, or null if the VM has none. */
 type RecoverRequest = SiteRestoreOptions & { readonly name: string; readonly backup: string | null };
@@ -55,8 +55,8 @@ export const createLostVmOperations = (deps: VmsDeps) => ({
     if (found?.value.spec.id !== id || found.value.node !== node) return;
     const record = found.value;
     if (record.task?.generation === generation && isJobActive(await getPendingJob(deps, record, signal))) return;
-    const lost = record.lost ?? { wasRunning: record.wanted === 'running' || record.givenUpReason !== undefined };
-    const marked: VmRecord = { ...record, ...WITHOUT_PENDING_WORK, wanted: 'stopped', generation, lost };
+    const lost = record.lost ?? { wasRunning: record.desired === 'running' || record.givenUpReason !== undefined };
+    const marked: VmRecord = { ...record, ...WITHOUT_PENDING_WORK, desired: 'stopped', generation, lost };
     const compares = [store.unchanged(name, found.modRevision), claims.unclaimed(id)];
     await commit(deps, { compares, then: [store.put(marked)] }, { signal });
   },
@@ -85,7 +85,7 @@ export const createLostVmOperations = (deps: VmsDeps) => ({
 const WITHOUT_PENDING_WORK = {
   task: null,
   change: undefined,
-  move: undefined,
+  migration: undefined,
   restoreVolumes: undefined,
   restartsMs: undefined,
   isStranded: undefined,
@@ -107,13 +107,13 @@ const planRecovery = async (deps: VmsDeps, { value: record, modRevision }: Store
       `VM ${spec.name} no longer uses volume ${name}, which has survived in storage pool ${pool.name} and may contain newer data than the backup.`,
     );
   const requirements = { ...getRequirements(spec), excludedNodes: request.lostNodes };
-  let wanted: VmRecord['wanted'] = request.start && record.lost.wasRunning ? 'running' : 'stopped';
+  let desired: VmRecord['desired'] = request.start && record.lost.wasRunning ? 'running' : 'stopped';
   const node = await cluster.place(requirements).catch((error: unknown) => {
-    if (wanted === 'running') changes.push(`VM ${spec.name} was not started: ${toAppError(error).message}`);
-    wanted = 'stopped';
+    if (desired === 'running') changes.push(`VM ${spec.name} was not started: ${toAppError(error).message}`);
+    desired = 'stopped';
     return cluster.place({ ...requirements, memoryBytes: 0, nics: [], ignoresRules: true });
   });
-  const records = [{ value: { ...record, spec, node, wanted }, modRevision }] as const;
+  const records = [{ value: { ...record, spec, node, desired }, modRevision }] as const;
   return { records, payload: { source }, allocationGuard: cluster.inventory.allocationGuard, changes };
 };
 
@@ -198,7 +198,7 @@ export const createRecoverHandler = (deps: VmsDeps): TaskHandler =>
       // An earlier attempt may have started the guest, so its volumes must not be written again.
       if (record.lost === undefined) return void (await defineAndStart(deps, task, record.spec));
       const spec = await provideVolumes(deps, task, source).catch(async (error: unknown) => {
-        if (!isRetryableVmJobError(toAppError(error))) await update({ wanted: 'stopped' });
+        if (!isRetryableVmJobError(toAppError(error))) await update({ desired: 'stopped' });
         throw error;
       });
       await update({ spec, lost: undefined });

@@ -13,8 +13,8 @@ import {
 } from '@quorate/core/compute/vm-disks';
 import { formatVmSetting, getVmSettings, VM_SETTINGS } from '@quorate/core/compute/vm-settings';
 import { getDiskOptions } from '../../definitions/vm-backup-devices';
-import type { VmsDeps } from '../state/deps';
 import { requireDisk } from '../lifecycle/disks';
+import type { VmsDeps } from '../state/deps';
 
 type Template = Awaited<ReturnType<VmsDeps['backups']['getVmTemplate']>>;
 type BackupContents = Pick<Template, 'devices' | 'disks' | 'firmwareVolumes' | 'settings'>;

@@ -13,16 +13,15 @@ import { randomHex } from '@quorate/kit/ids';
 import { z } from 'zod';
 import { commit } from '../../../../platform/store/txn';
 import type { JobRun } from '../../../jobs/job-kind';
-import { writeNewSeed } from '../lifecycle/cloud-init';
-import type { VmsDeps } from '../state/deps';
-import { hasLostItsNode, planOnAnotherNode } from '../ha/failover';
-import { createOperationFactory, type Plan } from '../state/operation';
-import { getRequirements, readPlacementState } from '../placement/placement-state';
-import { validateDisks } from '../lifecycle/plan-disks';
-import { requireStopped } from '../state/queries';
-import { planRestoredSpec } from './restore-in-place-plan';
-import { requireNotRunningElsewhere } from '../state/running-elsewhere';
 import type { VmRecord } from '../../definitions/vm';
+import { hasLostItsNode, planOnAnotherNode } from '../ha/failover';
+import { writeNewSeed } from '../lifecycle/cloud-init';
+import { validateDisks } from '../lifecycle/plan-disks';
+import { getRequirements, readPlacementState } from '../placement/placement-state';
+import type { VmsDeps } from '../state/deps';
+import { createOperationFactory, type Plan } from '../state/operation';
+import { requireStopped } from '../state/queries';
+import { requireNotRunningElsewhere } from '../state/running-elsewhere';
 import {
   defineTaskHandler,
   findVm,
@@ -34,6 +33,7 @@ import {
   withReservedDiskSpace,
 } from '../state/tasks';
 import { waitForChange } from '../state/wait-for-change';
+import { planRestoredSpec } from './restore-in-place-plan';
 
 type Template = Awaited<ReturnType<VmsDeps['backups']['getVmTemplate']>>;
 type StartVm = (input: { readonly name: string }, context: RequestContext) => Promise<VmChange>;
@@ -57,7 +57,7 @@ export const createRestoreInPlaceOperations = (deps: VmsDeps) => ({
     const { record, template } = await findOriginal(deps, id, signal);
     const { changes, warnings } = planRestoredSpec(record.spec, template, '');
     const snapshots = record.spec.snapshots.map(({ name }) => name);
-    return { vm: record.spec.name, isStopped: record.wanted === 'stopped', disks: changes, snapshots, warnings };
+    return { vm: record.spec.name, isStopped: record.desired === 'stopped', disks: changes, snapshots, warnings };
   },
   /**
    * Enqueues the restore.
@@ -128,11 +128,11 @@ const planStoppedRecord = async (
   record: VmRecord,
   signal: AbortSignal,
 ): Promise<Plan & { readonly record: VmRecord }> => {
-  if (record.wanted === 'stopped' && (await hasLostItsNode(deps, record, signal)))
+  if (record.desired === 'stopped' && (await hasLostItsNode(deps, record, signal)))
     return planOnAnotherNode(deps, { record, memoryBytes: 0 }, signal);
   await requireStopped(deps, { record, to: 'restore it in place' }, signal);
   // Failover must not restart a crashed HA VM during the restore.
-  return { record: { ...record, wanted: 'stopped' } };
+  return { record: { ...record, desired: 'stopped' } };
 };
 
 type Request = { readonly record: VmRecord; readonly template: Template; readonly input: RestoreInPlaceInput };
@@ -255,7 +255,7 @@ const finishRestore = async (
   const wait = (generation: number) => waitForChange(deps, { name, generation, waitMs: APPLY_TIMEOUT_MS }, { signal });
   const { state } = await wait(change.generation);
   if (startVm === null || state === 'superseded') return;
-  progress({ percent: null, words: 'starting the VM' });
+  progress({ percent: null, message: 'starting the VM' });
   const prefix = `VM ${name} was restored, but has not started`;
   const { generation } = await startVm({ name }, { actor: { name: 'quorate' }, signal }).catch((thrown: unknown) => {
     const { code, message, hint } = toAppError(thrown);

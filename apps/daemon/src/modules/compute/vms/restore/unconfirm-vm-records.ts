@@ -5,8 +5,8 @@
 import type { EtcdClient } from '@quorate/etcd/api';
 import { createResources } from '../../../../platform/resources/resource-store';
 import { commit } from '../../../../platform/store/txn';
-import { createClaimsStore } from '../leases/claims-store';
 import { createVmsStore, type VmRecord } from '../../definitions/vm';
+import { createClaimsStore } from '../leases/claims-store';
 
 /** No cluster has this generation, so a record or task that names it is never treated as current. */
 const NO_GENERATION = 0;
@@ -33,7 +33,7 @@ export const unconfirmVmRecords = async (
   const store = createVmsStore(createResources({ etcd }));
   await createClaimsStore(etcd).close(claimSeconds, signal);
   // The recovered cluster issued fencing tokens that start at its start time in microseconds.
-  const trueUpToFence = String(BigInt(Math.floor(recoveredAtMs)) * 1_000n);
+  const validUpToFence = String(BigInt(Math.floor(recoveredAtMs)) * 1_000n);
 
   for (const { value } of (await store.inventory(signal)).vms) {
     const { name } = value.spec;
@@ -43,7 +43,7 @@ export const unconfirmVmRecords = async (
       found = await store.get(name, signal)
     ) {
       const task = found.value.task && { ...found.value.task, generation: NO_GENERATION };
-      const record: VmRecord = { ...found.value, generation: NO_GENERATION, task, trueUpToFence };
+      const record: VmRecord = { ...found.value, generation: NO_GENERATION, task, validUpToFence };
       if (
         (
           await commit(

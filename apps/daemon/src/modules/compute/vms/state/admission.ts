@@ -12,11 +12,11 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { getProjectOf } from '@quorate/core/resources/names';
 import type { Txn } from '../../../../platform/store/txn';
 import { admitToProject } from '../../admission/admission';
-import { requireProject } from '../../definitions/project';
 import { getCountedUsage, mayBeRunning } from '../../admission/usage';
-import type { VmsDeps } from './deps';
 import { getRecordedUsage, requireQuota } from '../../admission/vm-quota';
+import { requireProject } from '../../definitions/project';
 import type { VmRecord } from '../../definitions/vm';
+import type { VmsDeps } from './deps';
 
 type VmWrite = {
   /** Undefined for a new VM. */

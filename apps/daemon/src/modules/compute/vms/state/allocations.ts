@@ -11,15 +11,15 @@ import type { VmRecord, VmResource, VmsStore } from '../../definitions/vm';
 const MAX_TURN_MS = 1_000;
 
 /** Returns the nodes on which a VM counts as load. A migrating VM counts on both its source and its target. */
-const getAllocatedNodes = ({ node, move, task }: VmRecord): readonly string[] =>
-  move !== undefined && move.to !== node && task?.kind === 'vm.move' ? [node, move.to] : [node];
+const getAllocatedNodes = ({ node, migration, task }: VmRecord): readonly string[] =>
+  migration !== undefined && migration.to !== node && task?.kind === 'vm.migrate' ? [node, migration.to] : [node];
 
 /** Creates the allocations of a replica. They are current after each read of the store. */
 export const createAllocations = (store: Pick<VmsStore, 'cache' | 'subscribe'>) => {
   const load = createClusterLoad();
   const addresses = createAddressIndex();
   const add = ({ value, metadata }: VmResource): void => {
-    const vm = toPlacementVm(value.spec, { labels: metadata.labels, isRunning: value.wanted === 'running' });
+    const vm = toPlacementVm(value.spec, { labels: metadata.labels, isRunning: value.desired === 'running' });
     for (const node of getAllocatedNodes(value)) load.add(node, vm);
     addresses.add(vm);
   };

@@ -11,10 +11,10 @@ import type { SpecChange, VmRecord, VmReport } from '../../definitions/vm';
 const isUnfinished = (change?: SpecChange): boolean => change?.state === 'pending' || change?.state === 'retrying';
 
 /** Returns the change that the VM's node has not applied yet and will still try to apply, or null. */
-export const getOpenChange = ({ change, wanted }: VmRecord): SpecChange | null => {
+export const getOpenChange = ({ change, desired }: VmRecord): SpecChange | null => {
   if (change === undefined || !isUnfinished(change)) return null;
   // Reconciliation and failover can give up on a start.
-  return change.power?.state === 'running' && wanted === 'stopped' ? null : change;
+  return change.power?.state === 'running' && desired === 'stopped' ? null : change;
 };
 
 /** Returns the record without its unfinished change, for a job that decides whether the VM runs. */
@@ -53,8 +53,8 @@ export const withResult = (record: VmRecord, result: ChangeResult, state: VmRepo
   // Failover restarts an HA VM whose start has failed.
   if (power.state === 'running' && record.spec.ha) return updated;
   if (power.state === 'stopped' && (power.isForced || result.state === 'applied'))
-    return { ...updated, wanted: 'stopped' };
-  return { ...updated, wanted: hasProcess(state) ? 'running' : 'stopped' };
+    return { ...updated, desired: 'stopped' };
+  return { ...updated, desired: hasProcess(state) ? 'running' : 'stopped' };
 };
 
 type Progress = Omit<Condition, 'since' | 'type'>;
@@ -84,13 +84,13 @@ const getFailureReason = ({ power, error }: SpecChange): string => {
 
 /** Returns the `Converged` condition, or null while a job is unfinished, because the job has its own progress. */
 export const toConvergedCondition = (record: VmRecord, isNodeAlive: boolean): Omit<Condition, 'since'> | null => {
-  const { change, task, wanted } = record;
+  const { change, task, desired } = record;
   const type = 'Converged';
   if (task?.isDone === false) return null;
   const open = getOpenChange(record);
   if (open !== null) return { type, ...describeChange(record, open, isNodeAlive) };
   // A failure no longer matters after a later job, or once the guest has shut down after all.
-  const hasStopped = change?.power?.state === 'stopped' && !change.power.isForced && wanted === 'stopped';
+  const hasStopped = change?.power?.state === 'stopped' && !change.power.isForced && desired === 'stopped';
   if (change?.state !== 'failed' || task !== null || hasStopped) return { type, ...APPLIED };
   return { type, ...describeChange(record, change, isNodeAlive) };
 };

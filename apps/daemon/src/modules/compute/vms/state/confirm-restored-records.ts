@@ -10,14 +10,14 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
 import { commit } from '../../../../platform/store/txn';
 import { createFenceOffsetStore } from '../../../jobs/fencing/store';
+import { isLarger } from '../../admission/vm-quota';
+import type { StoredVm, VmRecord } from '../../definitions/vm';
 import { failRestoredChange } from './change-state';
 import type { VmsDeps } from './deps';
 import { LOCATE_TIMEOUT_MS } from './locator';
-import { isLarger } from '../../admission/vm-quota';
-import type { StoredVm, VmRecord } from '../../definitions/vm';
 
 /** Returns the desired state that matches a VM's actual status. */
-export const toDesiredState = ({ state }: VmStatus): VmRecord['wanted'] => (hasProcess(state) ? 'running' : 'stopped');
+export const toDesiredState = ({ state }: VmStatus): VmRecord['desired'] => (hasProcess(state) ? 'running' : 'stopped');
 
 /** Returns true if the record was written or confirmed in the current generation. */
 export const isConfirmed = ({ generation }: Pick<VmsDeps, 'generation'>, record: VmRecord): boolean =>
@@ -29,7 +29,7 @@ export const getLastFenceBefore = async (
   { value, modRevision }: StoredVm,
   signal: AbortSignal,
 ): Promise<bigint> => {
-  if (value.trueUpToFence !== undefined) return BigInt(value.trueUpToFence);
+  if (value.validUpToFence !== undefined) return BigInt(value.validUpToFence);
   const { byGeneration } = await createFenceOffsetStore(etcd).read(signal);
   return modRevision + (byGeneration.get(value.generation ?? 1) ?? 0n);
 };
@@ -100,12 +100,12 @@ export const confirmRecord = async (
   const update = newest && {
     node: newest.node,
     spec: { ...newest.spec, name, createdAt, createdBy },
-    wanted: isStoppedHaVm ? record.wanted : toDesiredState(newest.status),
+    desired: isStoppedHaVm ? record.desired : toDesiredState(newest.status),
   };
   const adopted = newest !== undefined && isLarger(newest.spec, record.spec) ? { isAdopted: true } : {};
   const change = failRestoredChange(record);
   // An in-place restore may have finished since the record was written, so the VM may use the listed volumes.
-  const outdated = { trueUpToFence: undefined, restoreVolumes: undefined };
+  const outdated = { validUpToFence: undefined, restoreVolumes: undefined };
   const hasChangedNode = update !== undefined && update.node !== record.node;
   const event = hasChangedNode
     ? [

@@ -7,16 +7,16 @@ import type { Fencing } from '../../../jobs/fencing/service';
 import type { JobQueue } from '../../../jobs/queue/service';
 import type { VmBackupsService } from '../../backups/service';
 import type { CatalogsService } from '../../catalogs/service';
+import type { NodesStore } from '../../definitions/node';
+import type { VmsStore } from '../../definitions/vm';
 import type { NetworksService } from '../../networks/service';
 import type { NodesService } from '../../nodes/service';
-import type { NodesStore } from '../../definitions/node';
 import type { PoolsService } from '../../pools/service';
 import type { SshKeysService } from '../../ssh-keys/service';
-import type { Allocations } from './allocations';
 import type { Claims } from '../leases/claims';
+import type { Allocations } from './allocations';
 import type { VmLocator } from './locator';
 import type { VmStatuses } from './status';
-import type { VmsStore } from '../../definitions/vm';
 import type { UsageCache } from './usage';
 
 /** The part of the service context that the VM service uses. */

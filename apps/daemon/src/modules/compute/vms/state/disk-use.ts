@@ -8,9 +8,9 @@ import type { Volume } from '@quorate/core/compute/vm';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
+import type { VmRecord } from '../../definitions/vm';
 import type { VmsDeps } from './deps';
 import { QUERY_TIMEOUT_MS } from './queries';
-import type { VmRecord } from '../../definitions/vm';
 
 type DiskCheck = {
   readonly record: VmRecord;
@@ -44,7 +44,7 @@ export const requireClosedDisks = async (
         // The storage keeps the lock of a dead client for a while: 30 s in Ceph, and by default 90 s in NFS 4.
         data: { isFinal: !spec.ha && usesFileLocks },
       });
-    if (use === 'closed' && requiresLocks && usesFileLocks && pool.locksHold !== true)
+    if (use === 'closed' && requiresLocks && usesFileLocks && pool.supportsLocks !== true)
       throw new AppError('IN_USE', {
         message: `VM ${spec.name} was not deleted, because ${subject} still exists, and the pool's file locks cannot show whether another host uses it`,
         hint: `Add the nodes that joined after the cluster backup. If no host runs the VM, move its disks out of ${volume.pool.path}, and delete the VM again.`,

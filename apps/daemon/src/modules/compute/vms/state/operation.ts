@@ -6,8 +6,8 @@ import type { VmTask } from '@quorate/core/api/vms';
 import { hasTaskTrait, type TaskKindName } from '@quorate/core/compute/task-kinds';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
-import type { VmsDeps } from './deps';
 import type { StoredVm, VmRecord } from '../../definitions/vm';
+import type { VmsDeps } from './deps';
 import {
   type RequestContext,
   requireIdle,

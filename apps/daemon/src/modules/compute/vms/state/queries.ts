@@ -17,13 +17,13 @@ import { withCondition } from '@quorate/core/resources/metadata';
 import { withTimeout } from '@quorate/kit/abort';
 import { findPosition } from '../../../../platform/resources/indexed-copy';
 import { ALL_PROJECTS, type ProjectFilter } from '../../../../platform/rpc/project-scope';
+import { getQuota, getUsedAmounts, trackUsedAmounts } from '../../admission/vm-quota';
+import type { VmRecord, VmReport, VmResource } from '../../definitions/vm';
 import { getOpenChange, toConvergedCondition } from './change-state';
 import type { VmsDeps } from './deps';
-import { getQuota, getUsedAmounts, trackUsedAmounts } from '../../admission/vm-quota';
 import { describeSshAccess } from './ssh-forward';
 import { isMissing, MISSING_CONDITION, toReadyCondition } from './status';
 import { toStorageFields } from './storage-fields';
-import type { VmRecord, VmReport, VmResource } from '../../definitions/vm';
 import { findVm, getPendingJob, isJobActive, throwVmNotFound } from './tasks';
 
 /** How long a request waits for new usage samples. A node that responds later is shown with its previous samples. */
@@ -99,7 +99,7 @@ export const getSilence = (
 const getReport = ({ store }: StatusSources, { name, value }: VmResource): VmReport | null => {
   const { report } = store.cache.status(name);
   if (report === null || report.node === value.node) return report;
-  const isMigrating = value.task?.kind === 'vm.move' && !value.task.isDone;
+  const isMigrating = value.task?.kind === 'vm.migrate' && !value.task.isDone;
   return isMigrating ? { ...report, state: 'migrating', pid: null, detail: null } : null;
 };
 

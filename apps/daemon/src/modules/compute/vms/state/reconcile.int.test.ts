@@ -10,14 +10,14 @@ import { systemClock } from '@quorate/kit/clock';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createResources } from '../../../../platform/resources/resource-store';
 import { createFenceOffsetStore } from '../../../jobs/fencing/store';
+import { getUsedAmounts, requireQuota } from '../../admission/vm-quota';
+import { createVmsStore, type StoredVm, type VmRecord } from '../../definitions/vm';
+import { createClaimsStore } from '../leases/claims-store';
 import { unconfirmVmRecords } from '../restore/unconfirm-vm-records';
 import { createAllocations } from './allocations';
-import { createClaimsStore } from '../leases/claims-store';
 import type { VmsDeps } from './deps';
 import { createVmLocator } from './locator';
-import { getUsedAmounts, requireQuota } from '../../admission/vm-quota';
 import { reconcile } from './reconcile';
-import { createVmsStore, type StoredVm, type VmRecord } from '../../definitions/vm';
 import { type RequestContext, startTask } from './tasks';
 
 const { signal } = new AbortController();
@@ -42,7 +42,7 @@ const buildSpec = (name: string): VmSpec => {
   return { id: randomUUID(), name, cpus: 1, memoryBytes: 2 ** 24, disks: [], ...rest };
 };
 const storeVm = (spec: VmSpec, node: string, generation: number) => {
-  const record: VmRecord = { v: 1, spec, node, wanted: 'running', task: null, generation };
+  const record: VmRecord = { v: 1, spec, node, desired: 'running', task: null, generation };
   return server.client.txn(
     { compares: [], then: [createVmsStore(createResources({ etcd: server.client })).put(record)] },
     { signal },
@@ -76,7 +76,7 @@ const reconcileNode = async (
     if (to.call.name === 'vm.undefine') undefineCalls.push(`${to.node} ${id}`);
     return { vms: to.call.name === 'vm.list' ? reported.map(({ status }) => status) : reported };
   };
-  const events = { toPut: async () => ({ kind: 'put', key: 'told', value: Buffer.alloc(0) }) };
+  const events = { toPut: async () => ({ kind: 'put', key: 'notified', value: Buffer.alloc(0) }) };
   const deps = {
     etcd: server.client,
     store: createVmsStore(createResources({ etcd: server.client })),

@@ -12,6 +12,7 @@ import { maxRevision } from '@quorate/core/restore/revision-bump';
 import { withTimeout } from '@quorate/kit/abort';
 import { startReconciler } from '../../../../platform/resources/reconciler';
 import { commit, type Txn } from '../../../../platform/store/txn';
+import type { StoredVm, VmRecord, VmsStore } from '../../definitions/vm';
 import { getOpenChange } from './change-state';
 import {
   confirmRecord,
@@ -22,7 +23,6 @@ import {
 } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
 import { fetchVmStatuses } from './queries';
-import type { StoredVm, VmRecord, VmsStore } from '../../definitions/vm';
 import { getPendingJob, isJobActive, startTask } from './tasks';
 import { markIfMissing } from './unreported-vms';
 
@@ -162,12 +162,12 @@ const planStep = async (deps: VmsDeps, found: StoredVm | undefined, reported: Re
       : null;
   // A node that was declared lost has returned before its VM was restored elsewhere.
   if (record.lost !== undefined && record.node === node && record.task === null)
-    return { record: { ...record, lost: undefined, wanted: toDesiredState(status) }, modRevision };
+    return { record: { ...record, lost: undefined, desired: toDesiredState(status) }, modRevision };
   if (isRunning || isJobActive(await getPendingJob(deps, record, signal))) return null;
   // If the VM failed to start, mark it as stopped to release its memory allocation.
   if (record.node === node)
-    return record.wanted === 'running' && record.task?.isDone === false && !record.spec.ha
-      ? { record: { ...record, wanted: 'stopped' }, modRevision }
+    return record.desired === 'running' && record.task?.isDone === false && !record.spec.ha
+      ? { record: { ...record, desired: 'stopped' }, modRevision }
       : null;
   return record.spec.ha || (await fetchVmStatuses(deps, [record.node], signal)).get(record.node)?.has(spec.id)
     ? 'forget'
@@ -184,7 +184,7 @@ const planAdoption = (cache: VmsStore['cache'], { node, spec, status }: Reported
     v: 1,
     spec: { ...spec, name, createdBy: `node:${node}` },
     node,
-    wanted: toDesiredState(status),
+    desired: toDesiredState(status),
     task: null,
     generation,
     isAdopted: true,
@@ -231,13 +231,13 @@ const deleteIfCreationFailed = async (deps: VmsDeps, stored: StoredVm): Promise<
   if (job?.payload['name'] !== spec.name || isJobActive(job)) return;
   const plan = async (found: StoredVm | null) => {
     if (found?.modRevision !== stored.modRevision) throw conflictError(spec.name);
-    return { records: [{ ...found, value: { ...found.value, wanted: 'stopped' } }] } as const;
+    return { records: [{ ...found, value: { ...found.value, desired: 'stopped' } }] } as const;
   };
   await startTask(deps, { name: spec.name, kind: 'vm.delete', plan }, { actor: SYSTEM_ACTOR, signal });
 };
 
 const EVENTS_BY_STATE: Partial<
-  Record<VmStatus['state'], readonly [type: 'vm.started' | 'vm.stopped' | 'vm.failed', words: string]>
+  Record<VmStatus['state'], readonly [type: 'vm.started' | 'vm.stopped' | 'vm.failed', message: string]>
 > = {
   running: ['vm.started', 'is running again'],
   'powered-off': ['vm.stopped', 'was shut down by the guest'],
@@ -258,15 +258,15 @@ export const handleStatusReport = async (
   const [type, message] = EVENTS_BY_STATE[status.state] ?? [];
   while (type !== undefined) {
     const found = (await store.read(signal)).find('id', status.id).find(({ value }) => value.node === node);
-    if (found === undefined || found.value.heardSince === status.since) break;
+    if (found === undefined || found.value.reportedSince === status.since) break;
     const { value: record, modRevision } = found;
     const { name, ha } = record.spec;
     const hasOpenPowerChange = (getOpenChange(record)?.power ?? null) !== null;
     const isBusy = hasOpenPowerChange || isJobActive(await getPendingJob(deps, record, signal));
-    const desiredState = isBusy || (ha && status.state === 'crashed') ? record.wanted : toDesiredState(status);
+    const desiredState = isBusy || (ha && status.state === 'crashed') ? record.desired : toDesiredState(status);
     const detail = `VM ${name} on node ${node} ${message}${status.detail === null ? '' : `: ${status.detail.slice(0, 300)}`}`;
     const then = [
-      store.put({ ...record, wanted: desiredState, heardSince: status.since }),
+      store.put({ ...record, desired: desiredState, reportedSince: status.since }),
       await events.toPut({ type, subject: name, detail }, signal),
     ];
     if ((await commit(deps, { compares: [store.unchanged(name, modRevision)], then }, { signal })).ok) break;

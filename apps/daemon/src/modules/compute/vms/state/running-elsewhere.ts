@@ -2,10 +2,10 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { raceAbort } from '@quorate/kit/abort';
 import { memoizeByObject } from '@quorate/kit/memoize';
+import type { VmRecord } from '../../definitions/vm';
 import type { VmsDeps } from './deps';
 import { createProcessSearch } from './process-search';
 import { QUERY_TIMEOUT_MS } from './queries';
-import type { VmRecord } from '../../definitions/vm';
 
 const getProcessSearch = memoizeByObject((deps: VmsDeps) => createProcessSearch(deps, QUERY_TIMEOUT_MS));
 

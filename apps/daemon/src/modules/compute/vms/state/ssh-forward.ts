@@ -7,8 +7,8 @@ import { getSshAccess, listCandidatePorts, SSH_PORT, type SshAccess } from '@quo
 import type { VmNic } from '@quorate/core/compute/vm';
 import { withTimeout } from '@quorate/kit/abort';
 import { createLoadBalancersStore } from '../../definitions/load-balancer';
-import type { VmsDeps } from './deps';
 import type { VmRecord } from '../../definitions/vm';
+import type { VmsDeps } from './deps';
 
 const MAX_CANDIDATES = 16;
 const CHECK_TIMEOUT_MS = 1_500;

@@ -243,8 +243,8 @@ describe('a restored VM that its recorded node does not have', { timeout: 60_000
   });
   /** Restores a record that names n1 and a canceled job. The node n2 is connected, but does not respond yet. */
   const restore = async () => {
-    const task = { jobId: '000000000001', kind: 'vm.snapshot', isDone: false, asked: '', generation: 1 };
-    const put = openStore().put({ v: 1, spec, node: 'n1', wanted: 'running', task, generation: 1 });
+    const task = { jobId: '000000000001', kind: 'vm.snapshot', isDone: false, requestId: '', generation: 1 };
+    const put = openStore().put({ v: 1, spec, node: 'n1', desired: 'running', task, generation: 1 });
     await server.client.txn({ compares: [], then: [put] }, { signal });
     await Promise.all([storeNode('n1', true), storeNode('n2', true)]);
     const other: FakeNode = { ...fakeNode('n2'), isAlive: false };
@@ -287,7 +287,7 @@ describe('a restored VM that its recorded node does not have', { timeout: 60_000
     const { nodes, remove } = await restore();
     for (const node of nodes) Object.assign(node, storage);
     await expect(remove()).rejects.toMatchObject({ code: 'IN_USE' });
-    expect((await openStore().get('web', signal))?.value).toMatchObject({ wanted: 'running', generation: 1 });
+    expect((await openStore().get('web', signal))?.value).toMatchObject({ desired: 'running', generation: 1 });
   });
 
   it('is no longer missing when a node reports it later', { tags: ['extended'] }, async () => {

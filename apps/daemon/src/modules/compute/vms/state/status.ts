@@ -13,8 +13,8 @@ import { createRateLimit } from '@quorate/kit/rate-limit';
 import type { ServiceContext } from '../../../../platform/context';
 import { startReconciler } from '../../../../platform/resources/reconciler';
 import type { ResourceStatus, StatusUpdate } from '../../../../platform/resources/resource-status';
-import { getOpenChange } from './change-state';
 import type { VmRecord, VmReport, VmResource, VmsStore } from '../../definitions/vm';
+import { getOpenChange } from './change-state';
 
 type StatusDeps = Pick<ServiceContext, 'clock' | 'logger' | 'signal' | 'untilServing'> & {
   readonly links: NodeLinks;

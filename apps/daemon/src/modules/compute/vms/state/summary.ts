@@ -4,10 +4,10 @@ import type { VmSummary } from '@quorate/core/api/vm-summary';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { ALL_PROJECTS } from '../../../../platform/rpc/project-scope';
+import type { VmResource } from '../../definitions/vm';
 import { getOpenChange } from './change-state';
 import type { VmsDeps } from './deps';
 import { filterByProject, getSilence, getUsage, getVmState, readCaches, USAGE_WAIT_MS } from './queries';
-import type { VmResource } from '../../definitions/vm';
 import { getPendingJob, isJobActive } from './tasks';
 
 const STORAGE_INTERVAL_MS = 30_000;
@@ -41,7 +41,7 @@ export const createVmSummary = (deps: VmsDeps) => {
       tasks: tasks.slice(0, MAX_LISTED_TASKS),
     };
     for (const vm of vms) {
-      const { spec, node, wanted } = vm.value;
+      const { spec, node, desired } = vm.value;
       const state = getVmState(deps, vm);
       summary.byState[state] = (summary.byState[state] ?? 0) + 1;
       if (getSilence(deps, node) !== null) summary.stale += 1;
@@ -49,7 +49,7 @@ export const createVmSummary = (deps: VmsDeps) => {
       const usage = getUsage(deps, vm);
       summary.cpus.used += ((usage?.cpuPercent ?? 0) / 100) * spec.cpus;
       summary.memoryBytes.used += usage?.memoryBytes ?? 0;
-      if (wanted !== 'running') continue;
+      if (desired !== 'running') continue;
       summary.cpus.allocated += spec.cpus;
       summary.memoryBytes.allocated += spec.memoryBytes;
     }

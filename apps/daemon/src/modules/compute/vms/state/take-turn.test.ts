@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { createAllocations } from './allocations';
 import type { VmsStore } from '../../definitions/vm';
+import { createAllocations } from './allocations';
 import { takeTurn } from './tasks';
 
 it('queues a request again after a conflict, so that its retries do not compete with other requests', async () => {

@@ -15,12 +15,12 @@ import { isJobSettled } from '@quorate/core/jobs/phase';
 import { z } from 'zod';
 import { commit, type MutationContext, type Txn } from '../../../../platform/store/txn';
 import type { JobRun } from '../../../jobs/job-kind';
+import type { StoredVm, VmRecord, VmResource } from '../../definitions/vm';
 import { buildVmJob, isRetryableVmJobError } from '../../vm-job';
 import { admitVm } from './admission';
 import { getOpenChange, withoutOpenChange } from './change-state';
 import { confirmRecord, isConfirmed } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
-import type { StoredVm, VmRecord, VmResource } from '../../definitions/vm';
 
 /** The tasks whose plans use the allocation guard. They take turns, because only one concurrent plan could commit. */
 const GUARDED_KINDS: readonly TaskKindName[] = [
@@ -30,10 +30,10 @@ const GUARDED_KINDS: readonly TaskKindName[] = [
   'vm.recover',
   'vm.import',
   'vm.edit',
-  'vm.grow',
+  'vm.resize',
   'vm.add-disk',
   'vm.start',
-  'vm.move',
+  'vm.migrate',
 ];
 
 /** Reads a VM's record. Throws `NOT_FOUND`. */
@@ -165,7 +165,7 @@ const writeTask = async (
   const { generation, store } = deps;
   const requestId = getRequestId(name, context);
   const found = await store.get(name, signal);
-  if (requestId !== '' && found?.value.task?.asked === requestId)
+  if (requestId !== '' && found?.value.task?.requestId === requestId)
     return { name, node: found.value.node, jobId: found.value.task.jobId };
   if (found !== null && !isConfirmed(deps, found.value)) {
     await confirmRecord(deps, found, signal);
@@ -186,7 +186,7 @@ const writeTask = async (
   const jobId = await enqueue({
     compares: [...unchanged, ...guard.compares],
     ops: (id) => {
-      const task = { jobId: id, kind, isDone: false, asked: requestId, generation, reservedDiskBytes };
+      const task = { jobId: id, kind, isDone: false, requestId, generation, reservedDiskBytes };
       const puts = [record, ...locked.map(({ value }) => value)]
         .map((value) => (hasTaskTrait(kind, 'setsPowerState') ? withoutOpenChange(value) : value))
         .map((value) => store.put({ ...value, ...accepted, generation, task }));

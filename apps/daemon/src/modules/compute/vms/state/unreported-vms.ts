@@ -5,12 +5,12 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { withCondition } from '@quorate/core/resources/metadata';
 import type { StatusUpdate } from '../../../../platform/resources/resource-status';
+import type { StoredVm, VmRecord, VmReport, VmResource } from '../../definitions/vm';
 import { confirmRecord, isConfirmed, locateOnAllNodes, notLocatedError } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
 import { requireClosedDisks } from './disk-use';
 import { fetchVmStatuses, getVmState } from './queries';
 import { isMissing, MISSING_CONDITION } from './status';
-import type { StoredVm, VmRecord, VmReport, VmResource } from '../../definitions/vm';
 import { findVm, getPendingJob, isJobActive, storeStatus } from './tasks';
 
 /** A job may be creating or deleting the VM. The job of a restored record does nothing. */

@@ -4,11 +4,11 @@ import type { VmChangeProgress, WaitForVmInput } from '@quorate/core/api/vms';
 import { toChangeError } from '@quorate/core/compute/change-result';
 import { AppError } from '@quorate/core/errors/app-error';
 import { createAlarm } from '@quorate/kit/alarm';
+import type { VmRecord } from '../../definitions/vm';
 import { describeChange, failRestoredChange, getOpenChange } from './change-state';
 import { isConfirmed } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
 import { getSilence, readCaches } from './queries';
-import type { VmRecord } from '../../definitions/vm';
 import { getPendingJob, isJobActive, throwVmNotFound } from './tasks';
 
 /** A job that fails does not change the VM's record, so the progress is also read at this interval. */

@@ -27,8 +27,8 @@ import { createJobsEngine } from '../../../jobs/queue/engine';
 import { createJobFactory } from '../../../jobs/queue/job-factory';
 import { createJobsService } from '../../../jobs/queue/jobs-service';
 import { createProjectsService } from '../../projects/service';
-import type { VmsContext, VmsServiceDeps } from '../state/deps';
 import { startVmsService } from '../service';
+import type { VmsContext, VmsServiceDeps } from '../state/deps';
 
 export const SHARED_POOL = { name: 'nas', type: 'dir', path: '/srv/nas' } as const;
 /** The lease TTL. It is longer than any test, so a lease ends only when the test revokes it. */
@@ -195,7 +195,7 @@ const createFakeServices = (nodes: readonly FakeNode[]) => ({
       {
         place: SHARED_POOL,
         isShared: true,
-        locksHold: !nodes.some((node) => node.hasLocalLocks),
+        supportsLocks: !nodes.some((node) => node.hasLocalLocks),
         nodes: nodes.map(({ name }) => name),
       },
     ],

@@ -1,10 +1,10 @@
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
-import { OUTLOOK_DISPLAY } from './draw-simulation';
+import { PREDICTION_DISPLAY } from './draw-simulation';
 import { isAddedMember, type SimulationResult } from './scenario';
 
 /** Shows, for each replica in the simulation, what the replica can still do and what its clients would experience. */
-export const OutlookTable = ({ simulated: { projected } }: { readonly simulated: SimulationResult }) => (
+export const PredictionTable = ({ simulated: { projected } }: { readonly simulated: SimulationResult }) => (
   <Panel
     title="Effect on each replica"
     note={projected.groups.length > 1 ? `${projected.groups.length} network partitions` : undefined}
@@ -12,7 +12,7 @@ export const OutlookTable = ({ simulated: { projected } }: { readonly simulated:
   >
     <ul aria-label="Simulated replicas" className="divide-y divide-line">
       {projected.replicas.map((replica) => {
-        const display = OUTLOOK_DISPLAY[replica.outlook];
+        const display = PREDICTION_DISPLAY[replica.prediction];
         const group = projected.groups.findIndex(({ memberIds }) => memberIds.includes(replica.id));
         return (
           <li
@@ -32,7 +32,7 @@ export const OutlookTable = ({ simulated: { projected } }: { readonly simulated:
             </div>
             <p>
               <span className="block text-xs text-faint">Replica behavior</span>
-              {replica.ability}
+              {replica.capability}
             </p>
             <p>
               <span className="block text-xs text-faint">Effect on clients</span>
