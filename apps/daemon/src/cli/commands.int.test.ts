@@ -264,7 +264,13 @@ const createAdmittedHost = async (name: string, phase: 'installed' | 'started') 
     expect(await readJoinerState(joiningHost.dataDir)).toMatchObject({ name: 'n1', phase });
     expect(await readFile(joiningHost.configFile, 'utf8')).toBe(before);
   };
-  return { ...joiningHost, response, caFingerprint: certificateFingerprint(response.caCertPem), joinArgs, expectUntouched };
+  return {
+    ...joiningHost,
+    response,
+    caFingerprint: certificateFingerprint(response.caCertPem),
+    joinArgs,
+    expectUntouched,
+  };
 };
 
 describe('quorated join with an unfinished earlier join', () => {

@@ -16,7 +16,7 @@ import { type FollowDeps, fetchCaKey, fetchClusterKey, followJoin } from '../mod
 import { writeLocalReplicaRecord } from '../modules/cluster/membership/local-replica-record';
 import { writeIdentity } from '../modules/cluster/supervisor/identity';
 import { startSuspensionService } from '../modules/cluster/suspension/service';
-import { settleUndoneRecovery } from '../modules/compute/recovery/undone-recovery-effects';
+import { settleUndoneRecovery } from '../modules/compute/vms/restore/unconfirm-vm-records';
 import { recordPushedJoinSuccess } from './pushed-join-options';
 import { reconcileLocalCa, resolveClusterKey, saveReceivedClusterKey } from './reconcile-keys';
 import type { ReplicaContext } from './replica-context';

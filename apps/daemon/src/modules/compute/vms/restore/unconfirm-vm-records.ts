@@ -6,6 +6,7 @@ import type { EtcdClient } from '@quorate/etcd/api';
 import { createResources } from '../../../../platform/resources/resource-store';
 import { commit } from '../../../../platform/store/txn';
 import { createVmsStore, type VmRecord } from '../../definitions/vm';
+import { readUnsettledRecovery, type UndoneRecoveryContext } from '../../recovery/undone-recovery-effects';
 import { createClaimsStore } from '../leases/claims-store';
 
 /** No cluster has this generation, so a record or task that names it is never treated as current. */
@@ -18,6 +19,21 @@ type UndoneRecovery = {
   readonly recoveredAtMs: number;
   /** The TTL of an HA claim's lease, in seconds. */
   readonly claimSeconds: number;
+};
+
+/**
+ * Marks the VM records as possibly out of date. Call it before the undo is written to the audit log, which happens
+ * once.
+ */
+export const settleUndoneRecovery = async (context: UndoneRecoveryContext, signal: AbortSignal): Promise<void> => {
+  const state = await readUnsettledRecovery(context);
+  if (state === null) return;
+  const claimSeconds = Math.ceil(context.config.node.lease / 1_000);
+  await unconfirmVmRecords(
+    context.etcd,
+    { generation: context.generation, recoveredAtMs: state.startedAtMs, claimSeconds },
+    signal,
+  );
 };
 
 /**
