@@ -25,7 +25,8 @@ import { hashFile } from '@quorate/kit/hash-file';
 import { chmod, open, rename, truncate } from '@quorate/kit/isolated-fs';
 import { openDownload } from '@quorate/kit/outgoing-request';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
-import { findStandaloneQcow2Problem, validateDiskHeader } from '@quorate/qemu/disk-header';
+import { getBlockDriver } from '@quorate/qemu/block-drivers/volumes';
+import { findStandaloneQcow2Problem } from '@quorate/qemu/disk-header';
 import type { DiskTool } from '@quorate/qemu/disk-tool';
 import { findQcow2End } from '@quorate/qemu/import/allocation';
 import { detectDiskFirmware, detectIsoFirmware, HEAD_BYTES } from '@quorate/qemu/import/boot-layout';
@@ -156,7 +157,7 @@ const mergeDisk = async ({ getDriver, tool, workspace, path, report, signal }: I
     throw new AppError('NOT_FOUND', { message: `volume ${volume.name} does not exist` });
   await driver.requireReadable?.();
   const from = { ...volume, ...driver.locate(volume) };
-  await validateDiskHeader(from);
+  await getBlockDriver(volume).validate(from);
   await requireIdleVolume(driver, volume, signal);
   await workspace.claim(withMargin(await tool.measure(from, signal)));
   const onPercent = (percent: number) => report('copying the disk', percent);
