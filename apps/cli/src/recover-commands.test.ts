@@ -137,11 +137,11 @@ describe('quorate recover apply', () => {
   });
 
   it('reports why the recovery was aborted', async () => {
-    statuses = [recoveryStatus({ recovery: recovered({ outcome: 'failed', problem: 'no room' }) })];
+    statuses = [recoveryStatus({ recovery: recovered({ outcome: 'failed', problem: 'disk full' }) })];
     const { status, err } = await recover(['apply', '--confirm', 'n1-g2']);
     expect([status, err]).toEqual([
       getErrorDefinition('RECOVERY_REFUSED').exit,
-      expect.stringContaining('the recovery was aborted: no room'),
+      expect.stringContaining('the recovery was aborted: disk full'),
     ]);
   });
 });

@@ -24,7 +24,7 @@ const status = (overrides: Partial<RecoveryStatus> = {}): RecoveryStatus => ({
   neededMs: 20_000,
   rejection: null,
   recovery: null,
-  undoRejection: 'there is no recovery to take back',
+  undoRejection: 'there is no recovery to undo',
   undoConfirmation: null,
   ...overrides,
 });
@@ -162,7 +162,7 @@ describe('getRecoveryDisabledReason', () => {
   const blocker = { text: 'n2 has a more recent Raft log', fix: 'Run the recovery on n2 instead.', canAccept: true };
   it.each([
     ['waits in case quorum returns', status({ lostForMs: 19_500 }), {}, /recovery in 1 s/],
-    ['reports a conflicting operation', status({ rejection: 'a restore is under way' }), {}, /cannot start: a restore/],
+    ['reports a conflicting operation', status({ rejection: 'a restore is running' }), {}, /cannot start: a restore/],
     ['reports a blocker', status(), { plan: { ...plan, blockers: [blocker] } }, /more recent Raft log/],
     [
       'reports a blocker that cannot be overridden',

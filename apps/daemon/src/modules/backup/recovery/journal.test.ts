@@ -55,8 +55,8 @@ describe('the recovery journal', () => {
         { text: 'two' },
       ],
     });
-    await journal.end('failed', 'no room');
-    expect((await open()).current()).toMatchObject({ outcome: 'failed', problem: 'no room', isReported: false });
+    await journal.end('failed', 'disk full');
+    expect((await open()).current()).toMatchObject({ outcome: 'failed', problem: 'disk full', isReported: false });
     expect(failpoints).toEqual(['recover:requested', 'recover:ended']);
   });
 
@@ -130,7 +130,7 @@ describe('auditRecovery', () => {
     const journal = await open();
     await journal.begin({ kind: 'recover', by: REQUESTER, parameters: PARAMS });
     expect(await audit()).toEqual([]);
-    await journal.end('failed', 'no room');
+    await journal.end('failed', 'disk full');
     expect(await audit()).toEqual([]);
   });
 
