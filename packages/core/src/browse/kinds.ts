@@ -172,6 +172,7 @@ const KINDS = {
   'compute/vm-backup-policies': {
     rejection: 'has a destination that must be checked; use "quorate vm backup policy create" instead',
   },
+  'compute/operations': { category: 'internal' },
   'compute/deleted': { category: 'internal' },
   'compute/allocation-guard': { category: 'internal' },
   'compute/nodes': {

@@ -11,6 +11,7 @@ import { sshKeysCodec } from './definitions/ssh-key';
 import { vmCodec } from './definitions/vm';
 import { repositoryCodec, vmBackupCodec } from './definitions/vm-backup';
 import { vmBackupPolicyCodec } from './definitions/vm-backup-policy';
+import { operationCodec } from './definitions/vm-operation';
 import { vnisCodec } from './networks/assignments';
 import { projectDeletionCodec } from './projects/deletions';
 
@@ -25,6 +26,7 @@ export const computeRecords = {
   'compute/images': imageCodec.decode,
   'compute/load-balancers': loadBalancerCodec.decode,
   'compute/nodes': nodeCodec.decode,
+  'compute/operations': operationCodec.decode,
   'compute/project-deletions': projectDeletionCodec.decode,
   'compute/projects': projectCodec.decode,
   'compute/ssh-keys': sshKeysCodec.decode,
