@@ -8,13 +8,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { MigrationReportSchema } from '@quorate/core/compute/migration-report';
-import {
-  ChangeResultSchema,
-  DesiredPowerSchema,
-  type VmSpec,
-  VmSpecSchema,
-  VolumeSchema,
-} from '@quorate/core/compute/vm';
+import { ChangeResultSchema, DesiredPowerSchema, type VmSpec, VmSpecSchema } from '@quorate/core/compute/vm';
 import { ListedVmStatusSchema } from '@quorate/core/compute/vm-calls';
 import type { Op } from '@quorate/etcd/api';
 import { z } from 'zod';
@@ -29,6 +23,7 @@ import { keysForKind } from '../../../platform/store/keys';
 import { createCodec, type Stored } from '../../../platform/store/records';
 import type { Txn } from '../../../platform/store/txn';
 import { SeedDigestsSchema } from '../cloud-init/digests';
+import { createOperationsStore } from './vm-operation';
 
 const DELETED = keysForKind('compute/deleted');
 /** `createdAt` is that of the deleted VM. */
@@ -46,19 +41,7 @@ const SpecChangeSchema = ChangeResultSchema.extend({
 });
 export type SpecChange = z.infer<typeof SpecChangeSchema>;
 
-/** The volumes of an in-place restore that are not in the VM's spec. See "Restore in place" in DESIGN.md. */
-const RestoreVolumesSchema = z.object({
-  jobId: z.string(),
-  node: z.string(),
-  volumes: z.array(VolumeSchema),
-  /**
-   * Null while the job may still switch the VM to these volumes. Otherwise the volumes must be deleted, and the deletion
-   * is repeated until this time, in Unix milliseconds.
-   */
-  deleteUntilMs: z.number().nullable(),
-});
-export type RestoreVolumes = z.infer<typeof RestoreVolumesSchema>;
-
+/** The progress of an operation belongs in `vm-operation.ts`. See "The VM record" in DESIGN.md. */
 const VmRecordSchema = z.object({
   v: z.literal(1),
   metadata: StoredMetadataSchema,
@@ -91,22 +74,12 @@ const VmRecordSchema = z.object({
     .optional(),
   /** The `since` time of the last status that the node reported on its own. It prevents duplicate events. */
   reportedSince: z.string().optional(),
-  /**
-   * The migration in progress. The VM's memory is also allocated on node `to`. Only `attempt` may commit the migration.
-   */
-  migration: z.object({ to: z.string(), attempt: z.string().nullable() }).optional(),
-  /** The last reboot job that shut down the guest. Later attempts of that job only start the VM. */
-  shutDownByJobId: z.string().optional(),
   /** Absent for a clone and a restored copy, until its cloud-init settings change. */
   seedDigests: SeedDigestsSchema.optional(),
-  restoreVolumes: z.array(RestoreVolumesSchema).optional(),
-  /** The last migration that was committed. */
-  migratedBy: z.object({ jobId: z.string(), attempt: z.string() }).optional(),
-  lastMigration: MigrationReportSchema.optional(),
+  /** The last migration that was committed. `attempt` decides the verdict for a node that asks later. */
+  lastMigration: z.object({ attempt: z.string(), report: MigrationReportSchema }).optional(),
   /** For an HA VM, the times of recent automatic restarts, in Unix milliseconds, oldest first. */
   restartsMs: z.array(z.number()).optional(),
-  /** For an HA VM, true once its disks exist, even if the creating job does not finish. */
-  hasDisks: z.boolean().optional(),
   /** True if the VM should be running, no node can take it, and an event has reported this. */
   isStranded: z.boolean().optional(),
   /** The size that the VM's process may still have after the spec was reduced. It counts toward the project's quota. */
@@ -128,6 +101,8 @@ const VmRecordSchema = z.object({
       requestId: z.string(),
       /** The total size of the VM's disks after the job. It counts toward the quotas until the job is done. */
       reservedDiskBytes: z.number().optional(),
+      /** The node that the VM is migrating to. The VM's memory and networks are also allocated there. */
+      targetNode: z.string().optional(),
       generation: z.number().int(),
     })
     .nullable(),
@@ -144,6 +119,10 @@ const VmReportSchema = ListedVmStatusSchema.omit({ id: true })
 export type VmReport = z.infer<typeof VmReportSchema>;
 export type VmResource = Resource<VmRecord>;
 
+/** Returns a VM's node, followed by the target of its migration if that is another node. */
+export const getAllocatedNodes = ({ node, task }: VmRecord): readonly string[] =>
+  task?.targetNode === undefined || task.targetNode === node ? [node] : [node, task.targetNode];
+
 const vmResource: ResourceDefinition<VmRecord, VmReport, 'id' | 'node' | 'port'> = {
   kind: 'vms',
   schema: VmRecordSchema,
@@ -157,8 +136,7 @@ const vmResource: ResourceDefinition<VmRecord, VmReport, 'id' | 'node' | 'port'>
   }),
   indexes: {
     id: ({ spec }) => [spec.id],
-    // A migrating VM is also found under its target.
-    node: ({ node, migration }) => (migration === undefined || migration.to === node ? [node] : [node, migration.to]),
+    node: getAllocatedNodes,
     port: ({ spec }) => [...new Set(spec.nics.flatMap((nic) => nic.forwards.map(({ hostPort }) => `${hostPort}`)))],
   },
 };
@@ -180,12 +158,13 @@ const allocationGuardAt = (revision: bigint): Txn => ({
   then: [{ kind: 'put', key: ALLOCATION_GUARD_KEY, value: Buffer.from(JSON.stringify({ v: 1, by: randomUUID() })) }],
 });
 
-/** Returns the store of VMs: the generic resource store, with the allocation guard and tombstones. */
+/** Returns the store of VMs: the generic resource store, with the allocation guard, operations and tombstones. */
 export const createVmsStore = (resources: Resources) => {
   const { etcd } = resources;
   const store = resources.of(vmResource);
   return {
     ...store,
+    operations: createOperationsStore(etcd),
     /** Returns all VM records. The guard key is read first, so that a change between the two reads fails the guard. */
     inventory: async (signal: AbortSignal): Promise<VmInventory> => {
       const guardKey = await confirmedRead(etcd, () => etcd.get(ALLOCATION_GUARD_KEY, { signal }));

@@ -17,7 +17,8 @@ import type { Vnis } from './assignments';
 export type NetworkedVm = {
   readonly name: string;
   readonly metadata: Pick<Metadata, 'labels' | 'project'>;
-  readonly value: Pick<VmRecord, 'node' | 'migration' | 'lastMigration'> & {
+  readonly value: Pick<VmRecord, 'node' | 'lastMigration'> & {
+    readonly task?: VmRecord['task'];
     readonly spec: { readonly nics: readonly VmNic[] };
   };
 };
@@ -39,8 +40,8 @@ type OverlayNetwork = { readonly config: NetworkConfig & { readonly cidr: string
  */
 export const getNetworkView = memoizeByObject(({ name, metadata: { project, labels }, value }: NetworkedVm) => {
   const { nics } = value.spec;
-  const source = value.lastMigration?.from;
-  return { name, project, labels, nics, nodes: [value.node, value.migration?.to ?? [], source ?? []].flat() };
+  const source = value.lastMigration?.report.from;
+  return { name, project, labels, nics, nodes: [value.node, value.task?.targetNode ?? [], source ?? []].flat() };
 });
 
 /**

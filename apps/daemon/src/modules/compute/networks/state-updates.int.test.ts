@@ -132,7 +132,8 @@ it('sends only the difference, and only to the nodes that have the network', asy
 it("gives a migration's target the VM's network and groups, even if a restore has removed the network's record", async () => {
   const spec = { selector: 'app=db', inbound: [], outbound: null };
   const group = { v: 1, name: 'db', spec, requestId: '', createdAt: '', createdBy: '' } as const;
-  const migrating = { metadata: { labels: { app: 'db' } }, migration: { to: 'b', attempt: null } };
+  const task = { jobId: 'job1', kind: 'vm.migrate', isDone: false, requestId: '', generation: 1, targetNode: 'b' };
+  const migrating = { metadata: { labels: { app: 'db' } }, task };
   await write(
     createSecurityGroupsStore(getResources()).put(group),
     putVm(3, migrating, { ...DEFAULT_NETWORK, name: 'restored' }),

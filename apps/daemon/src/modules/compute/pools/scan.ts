@@ -13,6 +13,7 @@ import type { Stored } from '../../../platform/store/records';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import { type ScanRecord, toScanId } from '../definitions/pool';
+import { getOperationVolumes } from '../definitions/vm-operation';
 import {
   type Directory,
   findPool,
@@ -55,8 +56,9 @@ const readKnownVolumes = async (
   pool: string,
   signal: AbortSignal,
 ): Promise<readonly KnownVolume[]> => {
-  const [{ vms }, images] = await Promise.all([
+  const [{ vms }, operations, images] = await Promise.all([
     deps.vms.inventory(signal),
+    deps.vms.operations.all(signal),
     deps.store.images.read(signal).then((cache) => cache.all()),
   ]);
   const bases = new Map(
@@ -70,12 +72,11 @@ const readKnownVolumes = async (
   });
   return [
     ...[...bases].map(([image, name]) => baseImageEntry(image, name, null)),
-    ...vms.flatMap(({ value: { spec, restoreVolumes = [] } }) =>
-      restoreVolumes
-        .flatMap(({ volumes }) => volumes)
-        .map(
-          ({ name }): KnownVolume => ({ name, node: null, owner: { kind: 'vm', name: spec.name }, isNeeded: false }),
-        ),
+    ...operations.flatMap((operation) =>
+      deps.vms.cache.find('id', operation.value.vmId).flatMap((vm) => {
+        const owner = { kind: 'vm', name: vm.name } as const;
+        return getOperationVolumes(operation).map(({ name }) => ({ name, node: null, owner, isNeeded: false }));
+      }),
     ),
     ...vms.flatMap(({ value: { spec, node, task } }) => {
       // A job may be creating, migrating or deleting the VM's volumes.

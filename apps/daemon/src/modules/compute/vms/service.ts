@@ -25,10 +25,10 @@ import { createDeleteHandler, createDeleteOperation } from './lifecycle/delete';
 import { createDiskHandlers, createDiskOperations } from './lifecycle/disks';
 import { createEditHandlers, createEditOperations } from './lifecycle/edit';
 import { createImportHandler, createImportOperations } from './lifecycle/import';
+import { startOperationCleanup } from './lifecycle/operation-cleanup';
 import { createPowerHandlers, createPowerOperations, createStopJobOperation } from './lifecycle/power';
 import { createProvisioning, createProvisioningHandlers } from './lifecycle/provision';
 import { createRebootHandler } from './lifecycle/reboot';
-import { startRestoreCleanup } from './lifecycle/restore-cleanup';
 import { createSnapshotHandlers, createSnapshotOperations } from './lifecycle/snapshots';
 import { createMigrationHandler, createMigrations } from './migration/migrate';
 import { getMigrationVerdict } from './migration/migration-verdict';
@@ -71,16 +71,17 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
   const { reboot, ...power } = createPowerOperations(deps, hooks);
   const { drain, migrate } = createMigrations(deps, createStopJobOperation(deps));
 
-  // A cluster without nodes has no VMs to fail over, so it does not watch their claims.
+  // A cluster without nodes has no VMs, so it does not watch their claims and operations.
   const startFailover = lazy(() => startFailoverLoop(deps));
+  const startCleanup = lazy(() => startOperationCleanup(deps));
   const onLinked = (node: string): void => {
     startFailover();
+    startCleanup();
     scheduleReconcile(node);
   };
   links.onConnected(onLinked);
   for (const node of links.connectedNodes()) onLinked(node);
   registerNodeHandlers(deps, scheduleReconcile);
-  startRestoreCleanup(deps);
 
   const handlers = [
     ...createProvisioningHandlers(deps, watch),

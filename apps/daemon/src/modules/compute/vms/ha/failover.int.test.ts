@@ -70,7 +70,6 @@ const recordVm = async (overrides: Partial<VmRecord> = {}, specOverrides: Partia
     desired: 'running',
     task: null,
     generation: 1,
-    hasDisks: true,
     ...overrides,
   };
   await server.client.txn({ compares: [], then: [vms().put(record)] }, { signal });

@@ -6,6 +6,7 @@
 import type { Job } from '@quorate/core/api/jobs';
 import { decideRestart, RESTART_LIMIT, type UnclaimedVm } from '@quorate/core/compute/claims';
 import type { NodeInfo } from '@quorate/core/compute/node';
+import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { runLoop } from '@quorate/kit/loop';
 import type { Txn } from '../../../../platform/store/txn';
@@ -169,7 +170,8 @@ const checkVm = async (
     return { nextCheckMs: SHORT_DELAY_MS, blocksLaterVms: isRestarting };
   const state = await view.fetchState(record);
   const restartsMs = (record.restartsMs ?? []).filter((atMs) => nowMs - atMs < RESTART_LIMIT.withinMs);
-  const decision = decideRestart({ task, state, hasDisks: record.hasDisks === true, restartsMs, nowMs });
+  const hasDisks = !(await isCreatingDisks(deps, record, signal));
+  const decision = decideRestart({ task, state, hasDisks, restartsMs, nowMs });
   if (decision === 'leave') return { nextCheckMs: IDLE_DELAY_MS };
   if (decision === 'wait') return { nextCheckMs: SHORT_DELAY_MS };
   // A start would define a VM that was deleted after the cluster backup, which would then look crashed, not missing.
@@ -180,6 +182,13 @@ const checkVm = async (
   if (decision === 'start' && !isInterruptedRevert(deps, job, view.getLostAtMs(record.node)))
     return { nextCheckMs: LONG_DELAY_MS, restart: { stored, state, restartsMs: [...restartsMs, nowMs] } };
   return leaveStopped(deps, { stored, givenUpReason: GIVEN_UP_REASONS[decision] }, signal);
+};
+
+/** The step ends with a write of the VM's record, so a restart that is based on an older record cannot commit. */
+const isCreatingDisks = async ({ store }: VmsDeps, { spec, task }: VmRecord, signal: AbortSignal): Promise<boolean> => {
+  if (task?.isDone !== false || !hasTaskTrait(task.kind, 'createsVm')) return false;
+  const operation = await store.operations.get({ vmId: spec.id, jobId: task.jobId }, signal);
+  return operation?.value.progress.step === 'creating-disks';
 };
 
 const leaveStopped = async (
@@ -243,5 +252,5 @@ export const planOnAnotherNode = async (
     memoryBytes,
     ...(memoryBytes === 0 ? { nics: [], ignoresRules: true } : {}),
   });
-  return { record: { ...record, node, migration: undefined }, allocationGuard: guardUnclaimed(deps, record, cluster) };
+  return { record: { ...record, node }, allocationGuard: guardUnclaimed(deps, record, cluster) };
 };

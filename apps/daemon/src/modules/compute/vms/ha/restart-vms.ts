@@ -122,14 +122,7 @@ const planRestarts = async (cluster: PlacementState, restarts: readonly Restart[
     const preference = restartsMs.length === 1 ? { node: previousNode } : { excludedNodes: [previousNode] };
     try {
       const node = await cluster.place({ ...request, ...preference }).catch(() => cluster.place(request));
-      const record = {
-        ...stored.value,
-        node,
-        restartsMs,
-        isStranded: false,
-        givenUpReason: undefined,
-        migration: undefined,
-      };
+      const record = { ...stored.value, node, restartsMs, isStranded: false, givenUpReason: undefined };
       cluster.reserve(request, node);
       placed.push({ ...restart, record });
     } catch (error) {

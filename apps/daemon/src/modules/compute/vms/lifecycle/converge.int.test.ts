@@ -65,7 +65,6 @@ const recordVm = async (
     desired: state,
     task: null,
     generation: 1,
-    hasDisks: true,
     ...overrides,
   });
   return spec;

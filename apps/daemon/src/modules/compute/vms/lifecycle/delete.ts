@@ -55,12 +55,16 @@ const deleteVm = async (deps: VmsDeps, task: TaskContext): Promise<'removed'> =>
   await requireNotRunningElsewhere(deps, task.record, task.run.signal);
   const isDefined = await isDefinedOnNode(task);
   if (isDefined) await call(vmCalls.stop, { ...fenced, waitMs: 0, isForced: true });
+  const steps = (await store.operations.listForVm(spec.id, run.signal)).map(({ value }) => value.progress);
+  // An HA VM can be assigned to a node that has never defined it, and still have disks.
+  const isCreated = isDefined || (spec.ha && !steps.some(({ step }) => step === 'creating-disks'));
   // An unusable pool must not block the deletion of a VM that was never created.
   const ignoreIfNeverCreated = (error: unknown) =>
-    !isDefined && record.hasDisks !== true && isAppError(error, 'POOL_UNUSABLE') ? undefined : Promise.reject(error);
+    !isCreated && isAppError(error, 'POOL_UNUSABLE') ? undefined : Promise.reject(error);
   await requireClosedDisks(deps, { record }, run.signal).catch(ignoreIfNeverCreated);
   for (const volume of getOwnedVolumes(spec)) await call(volumeCalls.remove, { volume }).catch(ignoreIfNeverCreated);
-  for (const entry of record.restoreVolumes ?? []) await removeRestoreVolumes(deps, { record, entry }, run.signal);
+  for (const progress of steps)
+    if ('volumes' in progress) await removeRestoreVolumes(deps, { record, progress }, run.signal);
   if (isDefined) await call(vmCalls.undefine, fenced);
   for (;;) {
     const { allocationGuard } = await store.inventory(run.signal);
@@ -70,7 +74,8 @@ const deleteVm = async (deps: VmsDeps, task: TaskContext): Promise<'removed'> =>
     const then = [
       ...allocationGuard.then,
       ...store.remove(spec.name),
-      ...(isShared || found.value.migratedBy !== undefined ? [store.putDeleted(spec)] : []),
+      store.operations.removeForVm(spec.id),
+      ...(isShared || found.value.lastMigration !== undefined ? [store.putDeleted(spec)] : []),
     ];
     if (
       !(

@@ -267,9 +267,11 @@ export const createNewVmSubmitter =
     plan: () => Promise<TaskPlan>,
     context: RequestContext,
   ): Promise<VmTask> => {
-    const planTask = (found: StoredVm | null) => {
+    const planTask = async (found: StoredVm | null): Promise<TaskPlan> => {
       requireNameFree(found);
-      return plan();
+      const planned = await plan();
+      // Failover must not start the VM before its disks exist.
+      return { ...planned, progress: planned.records[0].value.spec.ha ? { step: 'creating-disks' } : undefined };
     };
     await waitForFirstNode(deps, context.signal);
     const task = await startTask(deps, { ...target, plan: planTask }, context);
@@ -304,9 +306,9 @@ const updateCopiedSeed = async ({ record: { spec }, call }: TaskContext): Promis
 
 /** Defines the VM on its node, and starts it if requested. From then on, the VM is kept even if the job fails. */
 export const defineAndStart = async (deps: VmsDeps, task: TaskContext, planned: VmSpec) => {
-  const { record, run, fenced, call } = task;
+  const { record, fenced, call } = task;
   const spec = await provideFirmwareForNewVm(deps, task, planned);
-  if (spec.ha) await updateTaskRecord(deps, { name: spec.name, run }, (current) => ({ ...current, hasDisks: true }));
+  if (spec.ha) await task.updateProgress(() => null);
   await call(record.desired === 'running' ? vmCalls.start : vmCalls.define, { ...fenced, spec });
   deps.events.record({
     type: 'vm.created',

@@ -9,7 +9,7 @@ import { z } from 'zod';
 import type { VmRecord } from '../../definitions/vm';
 import type { VmsDeps } from '../state/deps';
 import { requireNotRunningElsewhere } from '../state/running-elsewhere';
-import { defineTaskHandler, type TaskHandler, updateTaskRecord } from '../state/tasks';
+import { defineTaskHandler, type TaskHandler } from '../state/tasks';
 
 /**
  * Checks that a VM can be rebooted.
@@ -41,10 +41,10 @@ export const createRebootHandler = (deps: VmsDeps): TaskHandler =>
       const { name } = record.spec;
       // The shutdown is recorded before the start. Otherwise a retry after a replica crash would reboot the guest
       // twice.
-      if (record.shutDownByJobId !== run.id) {
+      if ((await task.readProgress())?.step !== 'restarting') {
         run.progress({ percent: null, message: 'waiting for the guest to shut down' });
         await call(vmCalls.stop, { ...fenced, waitMs, isForced: false });
-        await updateTaskRecord(deps, { name, run }, (current) => ({ ...current, shutDownByJobId: run.id }));
+        await task.updateProgress(() => ({ step: 'restarting' }));
       }
       deps.failpoint('reboot.stopped');
       run.progress({ percent: null, message: 'starting the VM' });

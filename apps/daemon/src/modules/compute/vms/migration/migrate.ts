@@ -33,11 +33,10 @@ import {
   type TaskContext,
   type TaskPlan,
   throwVmNotFound,
-  updateTaskRecord,
 } from '../state/tasks';
 import { withMigrationSlots } from './migration-slots';
 import { type MigrationAttempt, type TransferResult, transferVm } from './migration-transfer';
-import { abandonMigration } from './migration-verdict';
+import { abandonMigration, findAttempt, withTargetNode } from './migration-verdict';
 
 /**
  * The timeout for rolling back a failed attempt, independent of the job's signal. Nodes that miss the rollback request
@@ -99,7 +98,8 @@ const planTask = async (
     ...(bytesPerSecond && { bytesPerSecond }),
   };
   return {
-    records: [{ value: { ...record, migration: { to, attempt: null } }, modRevision }],
+    records: [{ value: record, modRevision }],
+    targetNode: to,
     payload,
     allocationGuard: inventory.allocationGuard,
   } satisfies TaskPlan;
@@ -175,10 +175,10 @@ export const createMigrationHandler = (deps: VmsDeps) =>
         const attempt = randomHex(4);
         try {
           // After this write, no earlier attempt can commit.
-          await updateTaskRecord(deps, { name, run }, (current) => ({
-            ...current,
-            migration: { to: route.to, attempt },
-          }));
+          await task.updateProgress(
+            () => ({ step: 'migrating', attempt }),
+            (current) => withTargetNode(current, route.to),
+          );
           for (const node of [route.to, route.from]) await settle(node, run.signal);
           const slots = { ...route, run, checkWhileWaiting: () => requireNoPendingRestart(deps, name) };
           // The job waits only now, when a guest that an earlier attempt left paused is running again.
@@ -221,10 +221,10 @@ export const createMigrationHandler = (deps: VmsDeps) =>
       if (pausedAtMs === null || resumedAgoMs === null) return undefined;
       const pauseMs = Math.max(0, Math.round(settledAtMs - resumedAgoMs - pausedAtMs));
       run.log(`The guest was paused for ${formatElapsed(pauseMs)}.`, 'note');
-      return (current) => ({
-        ...current,
-        lastMigration: current.lastMigration && { ...current.lastMigration, pauseMs },
-      });
+      return (current) => {
+        const last = current.lastMigration;
+        return { ...current, lastMigration: last && { ...last, report: { ...last.report, pauseMs } } };
+      };
     },
   });
 
@@ -273,20 +273,16 @@ const commitMigration = async (
   deps.failpoint('migration.transferred');
   for (;;) {
     const found = await store.get(name, run.signal);
-    if (found?.value.task?.jobId !== run.id || found.value.migration?.attempt !== attempt)
+    const operation = await findAttempt(deps, { id: spec.id, attempt }, run.signal);
+    if (found?.value.task?.jobId !== run.id || operation === undefined)
       throw new AppError('JOB_LEASE_LOST', { message: `this attempt to migrate VM ${name} is no longer active` });
-    const then = [
-      store.put({
-        ...found.value,
-        node: to,
-        spec,
-        migration: undefined,
-        migratedBy: { jobId: run.id, attempt },
-        lastMigration: { jobId: run.id, from, to, finishedAt, durationMs, pauseMs: null, relayReason },
-      }),
-      event,
+    const report = { jobId: run.id, from, to, finishedAt, durationMs, pauseMs: null, relayReason };
+    const record = { ...withTargetNode(found.value, undefined), node: to, spec, lastMigration: { attempt, report } };
+    const compares = [
+      store.unchanged(name, found.modRevision),
+      store.operations.unchanged(operation.value, operation.modRevision),
     ];
-    if ((await commit(deps, { compares: [store.unchanged(name, found.modRevision)], then }, { signal: run.signal })).ok)
-      return;
+    const then = [store.put(record), store.operations.write(operation.value, null), event];
+    if ((await commit(deps, { compares, then }, { signal: run.signal })).ok) return;
   }
 };

@@ -12,7 +12,7 @@ const mark: MigrationMark = { attempt: '00000001', role: 'source', peer: 'b', ge
 const migrated = {
   spec: { id: 'vm', disks: [{ volume: NEW }], seed: null },
   node: 'b',
-  migratedBy: { attempt: mark.attempt },
+  lastMigration: { attempt: mark.attempt },
 };
 
 /** `peer` is the VM state that the target reports, or null if the target does not respond. */
@@ -29,6 +29,7 @@ const getVerdict = ({ record, peer, isPeerRemoved, isDeleted, generation = 1 }: 
     generation,
     store: {
       read: async () => ({ find: () => (record ? [{ value: record }] : []), unreadable: () => [] }),
+      operations: { listForVm: async () => [] },
       wasDeleted: async () => isDeleted ?? false,
     },
     links: {

@@ -1,6 +1,6 @@
 /**
  * Determines the outcome of a migration for a node that has marked a VM and asks what to do with it. All replicas give
- * the same verdict, based on the VM's record. See `MigrationVerdict` for the possible outcomes.
+ * the same verdict, based on the stored records. See `MigrationVerdict` for the possible outcomes.
  */
 import type { MigrationMark, MigrationVerdict } from '@quorate/core/compute/migration-calls';
 import { getOwnedVolumes, includesVolume } from '@quorate/core/compute/vm';
@@ -17,6 +17,9 @@ type VerdictRequest = {
   readonly signal: AbortSignal;
 };
 
+/** `id` is the ID of the VM. */
+type AttemptId = { readonly id: string; readonly attempt: string };
+
 const UNDECIDED = { kind: 'open' } as const;
 const STAYS_HERE = { kind: 'here', spec: null } as const;
 
@@ -26,23 +29,32 @@ const findVmById = async ({ store }: VmsDeps, id: string, signal: AbortSignal) =
   return { found: cache.find('id', id)[0], isCertain: cache.unreadable().length === 0 };
 };
 
-/**
- * Removes a migration attempt from the VM's record. Afterwards the attempt has either committed or can never commit.
- */
-export const abandonMigration = async (
-  deps: VmsDeps,
-  { id, attempt }: { readonly id: string; readonly attempt: string },
-  signal: AbortSignal,
-): Promise<void> => {
+/** Returns the operation that names a migration attempt. Without one, the attempt has committed or can never commit. */
+export const findAttempt = async ({ store }: VmsDeps, { id, attempt }: AttemptId, signal: AbortSignal) =>
+  (await store.operations.listForVm(id, signal)).find(
+    ({ value: { progress } }) => progress.step === 'migrating' && progress.attempt === attempt,
+  );
+
+/** Returns the record with the VM also allocated on `targetNode`. Undefined releases that allocation. */
+export const withTargetNode = (record: VmRecord, targetNode: string | undefined): VmRecord => ({
+  ...record,
+  task: record.task && { ...record.task, targetNode },
+});
+
+/** Deletes the operation of a migration attempt. Afterwards the attempt has either committed or can never commit. */
+export const abandonMigration = async (deps: VmsDeps, attemptId: AttemptId, signal: AbortSignal): Promise<void> => {
   const { store } = deps;
   for (;;) {
-    const { found } = await findVmById(deps, id, signal);
-    if (found?.value.migration?.attempt !== attempt) return;
-    const txn = {
-      compares: [store.unchanged(found.value.spec.name, found.modRevision)],
-      then: [store.put({ ...found.value, migration: undefined })],
-    };
-    if ((await commit(deps, txn, { signal })).ok) return;
+    const operation = await findAttempt(deps, attemptId, signal);
+    if (operation === undefined) return;
+    const compares = [store.operations.unchanged(operation.value, operation.modRevision)];
+    const then = [store.operations.write(operation.value, null)];
+    const { found } = await findVmById(deps, attemptId.id, signal);
+    if (found?.value.task?.jobId === operation.value.jobId) {
+      compares.push(store.unchanged(found.value.spec.name, found.modRevision));
+      then.push(store.put(withTargetNode(found.value, undefined)));
+    }
+    if ((await commit(deps, { compares, then }, { signal })).ok) return;
   }
 };
 
@@ -52,15 +64,17 @@ export const abandonMigration = async (
  */
 export const getMigrationVerdict = async (deps: VmsDeps, request: VerdictRequest): Promise<MigrationVerdict> => {
   const { id, mark, signal } = request;
+  // The operation is read first. If the attempt has ended, the VM's record then shows whether it has committed.
+  const operation = await findAttempt(deps, { id, attempt: mark.attempt }, signal);
   const { found, isCertain } = await findVmById(deps, id, signal);
   const record = found?.value;
   if (record === undefined && !isCertain) return UNDECIDED;
   // After a cluster restore, the tombstone may belong to an earlier VM whose backup was restored with the same ID.
   const isTombstoneCurrent = record === undefined && mark.generation === deps.generation;
   if (isTombstoneCurrent && (await deps.store.wasDeleted({ id }, signal))) return elsewhere(mark, record);
-  if (record?.migration?.attempt !== mark.attempt) return VERDICT_BY_ROLE[mark.role](deps, request, record);
+  if (operation === undefined) return VERDICT_BY_ROLE[mark.role](deps, request, record);
   if (
-    record.task?.kind === 'vm.migrate' &&
+    record?.task?.jobId === operation.value.jobId &&
     record.task.generation === deps.generation &&
     isJobActive(await getPendingJob(deps, record, signal))
   )
@@ -81,8 +95,8 @@ const VERDICT_BY_ROLE = {
   },
   target: (_, { mark, node }, record) => {
     // Compare the attempt too, because a failover may also have assigned an HA VM to this node.
-    if (record?.node !== node || record.migratedBy?.attempt !== mark.attempt) return elsewhere(mark, record);
-    return { ...STAYS_HERE, isStale: record.spec.ha && record.migratedBy.jobId !== record.task?.jobId };
+    if (record?.node !== node || record.lastMigration?.attempt !== mark.attempt) return elsewhere(mark, record);
+    return { ...STAYS_HERE, isStale: record.spec.ha && record.lastMigration.report.jobId !== record.task?.jobId };
   },
   source: async (deps, { id, mark, node, signal }, record) => {
     const isRestored = mark.generation !== deps.generation;
@@ -90,7 +104,7 @@ const VERDICT_BY_ROLE = {
       if (record.node !== node) return elsewhere(mark, record);
       // An HA VM may have left this node and returned by failover, with different volumes.
       const hasLeft =
-        record.migratedBy?.attempt === mark.attempt ||
+        record.lastMigration?.attempt === mark.attempt ||
         mark.volumes.some((volume) => !includesVolume(getOwnedVolumes(record.spec), volume));
       return hasLeft ? { kind: 'here', spec: record.spec, isStale: true } : STAYS_HERE;
     }

@@ -58,7 +58,7 @@ export const createLostVmOperations = (deps: VmsDeps) => ({
     const lost = record.lost ?? { wasRunning: record.desired === 'running' || record.givenUpReason !== undefined };
     const marked: VmRecord = { ...record, ...WITHOUT_PENDING_WORK, desired: 'stopped', generation, lost };
     const compares = [store.unchanged(name, found.modRevision), claims.unclaimed(id)];
-    await commit(deps, { compares, then: [store.put(marked)] }, { signal });
+    await commit(deps, { compares, then: [store.put(marked), store.operations.removeForVm(id)] }, { signal });
   },
   /**
    * Starts the recovery of a VM that is marked as lost, or returns the recovery that is in progress.
@@ -85,8 +85,6 @@ export const createLostVmOperations = (deps: VmsDeps) => ({
 const WITHOUT_PENDING_WORK = {
   task: null,
   change: undefined,
-  migration: undefined,
-  restoreVolumes: undefined,
   restartsMs: undefined,
   isStranded: undefined,
   givenUpReason: undefined,

@@ -14,6 +14,7 @@ import { z } from 'zod';
 import { commit } from '../../../../platform/store/txn';
 import type { JobRun } from '../../../jobs/job-kind';
 import type { VmRecord } from '../../definitions/vm';
+import type { Progress } from '../../definitions/vm-operation';
 import { hasLostItsNode, planOnAnotherNode } from '../ha/failover';
 import { writeNewSeed } from '../lifecycle/cloud-init';
 import { validateDisks } from '../lifecycle/plan-disks';
@@ -29,7 +30,6 @@ import {
   supersededError,
   type TaskContext,
   type TaskHandler,
-  updateTaskRecord,
   withReservedDiskSpace,
 } from '../state/tasks';
 import { waitForChange } from '../state/wait-for-change';
@@ -46,7 +46,7 @@ const PayloadSchema = z.object({
   seed: VolumeSchema.nullable(),
   start: z.boolean(),
 });
-/** Limits the size of a VM's record while its node cannot delete volumes. */
+/** Limits a VM's operation records while its node cannot delete volumes. */
 const MAX_PENDING_CLEANUPS = 8;
 const APPLY_TIMEOUT_MS = 60_000;
 
@@ -142,7 +142,8 @@ const planTask = async (deps: VmsDeps, { record, template, input }: Request, sig
   requireUnprotected(record.spec, 'replace the disks of');
   const stopped = await planStoppedRecord(deps, record, signal);
   requireConfirmation(record.spec, input);
-  if ((record.restoreVolumes?.length ?? 0) >= MAX_PENDING_CLEANUPS)
+  const operations = await deps.store.operations.listForVm(record.spec.id, signal);
+  if (operations.filter(({ value }) => 'volumes' in value.progress).length >= MAX_PENDING_CLEANUPS)
     throw new AppError('VM_BUSY', {
       message: `the volumes of earlier restores of VM ${record.spec.name} have not been deleted yet`,
       hint: 'Check the storage pools with "quorate pool list", and retry in two minutes.',
@@ -190,12 +191,7 @@ const restoreAndSwitch = async (
   const planned = planRestoredSpec(record.spec, template, volumeSuffix);
   const spec = { ...planned.spec, seed: seed ?? record.spec.seed };
   const volumes = [...planned.volumes, ...(seed === null ? [] : [seed])];
-  await updateTaskRecord(deps, { name: spec.name, run }, (current) => {
-    const { restoreVolumes = [] } = current;
-    if (restoreVolumes.some(({ jobId }) => jobId === run.id)) return current;
-    const entry = { jobId: run.id, node, volumes, deleteUntilMs: null };
-    return { ...current, restoreVolumes: [...restoreVolumes, entry] };
-  });
+  await task.updateProgress((current) => current ?? { step: 'writing-volumes', node, volumes });
   deps.failpoint('restore-in-place.recorded');
   await withReservedDiskSpace(deps, { ...task, plannedSpec: spec }, () =>
     deps.backups.restoreDisks({ id: payload.backup, node, volumes }, run),
@@ -218,13 +214,15 @@ const switchVolumes = async (
 ): Promise<void> => {
   const { events, store } = deps;
   const { name } = spec;
+  const id = { vmId: spec.id, jobId };
   for (;;) {
     const inventory = await store.inventory(signal);
+    // The operation is read first, so the VM's record shows a switch that has already changed the operation.
+    const operation = await store.operations.get(id, signal);
     const { value: current, metadata, modRevision } = await findVm(deps, name, signal);
     if (current.spec.revertedBy === jobId) return;
-    const { task, restoreVolumes = [] } = current;
-    const staged = restoreVolumes.find((entry) => entry.jobId === jobId && entry.deleteUntilMs === null);
-    if (task?.jobId !== jobId || staged === undefined) throw supersededError(name);
+    const { task } = current;
+    if (task?.jobId !== jobId || operation?.value.progress.step !== 'writing-volumes') throw supersededError(name);
     const replaced = getOwnedVolumes(current.spec).filter((volume) => !includesVolume(getOwnedVolumes(spec), volume));
     const put = store.put({
       ...current,
@@ -232,14 +230,19 @@ const switchVolumes = async (
       lost: undefined,
       task: { ...task, isDone: true },
       change: { id: jobId, generation: metadata.generation + 1, power: null, state: 'pending', error: null },
-      restoreVolumes: restoreVolumes.map((entry) =>
-        entry === staged ? { ...entry, volumes: replaced, deleteUntilMs: 0 } : entry,
-      ),
     });
+    const cleanup: Progress = { ...operation.value.progress, step: 'deleting-volumes', volumes: replaced, untilMs: 0 };
     const detail = `VM ${name} was restored in place from backup ${backup}`;
     const event = await events.toPut({ type: 'vm.restored', subject: name, detail }, signal);
     const { compares, then } = inventory.allocationGuard;
-    const txn = { compares: [store.unchanged(name, modRevision), ...compares], then: [put, event, ...then] };
+    const txn = {
+      compares: [
+        store.unchanged(name, modRevision),
+        store.operations.unchanged(id, operation.modRevision),
+        ...compares,
+      ],
+      then: [put, store.operations.write(operation.value, cleanup), event, ...then],
+    };
     if ((await commit(deps, txn, { signal })).ok) return;
   }
 };

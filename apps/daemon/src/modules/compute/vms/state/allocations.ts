@@ -5,14 +5,10 @@
 import { createClusterLoad, toPlacementVm } from '@quorate/core/compute/cluster-load';
 import { createAddressIndex } from '@quorate/core/compute/network';
 import { raceAbort } from '@quorate/kit/abort';
-import type { VmRecord, VmResource, VmsStore } from '../../definitions/vm';
+import { getAllocatedNodes, type VmResource, type VmsStore } from '../../definitions/vm';
 
 /** How long one plan can keep the others waiting, for example while it calls a node that does not respond. */
 const MAX_TURN_MS = 1_000;
-
-/** Returns the nodes on which a VM counts as load. A migrating VM counts on both its source and its target. */
-const getAllocatedNodes = ({ node, migration, task }: VmRecord): readonly string[] =>
-  migration !== undefined && migration.to !== node && task?.kind === 'vm.migrate' ? [node, migration.to] : [node];
 
 /** Creates the allocations of a replica. They are current after each read of the store. */
 export const createAllocations = (store: Pick<VmsStore, 'cache' | 'subscribe'>) => {

@@ -104,8 +104,7 @@ export const confirmRecord = async (
   };
   const adopted = newest !== undefined && isLarger(newest.spec, record.spec) ? { isAdopted: true } : {};
   const change = failRestoredChange(record);
-  // An in-place restore may have finished since the record was written, so the VM may use the listed volumes.
-  const outdated = { validUpToFence: undefined, restoreVolumes: undefined };
+  const confirmed = { ...record, ...update, ...adopted, change, generation, validUpToFence: undefined };
   const hasChangedNode = update !== undefined && update.node !== record.node;
   const event = hasChangedNode
     ? [
@@ -120,14 +119,9 @@ export const confirmRecord = async (
       ]
     : [];
   const compares = [store.unchanged(name, modRevision), ...(hasChangedNode ? [claims.unclaimed(id)] : [])];
-  const { ok } = await commit(
-    deps,
-    {
-      compares,
-      then: [store.put({ ...record, ...update, ...adopted, change, generation, ...outdated }), ...event],
-    },
-    { signal },
-  );
+  // The operations are outdated too. For example, the VM may use the volumes of an in-place restore by now.
+  const then = [store.put(confirmed), store.operations.removeForVm(id), ...event];
+  const { ok } = await commit(deps, { compares, then }, { signal });
   if (!ok && (await store.get(name, signal))?.modRevision === modRevision)
     throw new AppError('VM_BUSY', {
       message: `VM ${name} is still running under an HA lease held by node ${record.node}`,

@@ -89,7 +89,7 @@ const addMigrationMetrics = ({ store }: VmsDeps, registry: Registry): void => {
   );
   for (const { name, value } of store.cache.all()) {
     if (value.lastMigration === undefined) continue;
-    const { durationMs, pauseMs, relayReason } = value.lastMigration;
+    const { durationMs, pauseMs, relayReason } = value.lastMigration.report;
     const labels = { vm: name, node: value.node };
     duration.set(labels, durationMs / 1_000);
     if (pauseMs !== null) pause.set(labels, pauseMs / 1_000);

@@ -194,7 +194,7 @@ export const toVm = async (deps: VmsDeps, vm: VmResource, signal: AbortSignal): 
     node,
     ...toStatusFields(deps, vm),
     placementProblem: findPlacementProblem(deps, vm),
-    lastMigration: record.lastMigration,
+    lastMigration: record.lastMigration?.report,
     ...toStorageFields(spec, getReport(deps, vm)),
     cloudInit: spec.cloudInit,
     nics: spec.nics.map((nic, index) => ({

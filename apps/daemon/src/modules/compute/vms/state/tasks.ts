@@ -16,6 +16,7 @@ import { z } from 'zod';
 import { commit, type MutationContext, type Txn } from '../../../../platform/store/txn';
 import type { JobRun } from '../../../jobs/job-kind';
 import type { StoredVm, VmRecord, VmResource } from '../../definitions/vm';
+import type { Progress } from '../../definitions/vm-operation';
 import { buildVmJob, isRetryableVmJobError } from '../../vm-job';
 import { admitVm } from './admission';
 import { getOpenChange, withoutOpenChange } from './change-state';
@@ -113,6 +114,10 @@ export type TaskPlan = {
   readonly allocationGuard?: Txn;
   /** The spec that the job will record, if it adds disk space. That space is reserved when the task starts. */
   readonly plannedSpec?: VmSpec;
+  /** The node on which the VM's memory is also allocated from the start of the task. */
+  readonly targetNode?: string;
+  /** The first step of the operation, if it must be stored before the job runs. */
+  readonly progress?: Progress | undefined;
 };
 type TaskRequest = {
   readonly name: string;
@@ -171,7 +176,7 @@ const writeTask = async (
     await confirmRecord(deps, found, signal);
     return 'retry';
   }
-  const { records, payload, secrets, warnings, allocationGuard, plannedSpec } = await plan(found);
+  const { records, payload, secrets, warnings, allocationGuard, plannedSpec, targetNode, progress } = await plan(found);
   const [{ value: after }, ...locked] = records;
   // A site restore recreates a VM that the project already has, in whichever pool is left.
   const before = kind === 'vm.recover' ? after : found?.value;
@@ -186,11 +191,12 @@ const writeTask = async (
   const jobId = await enqueue({
     compares: [...unchanged, ...guard.compares],
     ops: (id) => {
-      const task = { jobId: id, kind, isDone: false, requestId, generation, reservedDiskBytes };
+      const task = { jobId: id, kind, isDone: false, requestId, generation, reservedDiskBytes, targetNode };
       const puts = [record, ...locked.map(({ value }) => value)]
         .map((value) => (hasTaskTrait(kind, 'setsPowerState') ? withoutOpenChange(value) : value))
         .map((value) => store.put({ ...value, ...accepted, generation, task }));
-      return [...puts, ...guard.then];
+      const firstStep = progress ? [store.operations.write({ vmId: record.spec.id, jobId: id }, progress)] : [];
+      return [...puts, ...firstStep, ...guard.then];
     },
   });
   if (jobId === null) return 'retry';
@@ -210,6 +216,18 @@ export type TaskContext = {
     input: z.input<I>,
     step?: string,
   ) => Promise<z.output<O>>;
+  /** Reads the progress that any attempt of this job has stored, or null if there is none. */
+  readonly readProgress: () => Promise<Progress | null>;
+  /** Updates the progress, and applies `change` to the VM's record in the same transaction. See `updateTaskRecord`. */
+  readonly updateProgress: (update: ProgressUpdate, change?: (record: VmRecord) => VmRecord) => Promise<void>;
+};
+/** Returns the progress to store, or null to store none. It runs again after a concurrent change. */
+type ProgressUpdate = (current: Progress | null) => Progress | null;
+type TaskWrite = {
+  readonly name: string;
+  readonly run: JobRun;
+  readonly plannedSpec?: VmSpec;
+  readonly progress?: ProgressUpdate;
 };
 /**
  * A handler's result: an update that is applied when the task is marked as done, undefined for no update, `removed` if
@@ -224,7 +242,7 @@ type Outcome = ((record: VmRecord) => VmRecord) | 'removed' | 'done' | undefined
  */
 export const updateTaskRecord = async (
   deps: VmsDeps,
-  { name, run, plannedSpec }: { readonly name: string; readonly run: JobRun; readonly plannedSpec?: VmSpec },
+  { name, run, plannedSpec, progress }: TaskWrite,
   change: (record: VmRecord) => VmRecord,
 ) => {
   const { store } = deps;
@@ -233,11 +251,16 @@ export const updateTaskRecord = async (
     if (found?.value.task?.jobId !== run.id) throw supersededError(name);
     const write = { before: found.value, after: change(found.value), plannedSpec, checksOnlyQuota: true };
     const { record, guard } = await admitVm(deps, write, run.signal);
-    const txn = {
-      compares: [store.unchanged(name, found.modRevision), ...guard.compares],
-      then: [store.put(record), ...guard.then],
-    };
-    if ((await commit(deps, txn, { signal: run.signal })).ok) return;
+    const compares = [store.unchanged(name, found.modRevision), ...guard.compares];
+    const then = [store.put(record), ...guard.then];
+    if (progress !== undefined) {
+      const id = { vmId: record.spec.id, jobId: run.id };
+      const operation = await store.operations.get(id, run.signal);
+      compares.push(store.operations.unchanged(id, operation?.modRevision ?? 0n));
+      // `commit` checks the first write after a lost response, and the VM's record may keep its value.
+      then.unshift(store.operations.write(operation?.value ?? id, progress(operation?.value.progress ?? null)));
+    }
+    if ((await commit(deps, { compares, then }, { signal: run.signal })).ok) return;
   }
 };
 
@@ -335,16 +358,20 @@ export const storeStatus = async (
     await statuses.refreshIfReachable({ node: record.node, ids: [record.spec.id], finishedJobId }, signal);
 };
 
-const createTaskContext = ({ links }: VmsDeps, record: VmRecord, run: JobRun): TaskContext => ({
+const createTaskContext = (deps: VmsDeps, record: VmRecord, run: JobRun): TaskContext => ({
   record,
   run,
   fenced: { id: record.spec.id, fence: run.fence },
   call: (call, input, step) =>
-    links.call({ node: record.node, call }, input, {
+    deps.links.call({ node: record.node, call }, input, {
       signal: run.signal,
       onProgress: (progress) => run.progress(progress),
       ...(step === undefined ? {} : { operation: `${run.id}/${step}` }),
     }),
+  readProgress: async () =>
+    (await deps.store.operations.get({ vmId: record.spec.id, jobId: run.id }, run.signal))?.value.progress ?? null,
+  updateProgress: (progress, change = (current) => current) =>
+    updateTaskRecord(deps, { name: record.spec.name, run, progress }, change),
 });
 
 /** Builds the error of a job whose VM now belongs to another job. */
