@@ -62,6 +62,8 @@ export type FakeNode = {
   beforeResize?: (fence: string) => unknown;
   /** Runs after the node has read its statuses, and before it responds with them. */
   afterList?: (() => Promise<void>) | undefined;
+  /** Adds or replaces handlers when the node connects. */
+  registerHandlers?: (agent: ReturnType<typeof linkInMemory>['context']) => void;
 };
 
 /** Creates a live fake node with 4 GiB of memory and no VMs. */
@@ -73,11 +75,13 @@ type ReplicaOptions = {
   readonly generation?: number;
   /** Runs after a task has been planned and before its transaction. */
   readonly beforeCommit?: () => Promise<unknown>;
+  /** The fake of the VM backup service. */
+  readonly backups?: object;
 };
 
 /** Starts a replica that stops with the test. */
 export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOptions) => {
-  const { generation = 1, beforeCommit } = options;
+  const { generation = 1, beforeCommit, backups } = options;
   const stopping = new AbortController();
   const { signal } = stopping;
   setMaxListeners(0, signal);
@@ -129,7 +133,8 @@ export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOpt
     fencing: { raiseAbove: async () => 0n },
     ...createFakeServices(nodes),
     links: replica.links,
-    queue: { jobFactory: { prepare, prepareAll }, jobs },
+    backups,
+    queue: { jobFactory: { ...jobFactory, prepare, prepareAll }, jobs },
   };
   const service = startVmsService(context as unknown as VmsContext, services as unknown as VmsServiceDeps);
   engine.registerKinds(service.kinds);
@@ -278,6 +283,7 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
     for (const desired of vms) await converge(node, desired, hold);
     return { staleIds: [] };
   });
+  node.registerHandlers?.(agent.context);
   return { ...agent, reporter };
 };
 
