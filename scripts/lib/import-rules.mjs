@@ -12,7 +12,7 @@ const MAY_START_PROCESSES = /^packages\/(?:etcd\/src\/process|kit\/src\/exec)[-.
 /** Code that handles paths in storage pools or backup directories. See apps/agent/src/pools/DESIGN.md. */
 const HANDLES_POOL_PATHS = [
   /^apps\/agent\/src\/(?:backups|firmware|pools|repositories)\//,
-  /^apps\/agent\/src\/vms\/(?:disk-|live-storage|revert|saved-memory|snapshot-)/,
+  /^apps\/agent\/src\/vms\/(?:devices\/(?!tpm\.ts)|disk-|revert|saved-memory|snapshot-)/,
   /^apps\/daemon\/src\/modules\/(?:compute|backup\/(?:browse|snapshots))\//,
   /^packages\/qemu\/src\/(?:backup\/|block-drivers\/file|disk|firmware\/small-volume|import\/|seed)/,
   /^packages\/restic\/src\/directory-/,

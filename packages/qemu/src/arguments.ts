@@ -1,6 +1,6 @@
 /** The names that a VM's QEMU command line uses for its files and disks. `hardware/` builds the command line. */
+import { haveDevicesChanged } from '@quorate/core/compute/devices';
 import type { VmSpec } from '@quorate/core/compute/vm';
-import { getDiskLayout } from '@quorate/core/compute/vm-disks';
 import { haveBootSettingsChanged } from '@quorate/core/compute/vm-settings';
 
 /** The names of the files in a VM's directory. */
@@ -31,14 +31,6 @@ export const diskNode = (slot: number): string => `disk${slot}`;
 /** Returns the disk's node for a node that a backup has added to that disk. Any other name is returned unchanged. */
 export const withoutBackupPrefix = (node: string): string => node.replace(/^backup-[a-z]+-/, '');
 
-const describeStorage = (spec: VmSpec): string =>
-  JSON.stringify([getDiskLayout(spec), spec.iso?.image, spec.secondIso?.image]);
-
 /** Returns true if a QEMU process that was started with one spec also matches the other spec. */
 export const isSameVmConfig = (a: VmSpec, b: VmSpec): boolean =>
-  a.cloudInit?.changeId === b.cloudInit?.changeId &&
-  a.cpus === b.cpus &&
-  a.memoryBytes === b.memoryBytes &&
-  describeStorage(a) === describeStorage(b) &&
-  JSON.stringify(a.nics) === JSON.stringify(b.nics) &&
-  !haveBootSettingsChanged(a, b);
+  a.cpus === b.cpus && a.memoryBytes === b.memoryBytes && !haveDevicesChanged(a, b) && !haveBootSettingsChanged(a, b);

@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { stripVTControlCharacters } from 'node:util';
 import { getSlot, type VmSpec, type Volume } from '@quorate/core/compute/vm';
+import { getAttachedDisks } from '@quorate/core/compute/vm-disks';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
@@ -16,6 +17,7 @@ import { diskNode, FILES } from './arguments';
 import { type BootVerdict, decideBootVerdict, OS_WRITE_BYTES } from './boot-verdict';
 import { describeExit } from './exit-report';
 import { buildQemuArguments } from './hardware/command-line';
+import { buildCdArguments, buildDiskArguments } from './hardware/devices';
 import { selectEmulator } from './hardware/emulators';
 import type { Launcher } from './launcher';
 import type { Qemu } from './probe';
@@ -64,12 +66,14 @@ export const runBootTest = async (
 ): Promise<BootTestResult> => {
   const name = bootTestRunName(spec.id);
   const { system, accel } = selectEmulator(qemu, spec);
+  const disks = buildDiskArguments(spec, getAttachedDisks(spec), getPath);
+  const deviceArgs = [...disks, ...buildCdArguments(spec, getPath), ...firmware];
   const command = [
     system,
-    ...buildQemuArguments({ spec, accel, getPath, firmware, network: [], machineType: null, isIncoming: false }),
+    ...buildQemuArguments({ spec, accel, deviceArgs, machineType: null, isIncoming: false }),
     ...(getVmSettings(spec).firmware === 'bios' ? BIOS_ARGUMENTS : []),
   ];
-  const process = await launchQemu(launcher, { spec, name, dir, command, disks: [], others: [], signal });
+  const process = await launchQemu(launcher, { spec, name, dir, command, sandbox: {}, others: [], signal });
   let qmp: Qmp | null = null;
   try {
     qmp = process && (await connectMonitor(dir, process, signal));

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { findHaProblem, findMountProblem, rejectsFencedWrites } from '@quorate/core/compute/pool-file-system';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { allowGuestWrites, findMount, findNfsServers, readMount } from './disk-access';
-import { diskNodeOption, type HardwareInput } from './hardware/options';
+import { buildDiskArguments } from './hardware/devices';
 
 const getMount = (options: string, query: Partial<Parameters<typeof findMount>[1]> = {}) => {
   const mountInfo = [
@@ -87,15 +87,12 @@ describe('allowGuestWrites', () => {
   });
 });
 
-describe('diskNodeOption', () => {
+describe('buildDiskArguments', () => {
   it("applies native AIO to the disk's file, but not to its cached image", () => {
     const volume = { pool: { name: 'nas', type: 'dir', path: '/nas' }, name: 'disk', format: 'qcow2' } as const;
-    const input: Partial<HardwareInput> = {
-      getPath: ({ name }) => `/nas/${name}`,
-      bases: [{ ...volume, name: 'image' }],
-      fileAccess: new Map([['/nas/disk', { isDirect: true, aio: 'native' }]]),
-    };
-    const node = JSON.parse(diskNodeOption(input as HardwareInput, volume, { index: 0, slot: 0 })[1] ?? '');
+    const disk = { volume, sizeBytes: 1, image: 'image', slot: 0, base: { ...volume, name: 'image' } };
+    const access = { isDirect: true, aio: 'native' } as const;
+    const node = JSON.parse(buildDiskArguments({}, [{ ...disk, access }], ({ name }) => `/nas/${name}`)[1] ?? '');
     expect(node).toMatchObject({ cache: { direct: true }, file: { filename: '/nas/disk', aio: 'native' } });
     expect(node.backing.file).toEqual({ driver: 'file', filename: '/nas/image' });
   });

@@ -2,7 +2,7 @@
  * Validates the backing files of a VM's disks before the VM starts. A disk may refer only to the pool's copy of its own
  * image. The agent passes the validated backing file to QEMU explicitly, so QEMU does not rely on the disk header.
  */
-import type { VmDisk, VmSpec, Volume } from '@quorate/core/compute/vm';
+import type { VmDisk, Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { getBlockDriver } from './block-drivers/volumes';
 
@@ -27,17 +27,4 @@ export const resolveBacking = async (
   throw new AppError('IMAGE_INVALID', {
     message: `volume ${name} has the backing file ${base.name}, which is not the image of this disk`,
   });
-};
-
-/** Calls `resolveBacking` for each attached disk. Also validates the seed and the ISO images. */
-export const resolveBackingVolumes = async (
-  spec: VmSpec,
-  getPath: (volume: Volume) => string,
-): Promise<readonly (Volume | null)[]> => {
-  const { disks, seed, iso, secondIso } = spec;
-  const readOnlyVolumes = [seed, iso?.volume, secondIso?.volume].flatMap((volume) =>
-    volume ? [{ volume, image: null }] : [],
-  );
-  const bases = await Promise.all([...disks, ...readOnlyVolumes].map((disk) => resolveBacking(disk, getPath)));
-  return bases.slice(0, disks.length);
 };

@@ -47,7 +47,8 @@ export const findGuestAccessProblem = async (test: AccessTest, signal: AbortSign
     ...jsonOption('-blockdev', { 'node-name': 'file', ...file }),
     ...jsonOption('-blockdev', { 'node-name': 'disk', driver: 'qcow2', file: 'file', backing: null }),
   ];
-  const process = await launchQemu(launcher, { spec, name, dir, command, disks: [path], others: [], signal });
+  const sandbox = { writablePaths: [path] };
+  const process = await launchQemu(launcher, { spec, name, dir, command, sandbox, others: [], signal });
   let qmp: Qmp | null = null;
   try {
     qmp = process && (await connectMonitor(dir, process, signal));

@@ -4,7 +4,6 @@
  */
 import { chmodSync } from 'node:fs';
 import { join } from 'node:path';
-import type { NetworkBackend } from '@quorate/core/compute/network-backend';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { execDetached } from '@quorate/kit/exec-detached';
 import { FILES } from './arguments';
@@ -15,17 +14,22 @@ import { confinementArguments, type GuestUsers } from './guest-users';
 export const NETWORK_ACCESS_LEVELS = ['none', 'tap', 'ip'] as const;
 export type NetworkAccess = (typeof NETWORK_ACCESS_LEVELS)[number];
 
+/** What a QEMU process may use in addition to its directory and KVM. The default of each field allows nothing. */
+type Sandbox = {
+  readonly network?: NetworkAccess;
+  readonly writablePaths?: readonly string[];
+  /** Files in /dev. */
+  readonly hostDevices?: readonly string[];
+};
+
 export type LaunchOptions = {
   readonly spec: VmSpec;
-  /** Default: `overlay`. */
-  readonly networkBackend?: NetworkBackend;
   /** A name that is unique to this run of the VM. */
   readonly name: string;
   readonly dir: string;
   /** The command line. It ends with QEMU's arguments, so the launcher can append more. */
   readonly command: readonly string[];
-  /** The files outside `dir` that QEMU writes to. */
-  readonly disks: readonly string[];
+  readonly sandbox: Sandbox;
   /** The runs of other VMs, which determine the order of shutdown. */
   readonly others: readonly { readonly name: string; readonly startOrder: number }[];
   /** Aborts a start that still waits for the service manager. No process is left then. */
@@ -52,8 +56,8 @@ export type Helper = {
 export type Launcher = {
   /** Null if VMs must run as the daemon's user. */
   readonly users: GuestUsers | null;
-  /** Returns what the sandbox allows for the lifetime of a process that starts with these options. Default: `ip`. */
-  readonly getNetworkAccess?: (launch: Pick<LaunchOptions, 'spec' | 'networkBackend'>) => NetworkAccess;
+  /** Returns what the sandbox allows for the lifetime of a process that requires this access. Default: `ip`. */
+  readonly getNetworkAccess?: (required: NetworkAccess) => NetworkAccess;
   /**
    * Starts a helper and returns its PID, or 0 if it has already exited. The helper runs unprivileged as the agent's
    * user, and writes only to `cwd`.

@@ -49,7 +49,7 @@ const setUp = () => {
         name: 'quorate-vm-web',
         dir,
         command: ['qemu'],
-        disks: [],
+        sandbox: {},
         others: [],
         signal: start.signal,
       }),

@@ -6,8 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import { chmodSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { hasOverlayNic } from '@quorate/core/compute/network-backend';
-import { listOpenedVolumes } from '@quorate/core/compute/pool-types';
+import { listOpenedVolumes } from '@quorate/core/compute/devices';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
@@ -189,7 +188,7 @@ export const unitLauncher = (host: Host): Launcher => {
   const units = createUnits(host);
   return {
     users: host.users,
-    getNetworkAccess,
+    getNetworkAccess: (required) => required,
     helper: async (helper) => {
       const unit = buildHelperUnit(helper, host);
       try {
@@ -244,35 +243,26 @@ const buildHelperUnit = (
   ],
 });
 
-/**
- * Only a VM with user networking or network storage opens IP sockets, with which a compromised QEMU could bypass the
- * firewall. Any other VM with a NIC needs the host's network namespace to open its TAP device.
- */
-const getNetworkAccess = ({ spec, networkBackend }: Pick<LaunchOptions, 'spec' | 'networkBackend'>): NetworkAccess => {
-  const hasNetworkStorage = listOpenedVolumes(spec).some((volume) => getBlockDriver(volume).needsNetwork);
-  if (hasNetworkStorage || (networkBackend === 'user' && hasOverlayNic(spec))) return 'ip';
-  return spec.nics.length === 0 ? 'none' : 'tap';
-};
-
 const NETWORK_PROPERTIES = {
   none: NO_NETWORK,
   tap: ['RestrictAddressFamilies=AF_UNIX'],
   ip: ['RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6'],
 } satisfies Record<NetworkAccess, readonly string[]>;
 
-const sumStorageMemoryBytes = (spec: Partial<VmSpec>): number =>
+const sumStorageMemoryBytes = (spec: VmSpec): number =>
   listOpenedVolumes(spec).reduce((bytes, volume) => bytes + getBlockDriver(volume).memoryBytesPerVolume, 0);
 
-const resourceLimits = ({ cpus, memoryBytes, ...spec }: VmSpec): string[] => [
-  `MemoryMax=${Math.ceil(memoryBytes * (1 + QEMU_OVERHEAD.memoryShare)) + QEMU_OVERHEAD.bytes + sumStorageMemoryBytes(spec)}`,
-  `CPUQuota=${(cpus + QEMU_OVERHEAD.cpus) * 100}%`,
-  `TasksMax=${cpus + QEMU_OVERHEAD.tasks}`,
+const resourceLimits = (spec: VmSpec): string[] => [
+  `MemoryMax=${Math.ceil(spec.memoryBytes * (1 + QEMU_OVERHEAD.memoryShare)) + QEMU_OVERHEAD.bytes + sumStorageMemoryBytes(spec)}`,
+  `CPUQuota=${(spec.cpus + QEMU_OVERHEAD.cpus) * 100}%`,
+  `TasksMax=${spec.cpus + QEMU_OVERHEAD.tasks}`,
   // No absolute I/O limit suits every disk. Equal weights divide a busy disk evenly between the VMs.
   'IOWeight=100',
 ];
 
 const buildVmUnit = (launch: LaunchOptions, { version, unit, users }: Host): Unit => {
-  const { spec, name, dir, command, disks, others } = launch;
+  const { spec, name, dir, command, others } = launch;
+  const { network = 'none', writablePaths = [], hostDevices = [] } = launch.sandbox;
   const ordered = others.filter(({ startOrder }) => startOrder !== spec.startOrder);
   return {
     name,
@@ -288,16 +278,12 @@ const buildVmUnit = (launch: LaunchOptions, { version, unit, users }: Host): Uni
       'host,mode=control',
     ],
     properties: [
-      ...[
-        'Slice=machine.slice',
-        ...readWritePaths(disks),
-        'DeviceAllow=/dev/kvm rw',
-        'DeviceAllow=/dev/net/tun rw',
-        'DeviceAllow=/dev/vhost-net rw',
-      ],
+      'Slice=machine.slice',
+      ...readWritePaths(writablePaths),
+      ...['/dev/kvm', ...hostDevices].map((path) => `DeviceAllow=${path} rw`),
       // CAP_NET_BIND_SERVICE allows forwarding privileged ports. QEMU loses all capabilities when it changes its user.
       'CapabilityBoundingSet=CAP_SETUID CAP_SETGID CAP_NET_BIND_SERVICE',
-      ...NETWORK_PROPERTIES[getNetworkAccess(launch)],
+      ...NETWORK_PROPERTIES[network],
       ...resourceLimits(spec),
       'ProtectProc=invisible',
       // The agent must be able to use the sockets that the VM's user creates. Other users cannot enter the directory.

@@ -12,14 +12,9 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { mkdir, readFile, rm } from '@quorate/kit/isolated-fs';
 import { getBlockDriver } from '@quorate/qemu/block-drivers/volumes';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
-import { findSnapshot, offlineDisks, requireWritable } from '@quorate/qemu/disks';
+import { offlineDisks } from '@quorate/qemu/disks';
 import { findUefiFirmware, listUefiFirmware, requireUefiFirmware } from '@quorate/qemu/firmware/descriptors';
-import {
-  buildTpmArguments,
-  buildUefiArguments,
-  flushVariableStore,
-  openOnlineVariableStore,
-} from '@quorate/qemu/firmware/devices';
+import { buildTpmArguments, buildUefiArguments, flushVariableStore } from '@quorate/qemu/firmware/devices';
 import {
   inspectSmallVolume,
   locateSmallVolume,
@@ -38,8 +33,6 @@ import { createTpms } from './tpm';
 
 /** A VM whose lock is held. `qmp` is null if the VM has no process. */
 type LockedVm = VmLocation & { readonly qmp: Qmp | null };
-/** `isIncoming` is true if the process receives its state, which includes the UEFI variables, from a migration. */
-type StartingVm = VmLocation & { readonly isIncoming: boolean };
 type Context = FirmwareDeps & { readonly tpms: ReturnType<typeof createTpms> };
 
 const MAX_READ_ATTEMPTS = 10;
@@ -66,27 +59,34 @@ export const startFirmwareService = async (
     copy: (vm: LockedVm, to: FirmwareVolumes) => copyVolumes(context, vm, to),
     /** Returns the current content of a firmware volume, without its snapshots. */
     read: (vm: LockedVm, kind: FirmwareVolumeKind) => readVolume(context, vm, kind),
-    /**
-     * Starts the VM's TPM emulator, and returns the QEMU arguments for the firmware and the TPM. The caller must call
-     * `releaseTpm` after QEMU has exited or has failed to start.
-     *
-     * @throws AppError `QEMU_MISSING` with the package to install, or an error about a volume.
-     */
-    prepareRun: (vm: StartingVm, runSignal: AbortSignal) => prepareRun(context, vm, runSignal),
-    /** Throws `QEMU_MISSING` if this node lacks the VM's firmware or TPM emulator. */
-    requireSupport: async (spec: VmSpec): Promise<void> => void (await planRun(context, spec)),
-    /** Returns `prepareRun` and `releaseTpm` for a temporary VM, whose volumes are not in a pool. */
+    /** Returns the QEMU arguments for the firmware. Throws `QEMU_MISSING` with the package to install. */
+    planUefi: (spec: VmSpec) => planUefi(context, spec),
+    /** Sets the variable `SecureBootEnable` from the VM's setting. The VM must have no process. */
+    applySecureBoot: (spec: VmSpec) => applySecureBoot(context, spec),
+    /** Validates a variable store that no process has open, and returns its snapshot operations. */
+    openOfflineStore: async (volume: Volume) => {
+      await inspectSmallVolume(getTools(), locateSmallVolume(volume, deps.getPath));
+      return offlineDisks([deps.getDriver(volume.pool).openOffline({ ...volume, format: 'qcow2' }, getTools())]);
+    },
+    /** Throws `QEMU_MISSING` if the VM has a TPM and this node lacks the emulator. */
+    requireTpmSupport: (spec: VmSpec): void => {
+      if (getVmSettings(spec).tpm) requireSwtpm(searchPath);
+    },
+    /** Starts the emulator and returns the QEMU arguments. Call `tpms.release` after QEMU has exited or has failed. */
+    startTpm: (vm: VmLocation, runSignal: AbortSignal) => startTpm(context, vm, runSignal),
+    tpms: context.tpms,
+    /** Provides the firmware and the TPM of a temporary VM, whose volumes are not in a pool. */
     forTemporaryVm: (getPath: FirmwareDeps['getPath']) => {
-      const tpms = createTpms({ ...deps, getPath });
+      const temporary = { ...deps, getPath, tpms: createTpms({ ...deps, getPath }) };
       return {
-        prepareRun: (vm: VmLocation, runSignal: AbortSignal) =>
-          prepareRun({ ...deps, getPath, tpms }, { ...vm, isIncoming: false }, runSignal),
-        releaseTpm: (vm: VmLocation) => tpms.release(vm, false),
+        prepareRun: async (vm: VmLocation, runSignal: AbortSignal): Promise<string[]> => {
+          const args = [...(await planUefi(temporary, vm.spec)), ...(await startTpm(temporary, vm, runSignal))];
+          await applySecureBoot(temporary, vm.spec);
+          return args;
+        },
+        releaseTpm: (vm: VmLocation) => temporary.tpms.release(vm, false),
       };
     },
-    saveTpm: context.tpms.save,
-    releaseTpm: context.tpms.release,
-    ...createSnapshotOperations(context),
   };
 };
 export type FirmwareService = Awaited<ReturnType<typeof startFirmwareService>>;
@@ -126,39 +126,31 @@ const requireVolume = ({ name }: VmSpec, volume: Volume | undefined, what: strin
 const locateVariableStore = ({ getPath }: Context, spec: VmSpec): DiskLocation =>
   locateSmallVolume(requireVolume(spec, spec.firmwareVars, 'UEFI variables'), getPath);
 
-/** Returns the QEMU arguments, and changes nothing. Throws if the node lacks the firmware or swtpm. */
-const planRun = async ({ getPath, getTools, searchPath }: Context, spec: VmSpec): Promise<string[]> => {
-  const { arch, firmware, secureBoot, tpm } = getVmSettings(spec);
-  const args: string[] = [];
-  if (firmware === 'uefi') {
-    const volume = requireVolume(spec, spec.firmwareVars, 'UEFI variables');
-    const location = locateSmallVolume(volume, getPath);
-    const storeBytes = await inspectSmallVolume(getTools(), location);
-    const { describe, prepare } = getBlockDriver(volume);
-    const access = await prepare(volume, { path: location.path, ha: spec.ha });
-    const store = describe({ ...volume, format: 'qcow2' }, { getPath, base: null, access });
-    args.push(...buildUefiArguments(requireUefiFirmware(listUefiFirmware(), { arch, secureBoot, storeBytes }), store));
-  }
-  if (tpm) {
-    requireSwtpm(searchPath);
-    args.push(...buildTpmArguments(arch));
-  }
-  return args;
+const planUefi = async ({ getPath, getTools }: Context, spec: VmSpec): Promise<string[]> => {
+  const { arch, firmware, secureBoot } = getVmSettings(spec);
+  if (firmware !== 'uefi') return [];
+  const volume = requireVolume(spec, spec.firmwareVars, 'UEFI variables');
+  const location = locateSmallVolume(volume, getPath);
+  const storeBytes = await inspectSmallVolume(getTools(), location);
+  const { describe, prepare } = getBlockDriver(volume);
+  const access = await prepare(volume, { path: location.path, ha: spec.ha });
+  const store = describe({ ...volume, format: 'qcow2' }, { getPath, base: null, access });
+  return buildUefiArguments(requireUefiFirmware(listUefiFirmware(), { arch, secureBoot, storeBytes }), store);
 };
 
-const prepareRun = async (context: Context, vm: StartingVm, signal: AbortSignal): Promise<string[]> => {
-  const { getTools, tpms } = context;
-  const { spec } = vm;
-  const { arch, firmware, secureBoot, tpm } = getVmSettings(spec);
-  const args = await planRun(context, spec);
-  if (tpm) await tpms.start(vm, requireVolume(spec, spec.tpmState, 'TPM state'), signal);
-  // The variables are changed last, after the other steps that can fail.
-  if (firmware === 'uefi' && arch === 'x86_64' && !vm.isIncoming) {
-    const store = locateVariableStore(context, spec);
-    const updated = withSecureBoot(await readSmallVolume(getTools(), store), secureBoot);
-    if (updated !== null) await updateSmallVolume(getTools(), store, updated);
-  }
-  return args;
+const applySecureBoot = async (context: Context, spec: VmSpec): Promise<void> => {
+  const { arch, firmware, secureBoot } = getVmSettings(spec);
+  if (firmware !== 'uefi' || arch !== 'x86_64') return;
+  const store = locateVariableStore(context, spec);
+  const updated = withSecureBoot(await readSmallVolume(context.getTools(), store), secureBoot);
+  if (updated !== null) await updateSmallVolume(context.getTools(), store, updated);
+};
+
+const startTpm = async ({ tpms }: Context, vm: VmLocation, signal: AbortSignal): Promise<string[]> => {
+  const { arch, tpm } = getVmSettings(vm.spec);
+  if (!tpm) return [];
+  await tpms.start(vm, requireVolume(vm.spec, vm.spec.tpmState, 'TPM state'), signal);
+  return buildTpmArguments(arch);
 };
 
 /** Reads a variable store that the guest may be writing, and retries until two consecutive reads are equal. */
@@ -191,54 +183,4 @@ const copyVolumes = async (context: Context, vm: LockedVm, to: FirmwareVolumes):
     const content = await readVolume(context, vm, kind);
     await context.createVolume(volume, (path) => writeSmallVolume(context.getTools(), path, content));
   }
-};
-
-/** A snapshot also covers a volume whose setting is turned off. Its name must not be in use when it is created. */
-const createSnapshotOperations = ({ getDriver, getPath, getTools, tpms }: Context) => {
-  const openOfflineStore = async (volume: Volume) => {
-    await inspectSmallVolume(getTools(), locateSmallVolume(volume, getPath));
-    return offlineDisks([getDriver(volume.pool).openOffline({ ...volume, format: 'qcow2' }, getTools())]);
-  };
-  const openStore = async ({ spec: { firmwareVars }, qmp }: LockedVm) =>
-    firmwareVars && ((qmp && (await openOnlineVariableStore(qmp))) ?? openOfflineStore(firmwareVars));
-  return {
-    /** Throws if a firmware volume is missing or corrupt. Call this before changing the VM's disks. */
-    requireReadable: async (vm: LockedVm): Promise<void> => {
-      await openStore(vm);
-      if (vm.spec.tpmState !== undefined) await tpms.readState(vm, vm.spec.tpmState);
-    },
-    /** Throws if a firmware volume of a VM that has no process cannot be written. The contents stay the same. */
-    requireWritable: async (vm: VmLocation): Promise<void> => {
-      const { firmwareVars, tpmState } = vm.spec;
-      if (firmwareVars !== undefined) await requireWritable(await openOfflineStore(firmwareVars));
-      if (tpmState !== undefined) await tpms.edit(vm, tpmState, (archive) => archive);
-    },
-    snapshot: async (vm: LockedVm, name: string): Promise<void> => {
-      await (await openStore(vm))?.snapshot(name);
-      if (vm.spec.tpmState === undefined) return;
-      await tpms.edit(vm, vm.spec.tpmState, (archive) => ({
-        ...archive,
-        snapshots: [...archive.snapshots, { name, state: archive.state }],
-      }));
-    },
-    deleteSnapshot: async (vm: LockedVm, name: string): Promise<void> => {
-      await (await openStore(vm))?.deleteSnapshot(name);
-      if (vm.spec.tpmState === undefined) return;
-      await tpms.edit(vm, vm.spec.tpmState, (archive) => {
-        const snapshots = archive.snapshots.filter((snapshot) => snapshot.name !== name);
-        return snapshots.length === archive.snapshots.length ? null : { ...archive, snapshots };
-      });
-    },
-    /** Reverts a VM that has no process. A volume that is newer than the snapshot keeps its content. */
-    revert: async (vm: VmLocation, name: string): Promise<void> => {
-      const { firmwareVars, tpmState } = vm.spec;
-      const store = firmwareVars && (await openOfflineStore(firmwareVars));
-      if ((await store?.query())?.some((image) => findSnapshot(image, name) !== undefined)) await store?.revert(name);
-      if (tpmState === undefined) return;
-      await tpms.edit(vm, tpmState, (archive) => {
-        const saved = archive.snapshots.find((snapshot) => snapshot.name === name);
-        return saved === undefined ? null : { ...archive, epoch: archive.epoch + 1, state: saved.state };
-      });
-    },
-  };
 };

@@ -1,6 +1,6 @@
 /**
- * Connects, disconnects and changes the network side of a running VM's NICs. `../vms/live-nics.ts` decides what to
- * change, and adds and removes the devices. See "Changing the NICs of a running VM" in DESIGN.md.
+ * Connects, disconnects and changes the network side of a running VM's NICs. `../vms/devices/nic.ts` decides what
+ * to change, and adds and removes the devices. See "Changing the NICs of a running VM" in DESIGN.md.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { GuestAgentReport } from '@quorate/core/compute/guest-addresses';

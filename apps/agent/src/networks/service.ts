@@ -7,7 +7,8 @@ import { vmStreams } from '@quorate/core/compute/vm-calls';
 import type { Config } from '@quorate/core/config/schema';
 import { withTimeout } from '@quorate/kit/abort';
 import type { Counters } from '@quorate/network/protocol';
-import { nicDeviceOption } from '@quorate/qemu/hardware/command-line';
+import { buildNicDevice } from '@quorate/qemu/hardware/devices';
+import { deviceOption } from '@quorate/qemu/hardware/options';
 import type { Launcher } from '@quorate/qemu/launcher';
 import type { AgentContext } from '../context';
 import { createGuestDialer } from './dial';
@@ -84,7 +85,7 @@ export const startNetworkService = async (context: NetworkContext, options: Netw
       const hasVhost = await canUseVhost(accel);
       const args = nics.flatMap((nic) => [
         ...toNetdevOption(attachments.plan(vm, nic, hasVhost).netdev),
-        ...nicDeviceOption(spec, nic, nic.slot),
+        ...deviceOption(buildNicDevice(spec, nic, nic.slot)),
       ]);
       return { args };
     },

@@ -66,7 +66,7 @@ const BURST = { bytesPerMbps: 12_500, minBytes: 2 ** 17 };
 
 /** Returns true if a QEMU that has changed its user can open TAP devices. udev allows that, but a container may not. */
 export const isTunOpenToAllUsers = (): boolean =>
-  ((statSync('/dev/net/tun', { throwIfNoEntry: false })?.mode ?? 0) & 0o006) === 0o006;
+  ((statSync(TUN_DEVICE, { throwIfNoEntry: false })?.mode ?? 0) & 0o006) === 0o006;
 
 /** Returns the function that runs iproute2 commands on this host. See `ServiceLocation` for `commandPrefix`. */
 export const createNetworkToolRunner =
@@ -237,6 +237,7 @@ const rateLimitCommands = ({ name, rateLimitMbps }: Tap): Command[] => {
   ];
 };
 
+export const TUN_DEVICE = '/dev/net/tun';
 /** The device through which the kernel processes the queues of a virtio NIC. */
 export const VHOST_DEVICE = '/dev/vhost-net';
 

@@ -1,15 +1,12 @@
 /**
- * Describes the running QEMU process of a VM (its "run") for `ManagedVm`: what the agent tracks about the process, how
- * QEMU's states map to VM states, and what is cleaned up when the process exits.
+ * Describes the running QEMU process of a VM (its "run") for `ManagedVm`: what the agent tracks about the process, and
+ * how QEMU's states map to VM states.
  */
 
-import { rmSync } from 'node:fs';
-import { join } from 'node:path';
 import { hasOverlayNic } from '@quorate/core/compute/network-backend';
 import type { ProcessState, VmSpec } from '@quorate/core/compute/vm';
 import { findDifferingSlots, findDisk } from '@quorate/core/compute/vm-disks';
-import { raceAbort, withTimeout } from '@quorate/kit/abort';
-import { FILES, isSameVmConfig } from '@quorate/qemu/arguments';
+import { isSameVmConfig } from '@quorate/qemu/arguments';
 import { findFailedDisk } from '@quorate/qemu/disks';
 import { addQemuOutput, logSize } from '@quorate/qemu/exit-report';
 import { isAwaitingKvm } from '@quorate/qemu/hardware/emulators';
@@ -19,8 +16,6 @@ import type { VmContext } from './deps';
 import type { GuestAgent } from './guest-agent';
 import type { LocalVmRecord } from './record';
 import type { SampleBuffer } from './samples';
-
-const TPM_SAVE_TIMEOUT_MS = 10_000;
 
 /**
  * Maps QEMU's run states (`RunState` in the QMP reference) to VM states. `io-error` and `shutdown` are handled
@@ -111,54 +106,4 @@ export const withQemuOutput = async <T>(
     // After a requested exit, the log may belong to a new process.
     throw activeRun.requestedExit === null ? await addQemuOutput(error, dir, fromByte) : error;
   }
-};
-
-/** Releases the TPM, the NICs, the claim (HA lease) and the sockets of a finished run. Failures are logged, not thrown. */
-export const releaseRunResources = async (
-  {
-    context,
-    dir,
-    record,
-    transientState,
-  }: {
-    readonly context: VmContext;
-    readonly dir: string;
-    readonly record: LocalVmRecord;
-    readonly transientState: string | null;
-  },
-  spec: VmSpec,
-): Promise<void> => {
-  const { networks, claims, firmware, logger } = context;
-  // The guest of an HA VM may never have run, if an agent died during the start. Its first synchronization tells.
-  const hasGuestRun = !spec.ha && transientState !== 'starting' && record.migration?.role !== 'target';
-  const steps = [
-    // The TPM's state is saved while the claim is still held. Unresponsive storage must not block the other steps.
-    () =>
-      raceAbort(
-        firmware.releaseTpm({ spec: record.spec, dir }, hasGuestRun),
-        withTimeout(undefined, TPM_SAVE_TIMEOUT_MS),
-      ),
-    () => networks.release(spec),
-    () => spec.ha && claims?.release(spec),
-    () => record.run && context.fencing.release(record.run),
-    // A killed QEMU leaves these files behind.
-    () => {
-      for (const file of [
-        FILES.monitor,
-        FILES.spareMonitor,
-        FILES.fileMonitor,
-        FILES.serial,
-        FILES.vnc,
-        FILES.guestAgent,
-        FILES.incoming,
-        FILES.pid,
-        FILES.cephConfig,
-      ])
-        rmSync(join(dir, file), { force: true });
-    },
-  ];
-  for (const step of steps)
-    await (async () => step())().catch((err: unknown) =>
-      logger.warn({ vm: spec.name, err }, 'failed to clean up after the VM stopped'),
-    );
 };

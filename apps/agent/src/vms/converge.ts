@@ -10,8 +10,8 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { withQemuOutput } from './active-run';
 import type { VmContext } from './deps';
-import { applyNics } from './live-nics';
-import { applyStorage } from './live-storage';
+import type { ApplyOptions } from './devices/device';
+import { DEVICES } from './devices/table';
 import type { ManagedVm } from './managed-vm';
 import { interruptForForcedStop, start, stop } from './power';
 import type { VmTable } from './table';
@@ -30,16 +30,15 @@ type Attempt = { readonly desired: DesiredVm; readonly abort: AbortController };
  * Applies a spec and a power state to a VM, which may be running. The caller holds the VM's lock. What cannot be
  * applied to a running process shows as `isRestartNeeded` in its status. It is safe to repeat.
  *
- * @throws The errors of `start` and `stop`, or the error of writing the record.
+ * @throws The errors of `start`, `stop` and the devices, or the error of writing the record.
  */
 export const applyDesiredState = async (
   vm: ManagedVm,
   { spec, power }: Pick<DesiredVm, 'power' | 'spec'>,
-  signal: AbortSignal,
+  { signal, isPartOfJob }: ApplyOptions,
 ): Promise<void> => {
-  // An in-place restore replaces the TPM's volume. An unsaved working copy must not overwrite the restored state.
   if (vm.activeRun === null && spec.revertedBy !== vm.record.spec.revertedBy)
-    await vm.context.firmware.releaseTpm({ spec: vm.record.spec, dir: vm.dir }, false);
+    for (const device of DEVICES) await device.beforeRestore?.(vm);
   // Only a stored VM has a status in which a failure can be reported.
   if (power === null || !vm.isStored) await vm.save({ spec });
   if (power?.state === 'running') await start(vm, { spec }, signal);
@@ -47,7 +46,7 @@ export const applyDesiredState = async (
     await vm.trySave({ spec });
     await stop(vm, { waitMs: power.waitMs, isForced: power.isForced }, signal);
   }
-  await applyStorage(vm, signal);
+  for (const device of DEVICES) await device.apply?.(vm, { signal, isPartOfJob });
 };
 
 /** Creates the handler of `vm.converge`. Each call makes at most one attempt for each VM. */
@@ -99,10 +98,7 @@ const runAttempt = async (
   await table.change(desired, signal, async (vm, lockSignal) => {
     if (power?.state === 'running' && clock.monotonic() - receivedAtMs > MAX_START_DELAY_MS) return;
     try {
-      await withQemuOutput(vm, async () => {
-        await applyDesiredState(vm, desired, lockSignal);
-        await applyNics(vm, lockSignal);
-      });
+      await withQemuOutput(vm, () => applyDesiredState(vm, desired, { signal: lockSignal, isPartOfJob: false }));
       await vm.trySave({ change: { id: desired.changeId, state: 'applied', error: null } });
     } catch (error) {
       if (lockSignal.aborted || !vm.isStored) throw error;

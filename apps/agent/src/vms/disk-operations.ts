@@ -15,7 +15,7 @@ import { resolveBacking } from '@quorate/qemu/disk-chain';
 import { type Disks, findSnapshot, offlineDisks, onlineDisks } from '@quorate/qemu/disks';
 import type { Qmp } from '@quorate/qemu/qmp';
 import type { ActiveRun } from './active-run';
-import { toFirmwareVm } from './firmware-sync';
+import { DEVICE_SNAPSHOTS } from './devices/table';
 import { poolFullError, withPoolFullError } from './full-pool';
 import type { ManagedVm } from './managed-vm';
 import { requireQemu } from './power';
@@ -117,7 +117,7 @@ export const createSnapshot = async (vm: ManagedVm, name: string, signal: AbortS
     await withPoolFullError(vm, () =>
       activeRun === null ? disks.snapshot(name) : saveSnapshotWithMemory(vm, name, signal),
     );
-    await withPoolFullError(vm, () => context.firmware.snapshot(toFirmwareVm(vm), name));
+    for (const device of DEVICE_SNAPSHOTS) await withPoolFullError(vm, () => device.create(vm, name));
     signal.throwIfAborted();
   } catch (error) {
     await deleteSnapshot(vm, name).catch(() => undefined);
@@ -148,8 +148,8 @@ export const deleteSnapshot = async (vm: ManagedVm, name: string): Promise<void>
   const affected: Disks[] = [];
   for (const disks of [await openDisks(vm), await openOffline(vm, others)])
     if ((await disks.query()).some((image) => findSnapshot(image, name) !== undefined)) affected.push(disks);
-  if (affected.length > 0) await vm.context.firmware.requireReadable(toFirmwareVm(vm));
+  if (affected.length > 0) for (const device of DEVICE_SNAPSHOTS) await device.requireReadable(vm);
   for (const disks of affected) await withPoolFullError(vm, () => disks.deleteSnapshot(name));
   await deleteSnapshotMemory(vm, name);
-  await withPoolFullError(vm, () => vm.context.firmware.deleteSnapshot(toFirmwareVm(vm), name));
+  for (const device of DEVICE_SNAPSHOTS) await withPoolFullError(vm, () => device.delete(vm, name));
 };

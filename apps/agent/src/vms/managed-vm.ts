@@ -21,17 +21,11 @@ import {
 import type { Qmp } from '@quorate/qemu/qmp';
 import { createSerial, type Serial } from '@quorate/qemu/serial';
 import { z } from 'zod';
-import {
-  type ActiveRun,
-  compareWithRun,
-  describeDiskError,
-  type ObservedState,
-  QEMU_STATES,
-  releaseRunResources,
-} from './active-run';
+import { type ActiveRun, compareWithRun, describeDiskError, type ObservedState, QEMU_STATES } from './active-run';
 import type { VmContext } from './deps';
 import { withReservedSpace } from './full-pool';
 import type { LocalVmRecord } from './record';
+import { releaseRunResources } from './release-run';
 import { createSampleBuffer } from './samples';
 
 const QUIT_TIMEOUT_MS = 3_000;

@@ -25,6 +25,7 @@ import type { Qmp } from '@quorate/qemu/qmp';
 import type { z } from 'zod';
 import type { AgentContext } from '../context';
 import type { VmContext } from './deps';
+import { DEVICES } from './devices/table';
 import { queryMachineType } from './disk-operations';
 import { releaseReservedSpace, reserveSpace } from './full-pool';
 import { requireResponsivePools } from './lost-pools';
@@ -112,7 +113,7 @@ const prepareSource = async (
       { waitMs, isForced: false, state },
       AbortSignal.any([signal, requireActiveMigration(vm, mark.attempt)]),
     );
-  if (!isPausedByDisk(state)) await vm.context.firmware.saveTpm({ spec: vm.record.spec, dir: vm.dir }, isRunning);
+  if (!isPausedByDisk(state)) for (const device of DEVICES) await device.beforeMigration?.(vm, isRunning);
   const pausesGuest =
     process !== undefined &&
     state === 'running' &&

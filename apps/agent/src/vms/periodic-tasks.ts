@@ -8,10 +8,9 @@ import { FILES } from '@quorate/qemu/arguments';
 import { readDiskCounters } from '@quorate/qemu/disks';
 import { readProcessUsage } from '@quorate/qemu/process';
 import type { ActiveRun } from './active-run';
-import { startFirmwareSync } from './firmware-sync';
+import { DEVICES, startDeviceSync } from './devices/table';
 import { reserveSpace } from './full-pool';
 import { startGuestAgent } from './guest-agent';
-import { retryNicsInBackground } from './live-nics';
 import type { ManagedVm } from './managed-vm';
 import { SAMPLE_EVERY_MS } from './samples';
 
@@ -22,7 +21,7 @@ const UNRESPONSIVE_AFTER_MS = 5_000;
 export const startSampling = (vm: ManagedVm): void => {
   const { activeRun } = vm;
   if (activeRun === null) return;
-  startFirmwareSync(vm, activeRun);
+  startDeviceSync(vm, activeRun);
   const { clock, logger } = vm.context;
   activeRun.guestAgent = startGuestAgent({
     clock,
@@ -69,7 +68,7 @@ const takeSample = async (vm: ManagedVm, activeRun: ActiveRun): Promise<void> =>
   }, UNRESPONSIVE_AFTER_MS).unref();
   const disks = await readDiskCounters(activeRun.qmp).finally(() => clearTimeout(unresponsiveTimer));
   if (vm.transientState === 'unresponsive') vm.refreshStateInBackground();
-  retryNicsInBackground(vm);
+  for (const device of DEVICES) device.retry?.(vm);
   const { receivedBytes, sentBytes } = await networks.counters(activeRun.run.spec);
   const usage = readProcessUsage(activeRun.process);
   if (usage !== null)

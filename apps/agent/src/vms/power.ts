@@ -2,17 +2,14 @@
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { needsClientRecords } from '@quorate/core/compute/devices';
 import { bootMemoryBytes } from '@quorate/core/compute/guest-memory';
-import { hasOverlayNic } from '@quorate/core/compute/network-backend';
-import { needsClientRecords } from '@quorate/core/compute/pool-types';
 import type { ProcessState, VmIso, VmSpec } from '@quorate/core/compute/vm';
 import { findDisk } from '@quorate/core/compute/vm-disks';
-import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { isTimeout, raceAbort, withTimeout } from '@quorate/kit/abort';
 import { FILES } from '@quorate/qemu/arguments';
-import { getBlockDriver, prepareDisks } from '@quorate/qemu/block-drivers/volumes';
-import { resolveBackingVolumes } from '@quorate/qemu/disk-chain';
+import { getBlockDriver } from '@quorate/qemu/block-drivers/volumes';
 import { createDiskTool } from '@quorate/qemu/disk-tool';
 import { findFailedDisk } from '@quorate/qemu/disks';
 import { addQemuOutput, describeExit } from '@quorate/qemu/exit-report';
@@ -24,13 +21,14 @@ import type { Qemu } from '@quorate/qemu/probe';
 import { launchQemu, waitForProcessExit } from '@quorate/qemu/process';
 import type { Qmp } from '@quorate/qemu/qmp';
 import type { CallContext } from '../context';
-import { describeDiskError, releaseRunResources } from './active-run';
+import { describeDiskError } from './active-run';
 import type { VmContext } from './deps';
+import { DEVICES, getRequiredNetworkAccess, prepareDevices } from './devices/table';
 import { waitForDiskLocks } from './disk-locks';
 import { isPoolFull, poolFullError } from './full-pool';
-import { applyInitialDiskLimits, watchStorage, withBootIso } from './live-storage';
 import type { ManagedVm } from './managed-vm';
 import { startSampling } from './periodic-tasks';
+import { releaseRunResources } from './release-run';
 
 const LAUNCH_TIMEOUT_MS = 60_000;
 /** The power button is pressed repeatedly, because a guest that is still booting ignores it. */
@@ -71,7 +69,7 @@ type LaunchOptions = {
 /**
  * Starts a QEMU process for the VM. If any step fails, no process is left running.
  *
- * @throws AppError `QEMU_MISSING`, `QEMU_FAILED` or `NODE_UNSCHEDULABLE`, or an error from preparing the disks or
+ * @throws AppError `QEMU_MISSING`, `QEMU_FAILED` or `NODE_UNSCHEDULABLE`, or an error from preparing the devices or
  *   acquiring the claim.
  */
 export const launch = async (
@@ -86,7 +84,7 @@ export const launch = async (
       message: `this node cannot hold the HA lease that VM ${spec.name} requires`,
     });
   const bootIso = isIncoming ? vm.record.migration?.bootIso : options.bootIso;
-  const networkBackend = context.networks.backend;
+  const network = getRequiredNetworkAccess(context, spec);
   const run = {
     // This name identifies the process in HA claims and in the watchdog, and must not contain a dot.
     name: `quorate-vm-${spec.name.replace('.', '_')}-${randomBytes(3).toString('hex')}`,
@@ -94,8 +92,8 @@ export const launch = async (
     spec,
     accel,
     bootIso,
-    networkBackend,
-    networkAccess: context.launcher.getNetworkAccess?.({ spec, networkBackend }) ?? 'ip',
+    networkBackend: context.networks.backend,
+    networkAccess: context.launcher.getNetworkAccess?.(network) ?? 'ip',
   };
   const others = context.runs();
   vm.setTransientState('starting');
@@ -110,53 +108,38 @@ export const launch = async (
       const tool = createDiskTool(dirname(requireQemu(context).img));
       await waitForDiskLocks(context, spec, { tool, signal, progress: options.progress });
     }
-    const bases = await resolveBackingVolumes(withBootIso(spec, bootIso), context.getPath);
-    const fileAccess = await prepareDisks(spec, context.getPath);
-    // A guest that is migrated here keeps the seed that it booted with.
-    if (!isIncoming) await context.updateSeed(spec, signal);
-    const { args } = await context.networks.connect(spec, { accel }, signal);
-    signal.throwIfAborted();
-    const startsImmediately = onStarted === undefined && !spec.ha && !needsClientRecords(spec) && !hasOverlayNic(spec);
-    const sized = { ...spec, memoryBytes: memoryBytes ?? bootMemoryBytes({ accel, version }, spec) };
+    const devices = await prepareDevices({ context, dir, spec, accel, bootIso, isIncoming, signal });
+    const { writableVolumes, readOnlyVolumes, hostDevices } = devices;
+    const needsActivation = DEVICES.some((device) => device.needsActivation?.(spec));
+    const startsImmediately = onStarted === undefined && !spec.ha && !needsClientRecords(spec) && !needsActivation;
     const command = [
       system,
       ...buildQemuArguments({
-        spec: withBootIso(sized, bootIso),
+        spec: { ...spec, memoryBytes: memoryBytes ?? bootMemoryBytes({ accel, version }, spec) },
         accel,
-        getPath: context.getPath,
-        bases,
-        fileAccess,
-        network: args,
-        firmware: await context.firmware.prepareRun({ spec, dir, isIncoming }, signal),
+        deviceArgs: devices.args,
+        trailingArgs: devices.trailingArgs,
         machineType,
         isIncoming,
         defersIncoming: options.defersIncoming,
         startsImmediately,
       }),
     ];
-    const firmwareVars = getVmSettings(spec).firmware === 'uefi' ? spec.firmwareVars : undefined;
-    const writable = [...spec.disks.map(({ volume }) => volume), firmwareVars ?? []].flat();
-    const disks = writable.flatMap((volume) => getBlockDriver(volume).listWritablePaths(context.getPath(volume)));
-    const qmp = await context.fencing.record(run, [...writable, spec.seed ?? []].flat(), async () => {
-      const qemuProcess = await launchQemu(context.launcher, {
-        spec,
-        networkBackend,
-        name: run.name,
-        dir,
-        command,
-        disks,
-        others,
-        signal,
-      });
+    const writablePaths = writableVolumes.flatMap((volume) =>
+      getBlockDriver(volume).listWritablePaths(context.getPath(volume)),
+    );
+    const sandbox = { network, writablePaths, hostDevices };
+    const qmp = await context.fencing.record(run, [...writableVolumes, ...readOnlyVolumes], async () => {
+      const request = { spec, name: run.name, dir, command, sandbox, others, signal };
+      const qemuProcess = await launchQemu(context.launcher, request);
       isLaunched = true;
       const monitor = qemuProcess === null ? null : await waitForFirstResponse(vm.attach(qemuProcess, run), signal);
       if (monitor === null) throw new AppError('QEMU_FAILED', { message: 'QEMU has exited' });
       return monitor;
     });
     await requireCpuFeatures(qmp, spec);
-    await context.networks.activate(run, signal);
-    await applyInitialDiskLimits(qmp, spec);
-    watchStorage(vm, qmp, { isReattached: false });
+    for (const device of DEVICES) await device.activate?.(context, run, signal);
+    for (const device of DEVICES) await device.attach?.(vm, qmp, spec);
     if (!startsImmediately) await (onStarted === undefined ? claimAndResume(vm, signal) : onStarted(qmp));
     startSampling(vm);
   } catch (error) {

@@ -1,15 +1,15 @@
-import { needsClientRecords } from '@quorate/core/compute/pool-types';
+import { needsClientRecords } from '@quorate/core/compute/devices';
 import { errorChain } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { removePointInTime } from '@quorate/qemu/backup/point-in-time';
 import { resumeGuest } from '@quorate/qemu/migration';
 import { findQemu } from '@quorate/qemu/process';
-import { releaseRunResources } from './active-run';
 import type { VmContext } from './deps';
-import { watchStorage } from './live-storage';
+import { DEVICES } from './devices/table';
 import type { ManagedVm } from './managed-vm';
 import { startSampling } from './periodic-tasks';
 import { launch } from './power';
+import { releaseRunResources } from './release-run';
 import { resumeAfterSnapshot } from './snapshot-memory';
 
 /**
@@ -56,7 +56,7 @@ export const reattach = async (vm: ManagedVm): Promise<boolean> => {
         );
     cleanUp(() => resumeAfterSnapshot(vm));
     cleanUp(() => removePointInTime({ qmp, dir }));
-    watchStorage(vm, qmp, { isReattached: true });
+    for (const device of DEVICES) device.reattach?.(vm, qmp);
     if (status !== 'prelaunch' || vm.record.migration !== null) return;
     // The previous agent died during a start. It is unknown whether that agent had acquired the claim, and
     // whether it had recorded the storage clients.
@@ -67,7 +67,7 @@ export const reattach = async (vm: ManagedVm): Promise<boolean> => {
     } as const;
     if (run.spec.ha || needsClientRecords(run.spec)) return vm.terminate(interrupted);
     try {
-      await context.networks.activate(run, context.signal);
+      for (const device of DEVICES) await device.activate?.(context, run, context.signal);
     } catch (error) {
       if (context.signal.aborted || vm.activeRun?.qmp !== qmp) return;
       return vm.terminate({ ...interrupted, detail: `${interrupted.detail}: ${errorChain(error)[0]}` });

@@ -1,22 +1,18 @@
 /** Reverts a VM to a snapshot. A revert cannot be undone, so all checks precede the first change. See DESIGN.md. */
-import { isDeepStrictEqual } from 'node:util';
 import { possibleMemorySizes, withoutPadding } from '@quorate/core/compute/guest-memory';
-import { findBackendMismatch, hasOverlayNic } from '@quorate/core/compute/network-backend';
-import { getNicAddresses, type SnapshotMemory, type VmDisk, type VmSpec } from '@quorate/core/compute/vm';
+import type { SnapshotMemory, VmDisk, VmSpec } from '@quorate/core/compute/vm';
 import { getAttachedDisks, getAttachedSlots, withSnapshotDisks } from '@quorate/core/compute/vm-disks';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { diskNode } from '@quorate/qemu/arguments';
-import { prepareDisks } from '@quorate/qemu/block-drivers/volumes';
-import { resolveBackingVolumes } from '@quorate/qemu/disk-chain';
 import { type Disks, findSnapshot, onlineDisks, requireWritable } from '@quorate/qemu/disks';
 import { selectEmulator, supportsMachineType } from '@quorate/qemu/hardware/emulators';
 import { resumeGuest } from '@quorate/qemu/migration';
 import { findKvmDeviceProblem } from '@quorate/qemu/probe';
 import type { Qmp } from '@quorate/qemu/qmp';
 import type { VmContext } from './deps';
+import { DEVICE_SNAPSHOTS, DEVICES } from './devices/table';
 import { openDisk, openOffline } from './disk-operations';
-import { toFirmwareVm } from './firmware-sync';
 import { isPoolFull, poolFullError, withPoolFullError } from './full-pool';
 import type { ManagedVm } from './managed-vm';
 import { acquireExclusiveUse, fencePreviousRuns, launch, requireQemu } from './power';
@@ -84,7 +80,7 @@ const prepareRevert = async (
   for (const { volume } of spec.disks)
     if (await isPoolFull(vm, volume))
       throw poolFullError(vm, `cannot revert VM ${spec.name}: storage pool ${volume.pool.name} is full`);
-  await context.firmware.requireReadable(toFirmwareVm(vm));
+  for (const device of DEVICE_SNAPSHOTS) await device.requireReadable(vm);
   if (!hasMemory) return { name, spec, process: null, bootReason: null };
 
   const { process, bootReason } = await planProcess(context, { name, spec, memory: saved?.memory }, signal);
@@ -113,11 +109,10 @@ const findBootReason = async (
   { spec, memory }: { readonly spec: VmSpec; readonly memory: SnapshotMemory },
   signal: AbortSignal,
 ): Promise<string | null> => {
-  // The guest in the memory is configured for the old network, and QEMU cannot load the state of a NIC into a NIC with
-  // another backend.
-  const hasOtherNics = !isDeepStrictEqual(memory.nics, getNicAddresses(spec.nics));
-  if (hasOtherNics || findBackendMismatch(spec, memory.networkBackend, context.networks.backend) !== null)
-    return 'its network configuration has changed';
+  for (const device of DEVICES) {
+    const mismatch = device.findMemoryMismatch?.(context, spec, memory) ?? null;
+    if (mismatch !== null) return mismatch;
+  }
   const qemu = selectEmulator(requireQemu(context), spec);
   if (memory.accel === 'kvm' && qemu.accel === 'tcg') return 'the memory was saved with KVM and the VM is now emulated';
   if (memory.accel === 'tcg' && qemu.accel === 'kvm') return 'the memory was saved without KVM and the VM now uses KVM';
@@ -146,10 +141,7 @@ const requireStartable = async (context: VmContext, spec: VmSpec, signal: AbortS
       message: `cannot revert VM ${spec.name}, because KVM is not available: ${kvmProblem}`,
       hint: 'Repair KVM on the node, or set node.accel to tcg.',
     });
-  if (hasOverlayNic(spec)) await context.networks.requireOverlays(signal);
-  await resolveBackingVolumes(spec, context.getPath);
-  await prepareDisks(spec, context.getPath);
-  await context.firmware.requireSupport(spec);
+  for (const device of DEVICES) await device.requireSupport?.(context, spec, signal);
 };
 
 /** Runs the checks that need the locks, the ports and the claim of the VM's previous process. */
@@ -167,14 +159,14 @@ const checkStoppedVm = async (vm: ManagedVm, { spec, process }: RevertPlan, sign
     await vm.terminate({ state: 'stopped' });
   }
   await requireWritable(await openOffline(vm, spec.disks));
-  await vm.context.firmware.requireWritable(toFirmwareVm(vm));
+  for (const device of DEVICE_SNAPSHOTS) await device.requireWritable(vm);
   signal.throwIfAborted();
 };
 
 const applyRevert = async (vm: ManagedVm, plan: RevertPlan, signal: AbortSignal): Promise<void> => {
   const { name, spec, process, bootReason } = plan;
   await vm.trySave({ spec });
-  await withPoolFullError(vm, () => vm.context.firmware.revert(toFirmwareVm(vm), name));
+  for (const device of DEVICE_SNAPSHOTS) await withPoolFullError(vm, () => device.revert(vm, name));
   if (process !== null && bootReason === null) {
     const failure = await loadMemory(vm, { ...plan, process }, signal);
     // QEMU reverts the disks before it validates the memory, so the revert can only be completed without the memory.

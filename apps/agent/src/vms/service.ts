@@ -21,9 +21,7 @@ import type { RunningVm } from '../networks/hot-plug';
 import { applyDesiredState, createConverger } from './converge';
 import type { VmContext, VmDeps } from './deps';
 import { createSnapshot, deleteSnapshot, resizeDisk } from './disk-operations';
-import { toFirmwareVm } from './firmware-sync';
 import type { GuestAgent } from './guest-agent';
-import { tryApplyNics } from './live-nics';
 import { findPoolOutage, guardVmCalls, requireResponsivePools, startLostPoolFailover } from './lost-pools';
 import { ManagedVm } from './managed-vm';
 import { pollMigrationVerdict, registerMigrationCalls, settleMigration } from './migration';
@@ -168,10 +166,9 @@ const registerChangeCalls = ({ handle }: ServiceContext, { find, get, change }: 
 
   handle(vmCalls.define, (input, call) => changeAndGetStatus(input, call, (vm) => vm.save({ spec: input.spec })));
   handle(vmCalls.apply, (input, call) =>
-    changeAndGetStatus(input, call, async (vm, signal) => {
-      await applyDesiredState(vm, { spec: input.spec, power: null }, signal);
-      await tryApplyNics(vm, signal);
-    }),
+    changeAndGetStatus(input, call, (vm, signal) =>
+      applyDesiredState(vm, { spec: input.spec, power: null }, { signal, isPartOfJob: true }),
+    ),
   );
   handle(vmCalls.start, (input, call) =>
     changeAndGetStatus(input, call, (vm, signal) => start(vm, { ...input, progress: call.progress }, signal)),
@@ -215,7 +212,9 @@ const registerFirmwareCalls = ({ handle }: ServiceContext, { firmware }: VmConte
     return {};
   });
   handle(firmwareCalls.copy, async ({ id, to }, { signal }) => {
-    await change({ id, fence: null }, signal, (vm) => firmware.copy(toFirmwareVm(vm), to));
+    await change({ id, fence: null }, signal, ({ record, dir, activeRun }) =>
+      firmware.copy({ spec: record.spec, dir, qmp: activeRun?.qmp ?? null }, to),
+    );
     return {};
   });
 };

@@ -2,6 +2,7 @@
  * The capabilities that nodes report and that VMs require. The scheduler places a VM only on a node that has all of
  * them, so a missing package is reported before anything is created.
  */
+import { type DeviceCapability, getDeviceCapabilities } from './devices';
 import {
   type CpuLevel,
   type GuestArchitecture,
@@ -16,13 +17,12 @@ import {
  */
 export type Capability =
   | `hardware-${HardwareVersion}`
-  | `${'native' | 'emulate' | 'uefi'}-${GuestArchitecture}`
+  | `${'native' | 'emulate'}-${GuestArchitecture}`
   | CpuLevel
+  | DeviceCapability
   | 'firewall'
   | 'overlay'
-  | 'restic'
-  | 'secure-boot'
-  | 'tpm';
+  | 'restic';
 
 /** A node's reported capabilities. A node has none until its first heartbeat. */
 export type CapableNode = { readonly capabilities?: readonly string[] | undefined };
@@ -57,14 +57,11 @@ export const hasCapability = ({ capabilities }: CapableNode, capability: Capabil
 
 /** Returns the capabilities that a node needs to run a VM. */
 export const getRequiredCapabilities = (vm: SomeVmSettings): readonly Capability[] => {
-  const { hardwareVersion, arch, emulate, cpuModel, firmware, secureBoot, tpm } = getVmSettings(vm);
+  const { hardwareVersion, arch, emulate, cpuModel } = getVmSettings(vm);
   const hardware = `hardware-${hardwareVersion as HardwareVersion}` as const;
   const required: Capability[] = [hardware, emulate ? `emulate-${arch}` : `native-${arch}`];
   if (!emulate && cpuModel !== 'host') required.push(cpuModel);
-  if (firmware === 'uefi') required.push(`uefi-${arch}`);
-  if (secureBoot) required.push('secure-boot');
-  if (tpm) required.push('tpm');
-  return required;
+  return [...required, ...getDeviceCapabilities(vm)];
 };
 
 /** Returns a sentence that names what the node lacks, or null if it has all required capabilities. */

@@ -3,11 +3,10 @@
  */
 
 import { compareNatural } from '../cluster/natural-order';
-import { FIRMWARE_VARS_SLOT, FIRMWARE_VOLUME_SUFFIXES, listFirmwareKinds, mapFirmwareKinds } from './firmware';
+import { DEVICE_RULES, findDeviceReason, type PlanVolume } from './devices';
 import type { MigrationHost } from './migration-calls';
-import { findBackendMismatch, type NetworkBackend } from './network-backend';
-import { getPoolCapabilities } from './pool-types';
-import { getSlot, type PoolLocation, type VmDisk, type VmSpec, type Volume } from './vm';
+import type { NetworkBackend } from './network-backend';
+import type { PoolLocation, VmSpec, Volume } from './vm';
 import { getVmSettings } from './vm-settings';
 
 /** A volume to copy. `disk` is the slot of an attached disk or variable store, or null if QEMU does not write to it. */
@@ -33,7 +32,7 @@ export const planMigration = (
   { attempt, isSameNode, pool, isShared }: MigrationOptions,
 ): MigrationPlan => {
   const copies: Copy[] = [];
-  const planVolume = (from: Volume, disk: number | null, label = disk === null ? 'seed' : `disk${disk}`): Volume => {
+  const planVolume: PlanVolume = (from, disk, label) => {
     const targetPool = pool ?? from.pool;
     if (targetPool.name === from.pool.name && (isSameNode || isShared(targetPool.name))) return from;
     const to = {
@@ -44,23 +43,8 @@ export const planMigration = (
     copies.push({ disk, from, to });
     return to;
   };
-  const planDisk = <D extends VmDisk>(disk: D, slot: number | null, label?: string): D => {
-    const volume = planVolume(disk.volume, slot, label);
-    // QEMU cannot tell the data of a native clone from that of its parent, so the copy is a standalone disk.
-    const becomesStandalone = volume !== disk.volume && getPoolCapabilities(disk.volume.pool).hasNativeClones;
-    return { ...disk, volume, image: becomesStandalone ? null : disk.image };
-  };
-  const disks = spec.disks.map((disk, index) => planDisk(disk, getSlot(disk, index)));
-  const unused = spec.unusedDisks && {
-    unusedDisks: spec.unusedDisks.map((disk) => planDisk(disk, null, `disk${disk.slot}`)),
-  };
-  // QEMU mirrors the variable store like a disk while it has the store open. The TPM's state is also part of the memory.
-  const varsSlot = getVmSettings(spec).firmware === 'uefi' ? FIRMWARE_VARS_SLOT : null;
-  const firmware = mapFirmwareKinds(listFirmwareKinds(spec), (kind) => {
-    const volume = spec[kind];
-    return volume && planVolume(volume, kind === 'firmwareVars' ? varsSlot : null, FIRMWARE_VOLUME_SUFFIXES[kind]);
-  });
-  return { spec: { ...spec, ...unused, ...firmware, disks, seed: spec.seed && planVolume(spec.seed, null) }, copies };
+  const changes = DEVICE_RULES.map((rules) => rules.planMigration?.(spec, planVolume));
+  return { spec: Object.assign({ ...spec }, ...changes), copies };
 };
 
 type LiveMigrationInput = MigrationPlan & {
@@ -89,8 +73,8 @@ export const findMemoryMigrationBlocker = ({
   if (isRestartNeeded) return 'the VM has configuration changes that require a restart';
   const { cpuModel, emulate } = getVmSettings(spec);
   const [from, to] = hosts;
-  const mismatch = networkBackend === undefined ? null : findBackendMismatch(spec, networkBackend, to.networkBackend);
-  if (mismatch !== null) return mismatch;
+  const blocker = findDeviceReason((rules) => rules.findMigrationBlocker?.({ spec, networkBackend, target: to }));
+  if (blocker !== null) return blocker;
   const usesKvm = !emulate && from.accel === 'kvm';
   if (!emulate && from.accel !== to.accel) return 'only one of the two nodes has KVM';
   if (usesKvm && cpuModel === 'host' && from.cpuName !== to.cpuName) return 'the two nodes have different CPU models';

@@ -9,6 +9,7 @@ import type { Labels } from '../resources/metadata';
 import { getProjectOf, isSameProject } from '../resources/names';
 import { type CapableNode, findMissingCapabilities, hasCapability } from './capabilities';
 import type { ClusterLoad, NodeLoad, PlacementVm } from './cluster-load';
+import { findDeviceReason } from './devices';
 import { findForwardConflict } from './network';
 import type { NodeFacts, NodeState } from './node';
 import { hasAntiAffinity } from './placement-rules';
@@ -327,10 +328,6 @@ export const findPinReason = (
   // A null path means the node's local pool. On another node, that pool holds the disks of other VMs.
   if (spec.ha && getOwnedVolumes(spec).some(({ pool }) => pool.path === null))
     return `VM ${spec.name} must stay on node ${node}, because it has HA enabled but does not use a shared storage pool`;
-  const isSame = (entry: NetworkConfig, other: NetworkConfig) =>
-    (['name', 'type', 'bridge', 'cidr', 'vlan'] as const).every((field) => entry[field] === other[field]);
-  const nic = spec.nics.find(({ network }) => !networks.some((known) => isSame(known, network)));
-  return nic === undefined
-    ? null
-    : `VM ${spec.name} must stay on node ${node}, because its network ${nic.network.name} is not registered in the cluster`;
+  const reason = findDeviceReason((rules) => rules.findPinReason?.(spec, { networks }));
+  return reason && `VM ${spec.name} must stay on node ${node}, because ${reason}`;
 };

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { RbdPathSchema } from './rbd';
-import type { PoolLocation, VmSpec, Volume } from './vm';
+import type { PoolLocation } from './vm';
 
 export type PoolType = PoolLocation['type'];
 
@@ -93,13 +93,3 @@ export const findSettingsProblem = (
       return { field, message: `must be set for the type ${type}, and only for that type` };
   return null;
 };
-
-/** Returns true if a QEMU process with this spec must be recorded as a client of its storage before the guest runs. */
-export const needsClientRecords = (spec: VmSpec): boolean =>
-  listOpenedVolumes(spec).some(({ pool }) => getPoolCapabilities(pool).fencing === 'blocklist');
-
-/** Returns the volumes that a QEMU process with this spec may open. */
-export const listOpenedVolumes = ({ disks = [], firmwareVars, seed, iso, secondIso }: Partial<VmSpec>): Volume[] =>
-  [...disks.map(({ volume }) => volume), firmwareVars, seed, iso?.volume, secondIso?.volume].flatMap(
-    (volume) => volume ?? [],
-  );

@@ -1,7 +1,6 @@
-/** Finds the block driver of a volume, and applies the drivers to the volumes of a VM. */
+/** Finds the block driver of a volume. */
 import type { PoolType } from '@quorate/core/compute/pool-types';
-import type { VmSpec, Volume } from '@quorate/core/compute/vm';
-import type { FileAccess } from '../disk-access';
+import type { Volume } from '@quorate/core/compute/vm';
 import type { DiskLocation } from '../disk-location';
 import type { BlockDriver } from './block-driver';
 import { FILE_BLOCK_DRIVER } from './file';
@@ -17,16 +16,3 @@ export const locateVolume = (volume: Volume, getPath: (volume: Volume) => string
   path: getPath(volume),
   format: getBlockDriver(volume).getStoredFormat(volume.format),
 });
-
-/** Calls `BlockDriver.prepare` for each attached disk, and returns the results by path. */
-export const prepareDisks = async (
-  { disks, ha }: VmSpec,
-  getPath: (volume: Volume) => string,
-): Promise<Map<string, FileAccess>> => {
-  const fileAccess = new Map<string, FileAccess>();
-  for (const { volume } of disks) {
-    const path = getPath(volume);
-    fileAccess.set(path, await getBlockDriver(volume).prepare(volume, { path, ha }));
-  }
-  return fileAccess;
-};

@@ -1,16 +1,13 @@
-/** Builds the QEMU command line of a VM. The devices of each hardware version are in a separate file. */
-import type { VmNic } from '@quorate/core/compute/vm';
-import type { SomeVmSettings } from '@quorate/core/compute/vm-settings';
+/** Builds the QEMU command line of a VM. The board of each hardware version is in a separate file. */
 import { FILES } from '../arguments';
-import { buildNicDevice } from './devices';
-import { type HardwareInput, jsonOption } from './options';
+import type { HardwareInput } from './options';
 import { buildVersion2 } from './version-2';
 
 type QemuArgumentOptions = HardwareInput & {
-  /** The QEMU arguments for the NICs. */
-  readonly network: readonly string[];
-  /** The QEMU arguments for the UEFI firmware and the TPM. */
-  readonly firmware?: readonly string[];
+  /** The arguments for the devices that the spec configures. */
+  readonly deviceArgs: readonly string[];
+  /** The arguments that end the command line. */
+  readonly trailingArgs?: readonly string[];
   /** Makes QEMU wait for an incoming migration. */
   readonly isIncoming: boolean;
   /** Makes an incoming QEMU wait for the command `migrate-incoming` instead of listening on a Unix socket. */
@@ -29,7 +26,7 @@ const TRANSLATION_CACHE_MIB = 256;
  * Returns the QEMU arguments for a VM. QEMU opens the disks and, unless `startsImmediately` is set, waits for `cont`.
  */
 export const buildQemuArguments = (options: QemuArgumentOptions): string[] => {
-  const { spec, accel, network, firmware = [], isIncoming, startsImmediately } = options;
+  const { spec, accel, deviceArgs, trailingArgs = [], isIncoming, startsImmediately } = options;
   return [
     ...['-name', spec.name, '-uuid', spec.id, ...(startsImmediately ? [] : ['-S']), '-nodefaults', '-no-user-config'],
     ...['-m', `${spec.memoryBytes}B`, '-accel', accel === 'kvm' ? 'kvm' : `tcg,tb-size=${TRANSLATION_CACHE_MIB}`],
@@ -42,12 +39,8 @@ export const buildQemuArguments = (options: QemuArgumentOptions): string[] => {
     ],
     ...['-serial', 'chardev:serial', '-display', 'none', '-vnc', `unix:${FILES.vnc},share=force-shared`],
     ...buildVersion2(options),
-    ...firmware,
+    ...deviceArgs,
     ...(isIncoming ? ['-incoming', options.defersIncoming ? 'defer' : `unix:${FILES.incoming}`] : []),
-    ...network,
+    ...trailingArgs,
   ];
 };
-
-/** Returns the `-device` option of a NIC whose network backend is `net<slot>`. */
-export const nicDeviceOption = (vm: SomeVmSettings, nic: VmNic, slot: number): string[] =>
-  jsonOption('-device', buildNicDevice(vm, nic, slot));

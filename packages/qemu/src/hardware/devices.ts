@@ -1,14 +1,26 @@
 /**
- * The disks, CD drives and NICs of hardware version 2. A device's address depends only on its slot, so a hot-plugged
- * device has the same address after a restart or a migration. The results suit both `-device` and QMP's `device_add`.
+ * The disks, CD drives, seed and NICs of hardware version 2. A device's address depends only on its slot, so a
+ * hot-plugged device has the same address after a restart or a migration. `Properties` suit both `-device` and QMP's
+ * `device_add`.
  */
 import { getNicModel } from '@quorate/core/compute/nic-options';
 import { getGuestMtu } from '@quorate/core/compute/overlay';
-import { MAX_DISKS, MAX_NICS, type VmDisk, type VmNic } from '@quorate/core/compute/vm';
-import { getDiskBus, getDiskSerial } from '@quorate/core/compute/vm-disks';
+import { MAX_DISKS, MAX_NICS, type VmDisk, type VmNic, type VmSpec, type Volume } from '@quorate/core/compute/vm';
+import { getDiskBus, getDiskSerial, type SlottedDisk } from '@quorate/core/compute/vm-disks';
 import { getVmSettings, type SomeVmSettings, type VmSettings } from '@quorate/core/compute/vm-settings';
 import { diskNode } from '../arguments';
-import { PAUSE_ON_DISK_ERROR, type Properties } from './options';
+import { getBlockDriver } from '../block-drivers/volumes';
+import type { FileAccess } from '../disk-access';
+import { deviceOption, jsonOption, PAUSE_ON_DISK_ERROR, type Properties } from './options';
+
+type GetPath = (volume: Volume) => string;
+/** An attached disk, with the way in which QEMU opens it. */
+type PreparedDisk = SlottedDisk & {
+  /** The validated backing image. If omitted, QEMU trusts the disk's header, which is safe only for a new disk. */
+  readonly base?: Volume | null;
+  /** Default: the host's page cache. */
+  readonly access?: FileAccess;
+};
 
 /** The PCI device number of the first root port. Each device number holds eight ports as its functions. */
 const FIRST_PORT_ADDRESS = 0x10;
@@ -68,7 +80,7 @@ const getBootIndex = (vm: SomeVmSettings, kind: VmSettings['bootOrder'][number],
 const getSataController = (slot: number): number => Math.floor((slot - BUILT_IN_SATA_DISKS) / SATA_PORTS);
 
 /** Returns the additional controllers that SATA disks in these slots need. */
-export const buildSataControllers = (slots: readonly number[]): Properties[] =>
+const buildSataControllers = (slots: readonly number[]): Properties[] =>
   [...new Set(slots.map(getSataController))]
     .filter((index) => index >= 0)
     .map((index) => ({
@@ -95,7 +107,7 @@ export const buildDiskDevice = (vm: SomeVmSettings, disk: VmDisk, slot: number):
 };
 
 /** Returns the device of CD drive 0 or 1. `node` is the block node of the medium, or undefined for an empty drive. */
-export const buildCdDevice = (vm: SomeVmSettings, drive: number, node: string | undefined): Properties => ({
+const buildCdDevice = (vm: SomeVmSettings, drive: number, node: string | undefined): Properties => ({
   ...(getVmSettings(vm).arch === 'x86_64'
     ? { driver: 'ide-cd', bus: `ide.${BUILT_IN_SATA_DISKS + drive}` }
     : { driver: 'scsi-cd', bus: 'scsi.0', 'scsi-id': drive }),
@@ -103,6 +115,40 @@ export const buildCdDevice = (vm: SomeVmSettings, drive: number, node: string | 
   drive: node,
   bootindex: getBootIndex(vm, 'cdrom', drive),
 });
+
+const readOnlyNodeOption = (node: string, volume: Volume, getPath: GetPath): string[] =>
+  jsonOption('-blockdev', {
+    'node-name': node,
+    ...getBlockDriver(volume).describe(volume, { getPath, base: null }),
+    'read-only': true,
+  });
+
+/** Returns the QEMU arguments for the attached disks and their controllers. */
+export const buildDiskArguments = (vm: SomeVmSettings, disks: readonly PreparedDisk[], getPath: GetPath): string[] => {
+  const sataSlots = disks.filter((disk) => getDiskBus(vm, disk) === 'sata').map(({ slot }) => slot);
+  const buildDisk = ({ base, access, ...disk }: PreparedDisk): string[] => [
+    ...jsonOption('-blockdev', {
+      'node-name': diskNode(disk.slot),
+      ...getBlockDriver(disk.volume).describe(disk.volume, { getPath, base, access }),
+      discard: 'unmap',
+    }),
+    ...deviceOption(buildDiskDevice(vm, disk, disk.slot)),
+  ];
+  return [...buildSataControllers(sataSlots).flatMap(deviceOption), ...disks.flatMap(buildDisk)];
+};
+
+/** Returns the QEMU arguments for both CD drives, which exist even while they are empty. */
+export const buildCdArguments = (spec: VmSpec, getPath: GetPath): string[] =>
+  [spec.iso, spec.secondIso].flatMap((iso, drive) => [
+    ...(iso ? readOnlyNodeOption(cdNode(drive), iso.volume, getPath) : []),
+    ...deviceOption(buildCdDevice(spec, drive, iso ? cdNode(drive) : undefined)),
+  ]);
+
+/** Returns the QEMU arguments for the read-only disk that holds a cloud-init seed. */
+export const buildSeedArguments = (seed: Volume, getPath: GetPath): string[] => [
+  ...readOnlyNodeOption('seed', seed, getPath),
+  ...deviceOption({ driver: 'virtio-blk-pci', drive: 'seed', bus: 'seed-port', serial: 'quorate-seed' }),
+];
 
 /** Returns the device of a NIC whose network backend is `net<slot>`. */
 export const buildNicDevice = (vm: SomeVmSettings, nic: VmNic, slot: number): Properties => {

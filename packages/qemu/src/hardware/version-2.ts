@@ -3,18 +3,17 @@
  * devices that all VMs have requires a new hardware version, because running VMs and memory snapshots depend on them.
  */
 import { createHash } from 'node:crypto';
-import { getSlot, type VmSpec } from '@quorate/core/compute/vm';
-import { getDiskBus } from '@quorate/core/compute/vm-disks';
+import type { VmSpec } from '@quorate/core/compute/vm';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { FILES } from '../arguments';
 import { buildCpuOption } from './cpu';
-import { buildCdDevice, buildDiskDevice, buildRootPorts, buildSataControllers, cdNode } from './devices';
-import { diskNodeOption, type HardwareInput, jsonOption, type Properties, readOnlyNodeOption } from './options';
+import { buildRootPorts } from './devices';
+import { deviceOption, type HardwareInput, type Properties } from './options';
 
-const device = (properties: Properties): string[] => jsonOption('-device', properties);
-const onRootBus = (addr: string, properties: Properties): string[] => device({ ...properties, bus: 'pcie.0', addr });
+const onRootBus = (addr: string, properties: Properties): string[] =>
+  deviceOption({ ...properties, bus: 'pcie.0', addr });
 
-/** Returns the QEMU arguments for the board, the CPUs and all devices except the NICs, the UEFI firmware and the TPM. */
+/** Returns the QEMU arguments for the board, the CPUs and the built-in devices, which every VM has. */
 export const buildVersion2 = (input: HardwareInput): string[] => {
   const { spec, accel } = input;
   return [
@@ -24,13 +23,13 @@ export const buildVersion2 = (input: HardwareInput): string[] => {
     // The agent handles an expired watchdog like a panic.
     ...['-boot', 'strict=on', '-action', 'watchdog=pause'],
     ...onRootBus('2', { driver: 'qemu-xhci', id: 'usb' }),
-    ...device({ driver: 'usb-tablet', bus: 'usb.0', port: '1' }),
-    ...(getVmSettings(spec).arch === 'x86_64' ? [] : device({ driver: 'usb-kbd', bus: 'usb.0', port: '2' })),
+    ...deviceOption({ driver: 'usb-tablet', bus: 'usb.0', port: '1' }),
+    ...(getVmSettings(spec).arch === 'x86_64' ? [] : deviceOption({ driver: 'usb-kbd', bus: 'usb.0', port: '2' })),
     ...onRootBus('3', { driver: 'virtio-rng-pci' }),
     ...onRootBus('4', { driver: 'virtio-balloon-pci', id: 'balloon', 'free-page-reporting': true }),
     ...onRootBus('5', { driver: 'virtio-serial-pci', id: 'channels', max_ports: 4 }),
     ...['-chardev', `socket,id=guest-agent,path=${FILES.guestAgent},server=on,wait=off`],
-    ...device({
+    ...deviceOption({
       driver: 'virtserialport',
       id: 'guest-agent-port',
       bus: 'channels.0',
@@ -39,8 +38,7 @@ export const buildVersion2 = (input: HardwareInput): string[] => {
     }),
     ...onRootBus('6', { driver: 'i6300esb' }),
     ...['-qmp', `unix:${FILES.fileMonitor},server=on,wait=off`],
-    ...buildRootPorts().flatMap(device),
-    ...buildStorage(input),
+    ...buildRootPorts().flatMap(deviceOption),
   ];
 };
 
@@ -50,8 +48,8 @@ const buildPcBoard = ({ spec, machineType }: HardwareInput): string[] => [
   ...['-global', 'ICH9-LPC.disable_s3=1', '-global', 'ICH9-LPC.disable_s4=1'],
   ...(getVmSettings(spec).profile === 'windows' ? ['-rtc', 'base=localtime,driftfix=slew'] : []),
   ...onRootBus('1', { driver: 'VGA' }),
-  ...device({ driver: 'pvpanic' }),
-  ...device({ driver: 'vmgenid', guid: getGenerationId(spec) }),
+  ...deviceOption({ driver: 'pvpanic' }),
+  ...deviceOption({ driver: 'vmgenid', guid: getGenerationId(spec) }),
 ];
 
 const buildArmBoard = ({ accel, machineType }: HardwareInput): string[] => [
@@ -60,30 +58,6 @@ const buildArmBoard = ({ accel, machineType }: HardwareInput): string[] => [
   ...onRootBus('7', { driver: 'pvpanic-pci' }),
   ...onRootBus('8', { driver: 'virtio-scsi-pci', id: 'scsi' }),
 ];
-
-const buildStorage = (input: HardwareInput): string[] => {
-  const { spec } = input;
-  const sataSlots = spec.disks.flatMap((disk, index) =>
-    getDiskBus(spec, disk) === 'sata' ? [getSlot(disk, index)] : [],
-  );
-  const disks = spec.disks.flatMap((disk, index) => {
-    const slot = getSlot(disk, index);
-    return [...diskNodeOption(input, disk.volume, { index, slot }), ...device(buildDiskDevice(spec, disk, slot))];
-  });
-  const cdDrives = [spec.iso, spec.secondIso].flatMap((iso, drive) =>
-    iso
-      ? [...readOnlyNodeOption(input, cdNode(drive), iso.volume), ...device(buildCdDevice(spec, drive, cdNode(drive)))]
-      : device(buildCdDevice(spec, drive, undefined)),
-  );
-  const seed =
-    spec.seed === null
-      ? []
-      : [
-          ...readOnlyNodeOption(input, 'seed', spec.seed),
-          ...device({ driver: 'virtio-blk-pci', drive: 'seed', bus: 'seed-port', serial: 'quorate-seed' }),
-        ];
-  return [...buildSataControllers(sataSlots).flatMap(device), ...disks, ...cdDrives, ...seed];
-};
 
 /**
  * Returns the VM generation ID. It changes when the VM is cloned, restored or reverted, and stays the same across

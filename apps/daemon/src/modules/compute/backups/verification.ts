@@ -2,7 +2,8 @@
 
 import { LOCAL_POOL } from '@quorate/core/api/pools';
 import { backupCalls } from '@quorate/core/compute/backup-calls';
-import { findMissingCapabilities, getRequiredCapabilities } from '@quorate/core/compute/capabilities';
+import { findMissingCapabilities } from '@quorate/core/compute/capabilities';
+import { getDeviceCapabilities } from '@quorate/core/compute/devices';
 import { isInService } from '@quorate/core/compute/node';
 import { getSlot } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
@@ -21,13 +22,13 @@ const MAX_NODES = 3;
 
 /** Prefers nodes with direct access to the repository, and then the VM's node, which spreads the tests over the nodes. */
 const listTestNodes = async (deps: BackupsDeps, { record, repository }: Subject, signal: AbortSignal) => {
-  // The test VM uses the CPU of its node, and is emulated if necessary, so it needs only the firmware.
-  const firmware = getRequiredCapabilities(record.vm.settings).filter((name) => /^(uefi-|secure-boot|tpm)/.test(name));
+  // The test VM uses the CPU of its node, and is emulated if necessary, so only its devices matter.
+  const required = getDeviceCapabilities(record.vm.settings);
   const vmNode = (await deps.vms.get(record.vm.name, signal))?.value.node;
   const score = (name: string): number => 2 * Number(repository.directNodes.includes(name)) + Number(name === vmNode);
   return (await deps.nodes(signal))
     .filter((node) => isInService(node) && node.qemuVersion !== null)
-    .filter((node) => findMissingCapabilities(node, ['restic', ...firmware]) === null)
+    .filter((node) => findMissingCapabilities(node, ['restic', ...required]) === null)
     .map(({ name }) => name)
     .sort((a, b) => score(b) - score(a))
     .slice(0, MAX_NODES);

@@ -1,18 +1,19 @@
 /**
- * Makes the NICs of a running VM match its spec, as far as that is possible without a restart. The run's spec records
- * each step, so the remaining differences show as `isRestartNeeded`. See "Changing the NICs of a running VM" in
- * apps/daemon/src/modules/compute/networks/DESIGN.md.
+ * The NICs of a VM. The network service connects them, and this file decides what to change in a running process. See
+ * "Changing the NICs of a running VM" in ../../networks/DESIGN.md.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { findBackendMismatch, hasOverlayNic } from '@quorate/core/compute/network-backend';
 import { getNicModel } from '@quorate/core/compute/nic-options';
-import type { Forward, VmNic } from '@quorate/core/compute/vm';
+import { type Forward, getNicAddresses, type VmNic } from '@quorate/core/compute/vm';
 import { buildNicDevice, nicDeviceId } from '@quorate/qemu/hardware/devices';
 import { removeDevice } from '@quorate/qemu/hot-plug';
 import type { Qmp } from '@quorate/qemu/qmp';
-import type { NicHotPlug, RunningVm } from '../networks/hot-plug';
-import { listSlottedNics, type SlottedNic } from '../networks/nic-plan';
-import type { ActiveRun } from './active-run';
-import type { ManagedVm } from './managed-vm';
+import type { NicHotPlug, RunningVm } from '../../networks/hot-plug';
+import { listSlottedNics, type SlottedNic } from '../../networks/nic-plan';
+import { TUN_DEVICE, VHOST_DEVICE } from '../../networks/taps';
+import type { ActiveRun } from '../active-run';
+import type { Device, DeviceVm } from './device';
 
 /** Linux releases a NIC within about 2 seconds, or 5 seconds with native PCIe hot-plug. */
 const RELEASE_WAIT_MS = 8_000;
@@ -26,13 +27,40 @@ type Session = {
   readonly record: (slot: number, nic: SlottedNic | null) => Promise<void>;
 };
 
+export const NIC_DEVICE: Device = {
+  requireSupport: async ({ networks }, spec, signal) => {
+    if (hasOverlayNic(spec)) await networks.requireOverlays(signal);
+  },
+  getNetworkAccess: ({ networks }, spec) => {
+    if (networks.backend === 'user' && hasOverlayNic(spec)) return 'ip';
+    // QEMU needs the host's network namespace to open a TAP device.
+    return spec.nics.length === 0 ? 'none' : 'tap';
+  },
+  prepare: async ({ context, spec, accel, signal }) => {
+    const { args } = await context.networks.connect(spec, { accel }, signal);
+    return { trailingArgs: args, hostDevices: [TUN_DEVICE, VHOST_DEVICE] };
+  },
+  needsActivation: hasOverlayNic,
+  activate: ({ networks }, run, signal) => networks.activate(run, signal),
+  apply: (vm, { signal, isPartOfJob }) => (isPartOfJob ? tryApplyNics(vm, signal) : applyNics(vm, signal)),
+  retry: (vm) => retryNicsInBackground(vm),
+  release: ({ context }, spec) => context.networks.release(spec),
+  // The guest in the memory is configured for the old network, and QEMU cannot load the state of a NIC into a NIC with
+  // another backend.
+  findMemoryMismatch: ({ networks }, spec, memory) => {
+    const hasOtherNics = !isDeepStrictEqual(memory.nics, getNicAddresses(spec.nics));
+    const hasOtherBackend = findBackendMismatch(spec, memory.networkBackend, networks.backend) !== null;
+    return hasOtherNics || hasOtherBackend ? 'its network configuration has changed' : null;
+  },
+};
+
 /**
  * Applies the NICs in the VM's spec to its process. The caller holds the VM's lock. It is safe to repeat.
  *
  * @param releaseWaitMs - How long to wait for the guest to release a removed NIC, which is disconnected in any case.
  * @throws AppError `NODE_UNSCHEDULABLE` if a bridge or a port is not available, or `QEMU_FAILED`.
  */
-export const applyNics = async (vm: ManagedVm, signal: AbortSignal, releaseWaitMs = RELEASE_WAIT_MS): Promise<void> => {
+const applyNics = async (vm: DeviceVm, signal: AbortSignal, releaseWaitMs = RELEASE_WAIT_MS): Promise<void> => {
   const { activeRun } = vm;
   const { hotPlug } = vm.context.networks;
   if (!activeRun?.qmp || hotPlug === undefined || vm.transientState !== null) return;
@@ -50,7 +78,7 @@ export const applyNics = async (vm: ManagedVm, signal: AbortSignal, releaseWaitM
 };
 
 /** Like `applyNics`, but only logs a failure, which must not fail a job that changes something else. */
-export const tryApplyNics = (vm: ManagedVm, signal: AbortSignal, releaseWaitMs = RELEASE_WAIT_MS): Promise<void> =>
+const tryApplyNics = (vm: DeviceVm, signal: AbortSignal, releaseWaitMs = RELEASE_WAIT_MS): Promise<void> =>
   applyNics(vm, signal, releaseWaitMs).catch((err: unknown) =>
     vm.context.logger.debug({ vm: vm.record.spec.name, err }, 'failed to change the NICs of a VM'),
   );
@@ -59,14 +87,14 @@ export const tryApplyNics = (vm: ManagedVm, signal: AbortSignal, releaseWaitMs =
  * Continues in the background what `applyNics` had to leave open, for example because the guest was paused or had not
  * released a NIC. Does nothing while the VM is busy.
  */
-export const retryNicsInBackground = (vm: ManagedVm): void => {
+const retryNicsInBackground = (vm: DeviceVm): void => {
   const { activeRun, context, record } = vm;
   if (activeRun === null || !vm.isIdle || record.migration !== null) return;
   if (isDeepStrictEqual(activeRun.run.spec.nics, record.spec.nics)) return;
   void vm.withLock(null, context.signal, (signal) => tryApplyNics(vm, signal, 0)).catch(() => undefined);
 };
 
-const saveRunNics = async (vm: ManagedVm, activeRun: ActiveRun, nics: VmNic[]): Promise<void> => {
+const saveRunNics = async (vm: DeviceVm, activeRun: ActiveRun, nics: VmNic[]): Promise<void> => {
   if (vm.activeRun !== activeRun || activeRun.exitHandled !== null) vm.throwInvalidState('the QEMU process has exited');
   if (JSON.stringify(activeRun.run.spec.nics) === JSON.stringify(nics)) return;
   const run = { ...activeRun.run, spec: { ...activeRun.run.spec, nics } };
@@ -75,7 +103,7 @@ const saveRunNics = async (vm: ManagedVm, activeRun: ActiveRun, nics: VmNic[]): 
 };
 
 const openSession = (
-  vm: ManagedVm,
+  vm: DeviceVm,
   { activeRun, qmp, hotPlug, signal }: { activeRun: ActiveRun; qmp: Qmp; hotPlug: NicHotPlug; signal: AbortSignal },
 ): Session => ({
   hotPlug,

@@ -11,7 +11,7 @@ import { openQmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
 import { createTestLauncher, installedQemu } from '@quorate/qemu/testing/installed';
 import { describe, expect, it } from 'vitest';
-import { openTestNode } from '../testing/test-node';
+import { openTestNode } from '../../testing/test-node';
 
 const MIB = 2 ** 20;
 const VERSION_2 = { hardwareVersion: 2, cpuModel: 'x86-64-v2' } as const;

@@ -13,12 +13,12 @@ import { openQmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
 import { createTestLauncher, installedQemu, TEST_SEARCH_PATH } from '@quorate/qemu/testing/installed';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { startNetworkService } from '../networks/service';
-import { isTunOpenToAllUsers } from '../networks/taps';
-import { linkInMemory } from '../testing/link-in-memory';
-import { openTestNode, withoutNetworkService } from '../testing/test-node';
+import { startNetworkService } from '../../networks/service';
+import { isTunOpenToAllUsers } from '../../networks/taps';
+import { linkInMemory } from '../../testing/link-in-memory';
+import { openTestNode, withoutNetworkService } from '../../testing/test-node';
 
-const LINUX_IMAGE = join(import.meta.dirname, '../../../../.quorate/tools/tiny-linux.qcow2');
+const LINUX_IMAGE = join(import.meta.dirname, '../../../../../.quorate/tools/tiny-linux.qcow2');
 const PATH = `${TEST_SEARCH_PATH}:/usr/sbin:/sbin`;
 const FORWARD_ADDRESS = '127.0.172.2';
 const POLL = { timeout: 45_000, interval: 20 };

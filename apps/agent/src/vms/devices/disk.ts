@@ -1,0 +1,143 @@
+/** The disks of a VM and their limits. See "Disks and CDs" in ../DESIGN.md. */
+import { isDeepStrictEqual } from 'node:util';
+import { MAX_DISKS, type VmSpec } from '@quorate/core/compute/vm';
+import { getAllDisks, getAttachedDisks, getDiskBus, type SlottedDisk } from '@quorate/core/compute/vm-disks';
+import { isTimeout, withTimeout } from '@quorate/kit/abort';
+import { diskNode } from '@quorate/qemu/arguments';
+import { getBlockDriver } from '@quorate/qemu/block-drivers/volumes';
+import { resolveBacking } from '@quorate/qemu/disk-chain';
+import { buildDiskArguments, diskDeviceId } from '@quorate/qemu/hardware/devices';
+import { closeNode, plugDisk, queryNodesInUse, requestDiskRemoval, setDiskLimits } from '@quorate/qemu/live-storage';
+import type { Qmp } from '@quorate/qemu/qmp';
+import type { VmContext } from '../deps';
+import type { Device, DeviceVm } from './device';
+import {
+  canOpen,
+  changeStorage,
+  changeStorageInBackground,
+  type Target,
+  updateRunSpec,
+  withBootIso,
+} from './live-storage';
+
+/** How long a change waits for the guest to release a disk. Linux took 2 seconds under emulation. */
+const RELEASE_WAIT_MS = 5_000;
+const ALL_SLOTS = Array.from({ length: MAX_DISKS }, (_, slot) => slot);
+
+export const DISK_DEVICE: Device = {
+  requireSupport: (context, spec) => prepareDisks(context, spec),
+  prepare: async ({ context, spec, bootIso }) => ({
+    args: buildDiskArguments(withBootIso(spec, bootIso), await prepareDisks(context, spec), context.getPath),
+    writableVolumes: spec.disks.map(({ volume }) => volume),
+  }),
+  attach: async (vm, qmp, spec) => {
+    for (const { slot, limits } of getAttachedDisks(spec))
+      if (limits !== undefined) await setDiskLimits(qmp, slot, limits);
+    watchRemovals(vm, qmp);
+  },
+  reattach: (vm, qmp) => {
+    watchRemovals(vm, qmp);
+    changeStorageInBackground(vm, applyDisks);
+  },
+  apply: (vm, { signal }) => changeStorage(vm, applyDisks, signal),
+};
+
+/** Validates the headers of all attached disks, and then prepares each disk for writing. */
+const prepareDisks = async ({ getPath }: VmContext, spec: VmSpec) => {
+  const validated = await Promise.all(
+    getAttachedDisks(spec).map(async (disk) => ({ ...disk, base: await resolveBacking(disk, getPath) })),
+  );
+  const prepared = [];
+  for (const disk of validated) {
+    const access = await getBlockDriver(disk.volume).prepare(disk.volume, { path: getPath(disk.volume), ha: spec.ha });
+    prepared.push({ ...disk, access });
+  }
+  return prepared;
+};
+
+/** Completes the removal of a disk whenever the guest releases one. */
+const watchRemovals = (vm: DeviceVm, qmp: Qmp): void =>
+  void qmp.listen((event, { device }) => {
+    if (event === 'DEVICE_DELETED' && ALL_SLOTS.some((slot) => diskDeviceId(slot) === device))
+      changeStorageInBackground(vm, applyDisks);
+  });
+
+/** A disk that the guest does not release stays pending. */
+const applyDisks = async (target: Target): Promise<void> => {
+  const { vm, activeRun, qmp, signal } = target;
+  const { spec } = vm.record;
+  const desired = getAttachedDisks(spec);
+  let present = await recordPresentDisks(target);
+
+  const requested: string[] = [];
+  for (const disk of present) {
+    const isUnwanted = !desired.some(({ slot }) => slot === disk.slot);
+    if (isUnwanted && getDiskBus(activeRun.run.spec, disk) === 'virtio' && (await requestDiskRemoval(qmp, disk.slot)))
+      requested.push(diskNode(disk.slot));
+  }
+  if (requested.length > 0) {
+    await waitForRelease(target, requested);
+    present = await recordPresentDisks(target);
+  }
+
+  for (const disk of desired) {
+    const current = present.find(({ slot }) => slot === disk.slot);
+    if (current === undefined && (getDiskBus(spec, disk) === 'sata' || !canOpen(target, disk.volume))) continue;
+    signal.throwIfAborted();
+    if (current === undefined) {
+      await vm.context.activation.requireNotFull(vm.record.spec);
+      const plugged = { ...disk, bus: 'virtio' } as const;
+      const base = await resolveBacking(disk, target.getPath);
+      const aroundOpen = async (open: () => Promise<void>): Promise<void> => {
+        const { run, process } = activeRun;
+        await vm.context.fencing.record(run, [disk.volume], open);
+        // If the claim has expired, another node may have fenced this process before the new client was recorded.
+        if (run.spec.ha) await vm.context.claims?.hold(run.spec, { ...process, name: run.name, dir: vm.dir }, signal);
+      };
+      await plugDisk(target, activeRun.run.spec, { disk: plugged, base, aroundOpen });
+      await recordPresentDisks(target);
+    }
+    await setDiskLimits(qmp, disk.slot, disk.limits);
+  }
+};
+
+/**
+ * Asks QEMU which disks the guest has, closes the files of all other disks, and stores the result in the run's spec.
+ * QEMU is the authority, because an agent can die between a QMP command and the next write of the record.
+ */
+const recordPresentDisks = async (target: Target): Promise<readonly SlottedDisk[]> => {
+  const { vm, activeRun, qmp } = target;
+  const inUse = await queryNodesInUse(qmp);
+  const recorded = getAttachedDisks(activeRun.run.spec);
+  // A disk that the run does not list was hot-plugged, which is possible only with virtio.
+  const plugged = getAllDisks(vm.record.spec)
+    .filter(({ slot }) => !recorded.some((disk) => disk.slot === slot))
+    .map((disk): SlottedDisk => ({ ...disk, bus: 'virtio' }));
+  const known = [...recorded, ...plugged].sort((a, b) => a.slot - b.slot);
+  for (const { slot } of known) if (!inUse.has(diskNode(slot))) await closeReleasedNode(target, diskNode(slot));
+  const disks = known.filter(({ slot }) => inUse.has(diskNode(slot)));
+  if (!isDeepStrictEqual(disks, recorded)) await updateRunSpec(target, { disks });
+  return disks;
+};
+
+/** QEMU frees a removed device in the background, and refuses to close the device's block node until then. */
+const closeReleasedNode = async ({ qmp, signal }: Target, name: string): Promise<void> => {
+  const tryClose = () =>
+    closeNode(qmp, name).then(
+      () => true,
+      () => null,
+    );
+  await qmp
+    .until(tryClose, { signal: withTimeout(signal, RELEASE_WAIT_MS), everyMs: 20 })
+    .catch(() => closeNode(qmp, name));
+};
+
+const waitForRelease = async ({ qmp, signal }: Target, nodes: readonly string[]): Promise<void> => {
+  const areReleased = async () => {
+    const inUse = await queryNodesInUse(qmp);
+    return nodes.every((node) => !inUse.has(node)) || null;
+  };
+  await qmp.until(areReleased, { signal: withTimeout(signal, RELEASE_WAIT_MS), everyMs: 250 }).catch((error) => {
+    if (signal.aborted || !isTimeout(error)) throw error;
+  });
+};
