@@ -45,7 +45,7 @@ export type GuestFilter = {
 };
 
 /** Parses `ADDRESS[/PREFIX][:PORT[-PORT]]`. Returns null for any other text, and for an address with host bits set. */
-export const parseDestination = (text: string): Destination | null => {
+const parseDestination = (text: string): Destination | null => {
   const [, address = '', prefix = '32', firstPort, lastPort = firstPort] = DESTINATION.exec(text) ?? [];
   if (!z.ipv4().safeParse(address).success || Number(prefix) > 32) return null;
   const { base, top } = parseCidr(`${address}/${prefix}`);
@@ -55,6 +55,12 @@ export const parseDestination = (text: string): Destination | null => {
   return ports.firstPort >= 1 && ports.firstPort <= ports.lastPort && ports.lastPort <= ALL_PORTS.lastPort
     ? { first: base, last: top, ...ports }
     : null;
+};
+
+/** Expands PORT or FIRST-LAST. Any other text has no ports. */
+export const listPorts = (range: string): number[] => {
+  const { firstPort = 1, lastPort = 0 } = parseDestination(`0.0.0.0:${range}`) ?? {};
+  return Array.from({ length: lastPort - firstPort + 1 }, (_, offset) => firstPort + offset);
 };
 
 const isDestination = (text: string): boolean => parseDestination(text) !== null;

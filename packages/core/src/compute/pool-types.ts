@@ -93,3 +93,13 @@ export const findSettingsProblem = (
       return { field, message: `must be set for the type ${type}, and only for that type` };
   return null;
 };
+
+/** Returns the label of another type whose settings a change of a pool contains, or undefined. */
+export const findForeignSettings = (
+  type: PoolType,
+  change: { readonly [Field in SettingsField]?: unknown },
+): string | undefined =>
+  Object.values(POOL_TYPES).find(
+    ({ settingsField: field }) =>
+      field !== null && field !== POOL_TYPES[type].settingsField && change[field] !== undefined,
+  )?.label;

@@ -16,9 +16,9 @@ import type { NetworkRulesStore } from '../definitions/network-rules';
 import { poolResource } from '../definitions/pool';
 import {
   type ObjectStoreAddress,
-  planCephEndpoints,
   planNfsEndpoints,
   planNodeEndpoints,
+  planPoolEndpoints,
   planProtection,
 } from './protected-endpoints';
 import type { ReportingNode } from './topology';
@@ -96,7 +96,7 @@ export const startFilterUpdates = (
     });
     const tunnels = new Map(listNodes().map(({ name, overlay }) => [name, overlay?.identity?.endpoint]));
     const pools = (await context.resources.of(poolResource).read(runSignal)).all().map(({ value }) => value);
-    endpoints.push(...planNodeEndpoints(allNodes, tunnels), ...planCephEndpoints(pools), ...planNfsEndpoints(allNodes));
+    endpoints.push(...planNodeEndpoints(allNodes, tunnels), ...planPoolEndpoints(pools), ...planNfsEndpoints(allNodes));
     const networks = [...byNetwork].map(([network, rules]) => ({ network, ...rules }));
     return {
       replica: selfName,

@@ -1,7 +1,8 @@
 import { checkDestination, compileFilter } from '@quorate/core/compute/network-rules';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { expect, it } from 'vitest';
-import { planCephEndpoints, planNfsEndpoints, planNodeEndpoints, planProtection } from './protected-endpoints';
+import type { PoolRecord } from '../definitions/pool';
+import { planNfsEndpoints, planNodeEndpoints, planPoolEndpoints, planProtection } from './protected-endpoints';
 
 it('protects the management ports on all hosts, the advertised URLs and the object store', () => {
   const { endpoints } = planProtection({
@@ -52,10 +53,9 @@ it('protects the transfer ports and the WireGuard port of each node', () => {
 
 it.each(['default', 'default.shop'])('protects the Ceph ports of a pool from the guests of network %s', (network) => {
   const ceph = { fsid: '', user: 'quorate', monitors: ['192.0.2.1:4000', '192.0.2.2', '[2001:db8::1]:3300'] };
-  const filter = compileFilter(
-    planCephEndpoints([{}, { ceph, cephDaemons: { hosts: ['192.0.2.3'], ports: [9_000] } }]),
-    [],
-  );
+  const cephDaemons = { hosts: ['192.0.2.3'], ports: [9_000] };
+  const pools = [{ place: { type: 'dir' } }, { place: { type: 'rbd' }, ceph, cephDaemons }];
+  const filter = compileFilter(planPoolEndpoints(pools as PoolRecord[]), []);
   const listOpen = (address: string) =>
     [443, 3_300, 4_000, 6_789, 6_800, 7_568, 9_000].filter(
       (port) => checkDestination(filter, { network, address, port }).isAllowed,

@@ -2,7 +2,7 @@
  * Computes the cluster endpoints that guests in overlay networks must not reach by default. `filter-updates.ts` sends them
  * to the nodes.
  */
-import { type Endpoints, type Protection, parseDestination } from '@quorate/core/compute/network-rules';
+import { type Endpoints, listPorts, type Protection } from '@quorate/core/compute/network-rules';
 import type { Peer } from '@quorate/core/compute/network-state';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import { parseAddress } from '@quorate/core/config/address';
@@ -11,6 +11,7 @@ import type { Config } from '@quorate/core/config/schema';
 import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
 import type { KnownMember } from '@quorate/core/join/known-member';
 import type { PoolRecord } from '../definitions/pool';
+import { POOL_CONTROLLERS } from '../pools/controllers';
 
 export type ObjectStoreAddress = Pick<S3Config, 'bucket' | 'endpoint' | 'path_style'>;
 type ProtectionInput = {
@@ -92,22 +93,9 @@ export const planNodeEndpoints = (
   return [...byPorts.values()];
 };
 
-/**
- * Lists the Ceph ports on the hosts of each RBD pool's cluster. Ceph's default ports are always included, because an OSD
- * or a manager takes another port when it restarts (`ms_bind_port_min` to `ms_bind_port_max`).
- */
-export const planCephEndpoints = (pools: readonly Pick<PoolRecord, 'ceph' | 'cephDaemons'>[]): Endpoints[] =>
-  pools.flatMap(({ ceph, cephDaemons }) => {
-    if (ceph === undefined) return [];
-    const hosts = new Set(cephDaemons?.hosts);
-    const ports = new Set([3_300, 6_789, ...listPorts('6800-7568'), ...(cephDaemons?.ports ?? [])]);
-    for (const monitor of ceph.monitors.filter((address) => !address.startsWith('['))) {
-      const [host = '', port = ''] = monitor.split(':');
-      hosts.add(host);
-      for (const number of listPorts(port)) ports.add(number);
-    }
-    return [{ service: 'ceph', hosts: [...hosts], ports: [...ports] }];
-  });
+/** Lists the servers of the storage pools, as far as their drivers know them. */
+export const planPoolEndpoints = (pools: readonly PoolRecord[]): Endpoints[] =>
+  pools.flatMap((pool) => POOL_CONTROLLERS[pool.place.type].listEndpoints?.(pool) ?? []);
 
 /** Lists the NFS servers that nodes have mounted, where a guest with its node's address could read every VM's disk. */
 export const planNfsEndpoints = (nodes: readonly Pick<NodeInfo, 'nfsServers'>[]): Endpoints[] =>
@@ -115,12 +103,6 @@ export const planNfsEndpoints = (nodes: readonly Pick<NodeInfo, 'nfsServers'>[])
     const [host = '', port = ''] = server.split(':');
     return { service: 'nfs', hosts: [host], ports: listPorts(port) };
   });
-
-/** Expands PORT or FIRST-LAST. Any other text has no ports. */
-const listPorts = (range: string): number[] => {
-  const { firstPort = 1, lastPort = 0 } = parseDestination(`0.0.0.0:${range}`) ?? {};
-  return Array.from({ length: lastPort - firstPort + 1 }, (_, offset) => firstPort + offset);
-};
 
 const parseEndpoints = (service: string, urls: readonly (string | null)[]): Endpoints[] =>
   urls.flatMap((text) => {

@@ -1,5 +1,6 @@
 /** The part of a storage driver that runs on the replicas: the steps in which the types of pool differ. */
 import type { EditPoolInput } from '@quorate/core/api/pools';
+import type { Endpoints } from '@quorate/core/compute/network-rules';
 import type { PoolRecord } from '../definitions/pool';
 import type { PoolsDeps } from './deps';
 
@@ -36,6 +37,8 @@ export type PoolController = {
   readonly start?: (deps: PoolsDeps) => void;
   /** Describes a pool for an event. */
   readonly describe: (record: PoolRecord) => string;
+  /** Lists the pool's servers, which guests must not reach. */
+  readonly listEndpoints?: (record: PoolRecord) => Endpoints[];
   /** Tests a new pool on all of its nodes. */
   readonly create: (deps: PoolsDeps, request: CreateRequest, signal: AbortSignal) => Promise<void>;
   /** Tests a changed pool, and cleans up on the removed nodes after `save`. */

@@ -10,7 +10,7 @@ import {
   type Pool,
   type PoolTask,
 } from '@quorate/core/api/pools';
-import { POOL_TYPES } from '@quorate/core/compute/pool-types';
+import { findForeignSettings, POOL_TYPES } from '@quorate/core/compute/pool-types';
 import { getOwnedVolumes } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getLabelFields } from '@quorate/core/resources/metadata';
@@ -253,10 +253,10 @@ const edit = async (
   const found = await findEditablePool(deps, name, signal);
   if (found === null) throw poolNotFoundError(name);
   const before = found.value;
-  const { nouns, settingsField } = POOL_TYPES[before.place.type];
-  if (ceph !== undefined && settingsField !== 'ceph')
+  const foreignType = findForeignSettings(before.place.type, { ceph });
+  if (foreignType !== undefined)
     throw new AppError('INVALID_INPUT', {
-      message: `storage pool ${name} is a ${nouns.path}, so it has no Ceph settings`,
+      message: `storage pool ${name} is not a ${foreignType} pool, so it has no such settings`,
     });
   const controller = POOL_CONTROLLERS[before.place.type];
   const nodes = input.nodes ?? (await findPool(deps, name, signal)).nodes;

@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { EditPoolInput } from '@quorate/core/api/pools';
+import { type Endpoints, listPorts } from '@quorate/core/compute/network-rules';
 import {
   type CephConnection,
   cephConnectionRequest,
@@ -120,12 +121,28 @@ export const verifyRbdPool = async (
   };
 };
 
+/**
+ * Ceph's default ports are always included, because an OSD or a manager takes another port when it restarts
+ * (`ms_bind_port_min` to `ms_bind_port_max`).
+ */
+const listEndpoints = ({ ceph, cephDaemons }: PoolRecord): Endpoints[] => {
+  const hosts = new Set(cephDaemons?.hosts);
+  const ports = new Set([3_300, 6_789, ...listPorts('6800-7568'), ...(cephDaemons?.ports ?? [])]);
+  for (const monitor of ceph?.monitors.filter((address) => !address.startsWith('[')) ?? []) {
+    const [host = '', port = ''] = monitor.split(':');
+    hosts.add(host);
+    for (const number of listPorts(port)) ports.add(number);
+  }
+  return [{ service: 'ceph', hosts: [...hosts], ports: [...ports] }];
+};
+
 export const RBD_CONTROLLER: PoolController = {
   start: (deps) => {
     serveCephConnections(deps);
     startCephDiscovery(deps);
   },
   describe: ({ place, nodes }) => `Ceph pool ${place.path} on ${formatNames(nodes)}`,
+  listEndpoints,
   create: async (deps, { place, nodes, settings, save }, signal) =>
     save(null, await verifyRbdPool(deps, { place, nodes, changes: settings.ceph }, signal)),
   edit: async (deps, { before, nodes, removedNodes, settings, save }, signal) => {
